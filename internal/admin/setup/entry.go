@@ -1,6 +1,6 @@
 // Package setup makes a machine the first node of a cluster, or a further one. It writes the node's entry for
 // cluster.conf, tries its fencing before anything changes, and starts the cluster. Package invitation brings
-// the entry to the cluster, and the files back. See docs/adr/0086.
+// the entry to the cluster, and the files back. docs/rules/changes.md has the rules.
 package setup
 
 import (
@@ -81,7 +81,8 @@ func (p Passwords) set(e *xmldoc.Element, a config.Arg, secret string) {
 		if canonical(a.Name) != "password" {
 			secret += "-" + a.Name
 		}
-		p[secret], a.Value = a.Value, secrets.Prefix+secret
+		p[secret] = a.Value
+		a.Value = secrets.Prefix + secret
 	}
 	e.SetAttr(a.Name, a.Value)
 }
@@ -198,7 +199,10 @@ func AddNode(doc *xmldoc.Document, e Entry, inviter string) (Passwords, error) {
 		})
 	}
 	edit.FitVotes(doc)
-	return passwords, cmp.Or(checkOwnFencing(config.Decode(doc), e.Name), validate(doc))
+	if err := checkOwnFencing(config.Decode(doc), e.Name); err != nil {
+		return passwords, err
+	}
+	return passwords, validate(doc)
 }
 
 // adapt makes the copy of another node's use of a fence device that of the new node.
@@ -227,7 +231,8 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 		devices := shared.Elem.Parent.ChildrenNamed("fencedevice")
 		k := slices.IndexFunc(devices, func(d *xmldoc.Element) bool { return d.Get("name") == own })
 		if k < 0 {
-			k, devices = len(devices), append(devices, shared.Elem.Parent.Append(shared.Elem.Clone()))
+			k = len(devices)
+			devices = append(devices, shared.Elem.Parent.Append(shared.Elem.Clone()))
 			devices[k].SetAttr("name", own)
 		}
 		use.SetAttr("name", own)
@@ -243,8 +248,10 @@ func SharesTarget(conf *config.Config, node string, own config.Device) string {
 		args := conf.FenceOptions(d)
 		plug, key := valueOf(args, "plug"), valueOf(args, "key")
 		ip := valueOf(args, cmp.Or(conf.FenceAgent(d).HostOption, "ip"))
-		if plug == "" && (ip+key == "" || valueOf(args, "nodename_as_plug") != "") {
-			return "" // The agent goes by the node's name.
+		namesNoMachine := ip == "" && key == ""
+		usesNodeName := namesNoMachine || valueOf(args, "nodename_as_plug") != ""
+		if plug == "" && usesNodeName {
+			return ""
 		}
 		return strings.ToLower(fmt.Sprintln(valueOf(args, "agent"), ip, valueOf(args, "ipport"), plug, key))
 	}
@@ -289,8 +296,11 @@ func Withdraw(doc *xmldoc.Document, e Entry, before *edit.Votes) error {
 		return nil
 	}
 	err := edit.RemoveNode(doc, e.Name)
-	if err == nil && config.Decode(doc).Cman.TwoNode && before != nil {
+	if err != nil {
+		return err
+	}
+	if before != nil && config.Decode(doc).Cman.TwoNode {
 		edit.SetVotes(doc, *before)
 	}
-	return err
+	return nil
 }

@@ -121,9 +121,14 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 				!slices.Contains(config.FenceFiles(), has) // That is a copy of the file that was given.
 		})
 	}
-	sameFencing := p.Agent == "" && len(node.Methods) == 0 ||
-		p.Agent != "" && slices.ContainsFunc(node.Devices(), fits)
-	if !sameFencing || p.Address != "" && p.Address != node.Address || p.Site != "" && p.Site != node.NamedSite() {
+	sameFencing := len(node.Methods) == 0
+	if p.Agent != "" {
+		sameFencing = slices.ContainsFunc(node.Devices(), fits)
+	}
+	sameAddress := p.Address == "" || p.Address == node.Address
+	sameSite := p.Site == "" || p.Site == node.NamedSite()
+	sameSettings := sameFencing && sameAddress && sameSite
+	if !sameSettings {
 		return Result{}, fmt.Errorf("cluster %s exists, with different settings: "+
 			`change them with "haobox config edit", or start over after "haobox cluster destroy"`, own.Name)
 	}
@@ -191,7 +196,8 @@ func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, e
 		if err != nil {
 			return f, err
 		}
-		e.FenceArgs, f.FenceKey, f.Certificates = access.Options, access.Files[config.FenceKeyFile], access.Files
+		e.FenceArgs = access.Options
+		f.FenceKey, f.Certificates = access.Files[config.FenceKeyFile], access.Files
 		delete(f.Certificates, config.FenceKeyFile)
 	}
 	if NeedsPassword(agent, e.FenceArgs) {

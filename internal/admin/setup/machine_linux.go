@@ -1,3 +1,5 @@
+// This file checks the machine that becomes a node, finds its address, and starts and stops the cluster on it.
+
 package setup
 
 import (
@@ -38,8 +40,8 @@ const (
 	StartLimit = time.Minute
 	// StopLimit bounds the stop of a node that has never been a member. Our choice.
 	StopLimit = 30 * time.Second
-	// lookPause is between two looks at a node that starts, and tellPause between two lines about it. Our choice.
-	lookPause, tellPause = 25 * time.Millisecond, 5 * time.Second
+	// lookPause is between two looks at a node that starts, and reportPause between two lines about it. Our choice.
+	lookPause, reportPause = 25 * time.Millisecond, 5 * time.Second
 )
 
 // Machine is the machine that becomes a node.
@@ -56,7 +58,9 @@ type Machine struct {
 var making sync.Mutex
 
 // Make runs the work of an operation that makes this machine a node.
-func (n NewNode) Make(ctx context.Context, node *configapply.Node, work func(Machine) (Result, error)) (Result, error) {
+func (n NewNode) Make(
+	ctx context.Context, node *configapply.Node, work func(Machine) (Result, error),
+) (Result, error) {
 	if !making.TryLock() {
 		return Result{}, errors.New("an earlier setup of this machine is still running; try again in a minute")
 	}
@@ -192,7 +196,8 @@ func (m Machine) address(ctx context.Context, o Options, hostname string, peer n
 	case given != "":
 		a, _ := netip.ParseAddr(given)
 		// A cluster that lives on one machine has addresses of the loopback interface.
-		if !slices.Contains(local, a) && (!a.IsLoopback() || localnode.OnCorosync(m.Env)) {
+		embeddedLoopback := a.IsLoopback() && !localnode.OnCorosync(m.Env)
+		if !slices.Contains(local, a) && !embeddedLoopback {
 			return a, fmt.Errorf("%s is not an address at which other nodes reach this machine: "+
 				"specify one of %v with --address", given, local)
 		}
@@ -244,7 +249,9 @@ func (m Machine) Start(ctx context.Context) error {
 	// systemd reads all its units again for this, while the sample cluster takes its time to end.
 	enabled := make(chan error, 1)
 	go func() { enabled <- m.systemctl(context.WithoutCancel(ctx), "enable", clusterUnit) }()
-	err := cmp.Or(m.prepareCorosync(ctx), <-enabled)
+	prepareErr := m.prepareCorosync(ctx)
+	enableErr := <-enabled // A rollback must not overtake this, so it is awaited after a failure too.
+	err := cmp.Or(prepareErr, enableErr)
 	if err != nil {
 		return err
 	}
@@ -261,7 +268,7 @@ func (m Machine) Start(ctx context.Context) error {
 		if ctx.Err() == nil {
 			awaited = missing
 		}
-		if now := m.Env.Clock.Now(); now.Sub(told) >= tellPause {
+		if now := m.Env.Clock.Now(); now.Sub(told) >= reportPause {
 			told = now
 			if unit := failedUnit(ctx); unit != "" {
 				return fmt.Errorf(`%s has failed: "journalctl -u %[1]s" says why`, unit)
@@ -303,7 +310,7 @@ func (m Machine) missing(ctx context.Context) string {
 	if err != nil {
 		return "cluster.conf"
 	}
-	daemons := api.NewClient(m.Env.FS).WithLimit(tellPause)
+	daemons := api.NewClient(m.Env.FS).WithLimit(reportPause)
 	domain, err := daemons.FenceDomain(ctx)
 	if err != nil || !domain.Established {
 		s, err := localnode.Status(ctx, m.Env)
@@ -318,7 +325,8 @@ func (m Machine) missing(ctx context.Context) string {
 	}
 	s, err := daemons.Status(ctx)
 	works := func(n api.Node) bool { return n.Local && n.RGManager }
-	if !conf.RM.Disabled && (err != nil || !slices.ContainsFunc(s.Nodes, works)) {
+	working := err == nil && slices.ContainsFunc(s.Nodes, works)
+	if !working && !conf.RM.Disabled {
 		return "rgmanager"
 	}
 	return ""
@@ -376,7 +384,8 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 		return false, err
 	}
 	s, err := localnode.Status(ctx, m.Env)
-	if err == nil && s.Quorate && s.Cluster == conf.Name {
+	hasQuorum := err == nil && s.Quorate && s.Cluster == conf.Name
+	if hasQuorum {
 		return false, nil
 	}
 	m.Sayf("stopping the cluster here, and removing its files")

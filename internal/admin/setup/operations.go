@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -61,7 +62,7 @@ func ParseFenceArgs(words []string) ([]config.Arg, error) {
 		return nil, rpc.Errorf(rpc.Invalid, "the options of a fence agent have the form KEY=VALUE")
 	}
 	for _, a := range args {
-		if a.Name == "name" || a.Name == "agent" || a.Name == "action" {
+		if slices.Contains([]string{"name", "agent", "action"}, a.Name) {
 			return nil, rpc.Errorf(rpc.Invalid, "the cluster sets %s itself: omit it", a.Name)
 		}
 	}

@@ -1,3 +1,5 @@
+// This file tries the fencing of a new node, with files that need not be on its disk yet.
+
 package setup
 
 import (
@@ -154,8 +156,9 @@ func check(ctx context.Context, env platform.Env, conf *config.Config, o ondeman
 func explain(conf *config.Config, r ondemand.MethodResult) error {
 	guest := GuestOf(conf, conf.Node(r.Node))
 	off := r.SaidOff()
+	wrongGuest := off || api.CauseNoGuest.In(r.Reason())
 	switch {
-	case (off || api.CauseNoGuest.In(r.Reason())) && guest != "":
+	case wrongGuest && guest != "":
 		return fmt.Errorf("guest %s is off or does not exist, so it is not %s: specify the right one with --guest",
 			guest, r.Node)
 	case off:

@@ -1,4 +1,4 @@
-// This file settles how the nodes know the fence device of a new node, such as a second z/VM system: docs/adr/0196.
+// This file settles how the nodes know the fence device of a new node, such as a second z/VM system.
 
 package setup
 
@@ -39,7 +39,8 @@ func (m Machine) SettleTrust(ctx context.Context, f Files, t Trust, e *Entry) er
 	e.Trust = map[string][]config.Arg{}
 	for _, d := range conf.Nodes[0].Devices() {
 		servers := slices.DeleteFunc(slices.Clone(found), func(c guestwatch.Certificate) bool {
-			return c.Device != d.Name || c.Fault == "" && !c.Expires.IsZero()
+			trusted := c.Fault == "" && !c.Expires.IsZero()
+			return c.Device != d.Name || trusted
 		})
 		if len(servers) == 0 {
 			continue
@@ -81,7 +82,8 @@ func (m Machine) pin(device config.FenceOptions, servers []guestwatch.Certificat
 	pinned := strings.FieldsFunc(device.Get(option.Name), func(r rune) bool { return r == ',' })
 	for _, c := range servers {
 		word := strings.ReplaceAll(c.Fingerprint, ":", "")
-		if !c.CanPin || m.Env.Clock.Now().After(c.Expires) || slices.Contains(pinned, word) {
+		pinnable := c.CanPin && !m.Env.Clock.Now().After(c.Expires)
+		if !pinnable || slices.Contains(pinned, word) {
 			continue
 		}
 		if t.Confirm == nil {
@@ -115,7 +117,8 @@ func MissingCertificates(has, more []byte) (missing []byte, err error) {
 			missing = append(missing, text...)
 		}
 	}
-	if missing != nil && len(has) > 0 && !bytes.HasSuffix(has, []byte("\n")) {
+	lacksNewline := len(has) > 0 && !bytes.HasSuffix(has, []byte("\n"))
+	if missing != nil && lacksNewline {
 		missing = append([]byte("\n"), missing...)
 	}
 	return missing, err

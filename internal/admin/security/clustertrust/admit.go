@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file lets a luci in on all members, without their passwords (docs/adr/0131).
+// This file lets a luci in on all members, without their passwords.
 
 package clustertrust
 

@@ -40,7 +40,8 @@ func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
 		return trust.Report{}, err
 	}
 	missed, err := c.revoke(ctx, s, nil, nil)
-	return trust.Report{Missed: missed}, cmp.Or(err, c.RecordClients(ctx))
+	recordErr := c.RecordClients(ctx) // The holders are recorded even if the revocations could not be exchanged.
+	return trust.Report{Missed: missed}, cmp.Or(err, recordErr)
 }
 
 // Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the

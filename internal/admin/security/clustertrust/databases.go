@@ -42,5 +42,6 @@ func endedAsPrimary(settings state.Settings, x postgres.Guarded) bool {
 	disabled := func(node string) bool {
 		return settings.Get(state.SettingDisabled, resource.InstanceName(pair.Service, node)).On
 	}
-	return x.HasAllCommits(pair.Primary) && disabled(x.Node) && (pair.SyncStandby == "" || disabled(pair.SyncStandby))
+	standbyDisabled := pair.SyncStandby == "" || disabled(pair.SyncStandby)
+	return x.HasAllCommits(pair.Primary) && disabled(x.Node) && standbyDisabled
 }

@@ -59,7 +59,8 @@ func (c Cluster) inventory(ctx context.Context) (*inventory, error) {
 		if lacksOneOf(r.Out, own.Revocations) {
 			s.behind = append(s.behind, trust.Missed{Node: r.Node, Why: "it has not stored the revocation"})
 		}
-		s.Trusts, held[r.Node] = trust.Merge(s.Trusts, r.Node, r.Out.Trusts), r.Out.Held
+		s.Trusts = trust.Merge(s.Trusts, r.Node, r.Out.Trusts)
+		held[r.Node] = r.Out.Held
 		s.Revocations = append(s.Revocations, r.Out.Revocations...)
 	}
 	record, _ := secrets.Load(env.FS) // Without it, no holder is known.
@@ -97,7 +98,8 @@ func (s *inventory) noteHolders(held map[string][]string, now time.Time) {
 			}
 		}
 		for _, n := range s.conf.Nodes {
-			if t.Kind == trust.Client && slices.Contains(held[n.Name], t.ID) && !slices.Contains(t.HeldBy, n.Name) {
+			holds := t.Kind == trust.Client && slices.Contains(held[n.Name], t.ID)
+			if holds && !slices.Contains(t.HeldBy, n.Name) {
 				t.HeldBy = append(t.HeldBy, n.Name)
 				s.unrecorded = append(s.unrecorded, truststore.Holding{
 					ID: t.ID, Cluster: s.conf.Name, Node: n.Name, NodeID: n.ID, Version: s.conf.Version, Since: now,

@@ -1,6 +1,6 @@
 // Package clustertrust lists and revokes trusted clients on all nodes of a cluster, and locks removed nodes out. It
 // implements "haobox security trust" and luci's page Trust. Each node keeps its own clients (package truststore).
-// Their holders and the revocations are in the record of keys and secrets. See docs/adr/0070 and docs/adr/0164.
+// Their holders and the revocations are in the record of keys and secrets. docs/rules/security.md has the rules.
 package clustertrust
 
 import (

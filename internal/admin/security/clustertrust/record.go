@@ -80,10 +80,13 @@ func (c Cluster) revoke(
 				r.Remove(h.Entry(), by)
 			}
 		}
-		return cmp.Or(lockOut(), s.clients.Sync(r, conf, by))
+		lockErr := lockOut()
+		syncErr := s.clients.Sync(r, conf, by)
+		return cmp.Or(lockErr, syncErr)
 	})
 	if err != nil { // A record that cannot be written must not keep a client trusted here.
-		return nil, cmp.Or(lockOut(), err)
+		lockErr := lockOut()
+		return nil, cmp.Or(lockErr, err)
 	}
 	s, err = c.inventory(ctx)
 	if err != nil {

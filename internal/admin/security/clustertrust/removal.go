@@ -53,7 +53,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	}
 	what.IDs = append(what.IDs, s.heldBy(what.Nodes)...)
 	var steps trust.Report
-	if what.Wipe { // first: the old key may be how that machine knows this one
+	if what.Wipe { // This comes before the key changes, because that machine may know this one by the old key.
 		for _, node := range what.Nodes {
 			what.IDs = append(what.IDs, c.wipeNode(ctx, c.lastConfigWith(s.conf, node), node, what.Keep, &steps)...)
 		}
@@ -140,7 +140,8 @@ func (c Cluster) checkRemoved(ctx context.Context, file *config.Config, node str
 	}
 	for _, n := range nodes {
 		for _, name := range n.Names() {
-			if n.Name == node || trust.SameMachine(name, node) || hasOneOfTheAddresses(name) {
+			sameName := n.Name == node || trust.SameMachine(name, node)
+			if sameName || hasOneOfTheAddresses(name) {
 				return fmt.Errorf(
 					"%s is still a node of cluster %s: run \"haobox node remove %s\" instead",
 					node, file.Name, n.Name)

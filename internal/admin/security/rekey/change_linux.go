@@ -1,4 +1,4 @@
-// This file is the side of the leader.
+// This file is the leader's part in a change of the key.
 
 package rekey
 
@@ -77,10 +77,11 @@ var Changing = longop.Kind[rotation]{
 // Change makes a key for corosync. A running cluster switches to it without a pause.
 func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 	conf, err := h.runningCluster(ctx)
+	mayNeedCopy := conf == nil || in.Force
 	switch {
 	case err != nil:
 		return KeyChange{}, err
-	case (conf == nil || in.Force) && rpc.OriginOf(ctx).Console != "": // Only root could copy the key to the others.
+	case mayNeedCopy && rpc.OriginOf(ctx).Console != "": // Only root could copy the key to the others.
 		return KeyChange{}, errors.New(`through luci, the key can change only while corosync is running on all ` +
 			`nodes; otherwise run "haobox security key" on a node`)
 	case conf == nil:
@@ -93,14 +94,16 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 		if err := s.chooseNodes(ctx, h.Node.Env, conf, in); err != nil {
 			return err
 		}
-		s.key, s.Copied = newKey(), len(s.Nodes) > 1 && !localnode.HasSecret(h.Node.Env, conf)
+		s.key = newKey()
+		s.Copied = len(s.Nodes) > 1 && !localnode.HasSecret(h.Node.Env, conf)
 		if s.Copied {
 			s.key, err = h.copiedKey(ctx, s.key)
 		}
 		s.ID = localnode.KeyID(s.key)
 		return err
 	})
-	return s.Result, cmp.Or(err, s.endPause(ctx)) // A leader that is deposed runs no undo.
+	pauseErr := s.endPause(ctx) // A leader that is deposed runs no undo.
+	return s.Result, cmp.Or(err, pauseErr)
 }
 
 // runningCluster returns the configuration with which corosync is running, or nil. It fails if haobox must not change
@@ -227,7 +230,8 @@ func callAll[In any](
 	}
 	for _, r := range peer.CallAll(ctx, peer.Client{Env: h.Node.Env, Conf: conf, Local: self}, s.Nodes, op, in) {
 		if r.Err != nil {
-			failed, err = append(failed, r.Node), cmp.Or(err, fmt.Errorf("node %s: %w", r.Node, r.Err))
+			failed = append(failed, r.Node)
+			err = cmp.Or(err, fmt.Errorf("node %s: %w", r.Node, r.Err))
 		}
 	}
 	return failed, err
@@ -262,9 +266,9 @@ func switchLimit(env platform.Env) (time.Duration, error) {
 	return 4*(conf.Totem.Token+conf.Totem.Consensus) + 2*margin, nil
 }
 
-// pause keeps changes of cluster.conf away, which would reload corosync while the key files differ. It also disarms
-// the cluster: each corosync begins to send with the new key, and drops the old one, without waiting for the others.
-// One lost packet then cuts a node off until the token is lost.
+// pause keeps changes of cluster.conf away, which would reload corosync while the key files differ. It also turns
+// maintenance mode on: each corosync begins to send with the new key, and drops the old one, without waiting for the
+// others. One lost packet then cuts a node off until the token is lost.
 func (s *rotation) pause(ctx context.Context) error {
 	limit, err := switchLimit(s.run.Node.Env)
 	if err != nil || s.resume != nil {
@@ -274,15 +278,19 @@ func (s *rotation) pause(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	arm := func() error { return nil }
+	endMaintenance := func() error { return nil }
 	if len(s.Nodes) > 1 {
-		arm, err = s.run.Node.Daemons.SetMaintenance(context.WithoutCancel(ctx), limit+margin, pauseReason)
+		lasting := context.WithoutCancel(ctx)
+		endMaintenance, err = s.run.Node.Daemons.SetMaintenance(lasting, limit+margin, pauseReason)
 	}
 	if err != nil {
 		release()
 		return fmt.Errorf("turn on maintenance mode for the key change: %w", err)
 	}
-	s.resume = func() error { release(); return arm() }
+	s.resume = func() error {
+		release()
+		return endMaintenance()
+	}
 	return nil
 }
 
@@ -302,7 +310,10 @@ func (s *rotation) checkMembers(ctx context.Context) error {
 	if err == nil && !slices.Equal(now, s.Nodes) {
 		err = errors.New("its members have changed in the meantime; try again")
 	}
-	if err := cmp.Or(err, s.run.Node.CheckReload(ctx)); err != nil {
+	if err == nil {
+		err = s.run.Node.CheckReload(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("the cluster's key was not changed: %w", err)
 	}
 	return nil
@@ -312,10 +323,16 @@ func (s *rotation) checkMembers(ctx context.Context) error {
 // in between.
 func (s *rotation) switchAll(ctx context.Context) (err error) {
 	limit, err := switchLimit(s.run.Node.Env)
-	if err := cmp.Or(err, s.pause(ctx)); err != nil { // A new leader needs a pause of its own.
+	if err != nil {
 		return err
 	}
-	defer func() { err = cmp.Or(err, s.endPause(ctx)) }()
+	if err := s.pause(ctx); err != nil { // A new leader needs a pause of its own.
+		return err
+	}
+	defer func() {
+		pauseErr := s.endPause(ctx) // The pause also ends after a failure.
+		err = cmp.Or(err, pauseErr)
+	}()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	if err := s.installAll(ctx); err != nil {
@@ -353,7 +370,8 @@ func (s *rotation) installAll(ctx context.Context) error {
 	for _, name := range failed {
 		s.run.Sayf("%s has left during the switch. Copy %s to it before it starts.", name, corosyncconf.KeyPath)
 	}
-	s.Nodes, s.Result.Absent = installed, append(s.Result.Absent, failed...)
+	s.Nodes = installed
+	s.Result.Absent = append(s.Result.Absent, failed...)
 	return nil
 }
 

@@ -36,7 +36,8 @@ func endLostPause(ctx context.Context, node clusterops.Local, leader string) {
 	}
 	daemons := api.NewClient(node.Env.FS)
 	domain, err := daemons.FenceDomain(ctx)
-	if err == nil && !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy == "haobox: "+pauseReason {
+	pausedForKey := err == nil && !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy == "haobox: "+pauseReason
+	if pausedForKey {
 		_, _ = daemons.SetMaintenance(ctx, api.Maintenance{By: domain.MaintenanceBy}) // It also expires by itself.
 	}
 }

@@ -1,9 +1,8 @@
-// This file is the part of each member.
+// This file is each member's part in a change of the key.
 
 package rekey
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -83,8 +82,10 @@ func (h Handlers) Stage(_ context.Context, in Secret) (none rpc.None, err error)
 	if len(in.Key) != keySize {
 		return none, fmt.Errorf("the new key has %d bytes instead of %d", len(in.Key), keySize)
 	}
-	return none, cmp.Or(write(h.Node.Env, localnode.StagedKeyPath, in.Key),
-		write(h.Node.Env, localnode.StagedIDPath, []byte(localnode.KeyID(in.Key))))
+	if err := write(h.Node.Env, localnode.StagedKeyPath, in.Key); err != nil {
+		return none, err
+	}
+	return none, write(h.Node.Env, localnode.StagedIDPath, []byte(localnode.KeyID(in.Key)))
 }
 
 // Discard removes the staged key.

@@ -125,11 +125,12 @@ func (a *addition) settle(ctx context.Context) error {
 
 // withdraw takes the entry out again. A later leader first gives the node time, because it may be starting.
 func (a *addition) withdraw(ctx context.Context) error {
-	if a.Added != nil && a.arrive == nil && awaitMember(ctx, a.run.Node.Env, a.Added.Name) == nil {
-		return nil
-	}
 	if a.Added == nil {
 		a.distrust(ctx)
+		return nil
+	}
+	laterLeader := a.arrive == nil
+	if laterLeader && awaitMember(ctx, a.run.Node.Env, a.Added.Name) == nil {
 		return nil
 	}
 	name := a.Added.Name

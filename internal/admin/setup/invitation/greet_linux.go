@@ -1,4 +1,5 @@
-// This file has how a new node shows its token, and proves that root runs it (docs/adr/0120).
+// This file has how a new node shows its token. A token on a command line is visible to every user of the machine, so
+// the node also proves with a privileged source port that root runs it.
 
 package invitation
 
@@ -50,7 +51,8 @@ func (j Joiner) Claim(ctx context.Context, env platform.Env) {
 // claim returns what shows that a later attempt comes from this machine. Each token gets another one.
 func (j Joiner) claim() (string, error) {
 	key, err := j.Env.FS.ReadFile(claimFile)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(key) == 0 {
+	empty := err == nil && len(key) == 0
+	if empty || errors.Is(err, fs.ErrNotExist) {
 		key = []byte(rand.Text())
 		err = j.Env.FS.MkdirAll(path.Dir(claimFile), 0o755)
 		if err == nil {

@@ -67,7 +67,8 @@ func (g guest) Call(ctx context.Context, r rpc.Request, progress func(string)) (
 	origin := rpc.Origin{Guest: g.from}
 	proof, _ := json.Marshal(Visit{Secret: v.Secret, Claim: v.Claim}) // It has only texts.
 	reply, err := g.strangers.Call(ctx, rpc.Request{Operation: Claim.Name, Input: proof, Origin: origin}, progress)
-	if err != nil || reply.Error != nil || r.Operation == Claim.Name {
+	valid := err == nil && reply.Error == nil
+	if !valid || r.Operation == Claim.Name {
 		return reply, err
 	}
 	g.admitted()
@@ -82,7 +83,7 @@ type oneAtATime struct {
 
 // Call implements rpc.Endpoint. A client that hangs up keeps its turn, because the worker is still busy with its call.
 func (o oneAtATime) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
-	if err := o.turn.take(ctx); err != nil {
+	if err := o.turn.acquire(ctx); err != nil {
 		return rpc.Reply{}, err
 	}
 	defer o.turn.release()
@@ -94,7 +95,7 @@ func (o oneAtATime) Call(ctx context.Context, r rpc.Request, progress func(strin
 // lock is a mutex for which a caller can stop waiting. Its capacity is 1.
 type lock chan struct{}
 
-func (l lock) take(ctx context.Context) error {
+func (l lock) acquire(ctx context.Context) error {
 	select {
 	case l <- struct{}{}:
 		return nil

@@ -93,7 +93,7 @@ func listen(ctx context.Context, env platform.Env) (served bool, err error) {
 func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Config) ([]string, error) {
 	names := []string{t.From}
 	switch node := conf.Node(t.Node); {
-	case t.From == "any", t.From+t.Node == "":
+	case t.From == "any", t.From == "" && t.Node == "":
 		return nil, nil
 	case t.From == "" && node == nil: // The name of a new node need not resolve.
 		return truststore.Addresses(ctx, env.Runner, t.Node), nil

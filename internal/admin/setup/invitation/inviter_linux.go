@@ -1,3 +1,5 @@
+// This file has the handlers with which the inviting node serves a machine that joins.
+
 package invitation
 
 import (
@@ -111,7 +113,7 @@ func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err er
 	if len(s.joining) > 0 {
 		rpc.Progress(ctx, "waiting until another node has joined")
 	}
-	if err := s.joining.take(ctx); err != nil {
+	if err := s.joining.acquire(ctx); err != nil {
 		return none, fmt.Errorf("wait until another node has joined: %w", err)
 	}
 	defer s.joining.release()
@@ -125,7 +127,9 @@ func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err er
 			v.logf("%s failed to join: %q", trust.Clean(name), api.WithoutAnswers(err.Error()))
 		}
 	}()
-	if v.guest.Node != "" && !sameHost(v.guest.Node, name) || !v.guest.New && name != v.guest.Node {
+	otherHost := v.guest.Node != "" && !sameHost(v.guest.Node, name)
+	otherEntry := !v.guest.New && name != v.guest.Node
+	if otherHost || otherEntry {
 		return none, fmt.Errorf("the token is for node %s", v.guest.Node)
 	}
 	if in.Known && in.NoStart {
@@ -182,7 +186,11 @@ func (s *Inviter) awaitReport(ctx context.Context, a *attempt) (gaveUp bool) {
 
 // attemptOf returns the Enter that waits for this guest, or nil.
 func (s *Inviter) attemptOf(in Visit) *attempt {
-	if a := s.waiting.Load(); a != nil && a.id == in.Attempt && a.secret == in.Secret {
+	a := s.waiting.Load()
+	if a == nil {
+		return nil
+	}
+	if a.id == in.Attempt && a.secret == in.Secret {
 		return a
 	}
 	return nil
@@ -284,10 +292,12 @@ func (v *visit) files(ctx context.Context) (setup.Files, error) {
 func (v *visit) complete(ctx context.Context, node string) error {
 	v.logf("%s is a member", node)
 	conf, err := localnode.RunningConfig(v.Env)
-	if err == nil && conf.Node(node) != nil && ctx.Err() == nil {
+	canProve := err == nil && conf.Node(node) != nil && ctx.Err() == nil
+	if canProve {
 		err = setup.Prove(ctx, v.Env, conf, node)
 	}
-	return cmp.Or(truststore.EndInvitation(v.Env.FS, v.Token), err)
+	endErr := truststore.EndInvitation(v.Env.FS, v.Token) // The token is used up even if the proof has failed.
+	return cmp.Or(endErr, err)
 }
 
 func sameHost(a, b string) bool {
@@ -328,10 +338,11 @@ func (v *visit) handOver(ctx context.Context, node string, final bool) (none set
 // checkAbsent fails for this node, and for one that is or may be a member: whoever asks for its files is not it.
 func (v *visit) checkAbsent(ctx context.Context, node string) error {
 	member, err := isMember(ctx, v.Env, node)
+	stopped := errors.Is(err, cluster.ErrNotRunning) || errors.Is(err, corosync.ErrNotRunning)
 	switch {
 	case member || node == v.inviter:
 		return fmt.Errorf("node %s is already a member: give this machine another host name, or stop that node", node)
-	case err != nil && !errors.Is(err, cluster.ErrNotRunning) && !errors.Is(err, corosync.ErrNotRunning):
+	case err != nil && !stopped:
 		return fmt.Errorf("ask for the members: %w", err)
 	}
 	return nil

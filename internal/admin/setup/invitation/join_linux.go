@@ -1,3 +1,5 @@
+// This file is the new machine's part in a join.
+
 package invitation
 
 import (
@@ -59,7 +61,8 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 	if err == nil && !j.NoStart {
 		err = j.CheckInstalled(ctx)
 	}
-	if err == nil && own == nil && !j.NoStart {
+	startsFresh := own == nil && !j.NoStart
+	if err == nil && startsFresh {
 		err = j.CheckVacant(ctx)
 	}
 	if err != nil {
@@ -196,7 +199,8 @@ func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode 
 	if err != nil {
 		done, fault := j.Retreat(ctx, f)
 		if done {
-			fault = cmp.Or(e.report(context.WithoutCancel(ctx), true), fault)
+			reportErr := e.report(context.WithoutCancel(ctx), true)
+			fault = cmp.Or(reportErr, fault)
 		}
 		if fault != nil {
 			j.Sayf("could not roll everything back: %v", fault)
@@ -283,16 +287,19 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 	if !r.Known {
 		r.Entry, err = j.newEntry(ctx, way, conf.Node(offer.Inviter))
 	}
+	hasName := r.Known || err == nil
+	notInvited := offer.Node != "" && hasName && !sameHost(offer.Node, r.Entry.Name)
+	otherSite := r.Known && j.Site != "" && j.Site != conf.SiteOf(name)
 	switch {
-	case offer.Node != "" && (r.Known || err == nil) && !sameHost(offer.Node, r.Entry.Name):
+	case notInvited:
 		return r, fmt.Errorf("node %s was invited, and this machine, %s, is not that node: go to the right "+
 			"machine, or correct the host name; then invite again", offer.Node, r.Entry.Name)
 	case err != nil:
 		return r, err
-	case r.Known && j.Site != "" && j.Site != conf.SiteOf(name):
+	case otherSite:
 		return r, fmt.Errorf("node %s is already in cluster.conf, and not in site %s: omit --site, "+
 			`or change its attribute "site" with "haobox config edit" on a member`, name, j.Site)
-	case r.Known && (j.Guest+j.Address+j.Trust.CAFile != "" || len(j.FenceArgs)+len(j.AltNames) > 0):
+	case r.Known && j.describesEntry():
 		j.Sayf("node %s is already in cluster.conf, and keeps its address and its fencing", name)
 	case !r.Known && j.NoStart:
 		return r, errors.New("the cluster would miss the vote of a new node that does not start: omit --no-start")
@@ -316,11 +323,19 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 	return r, err
 }
 
+// describesEntry reports whether the person has given options that only a new entry in cluster.conf can take.
+func (j Joiner) describesEntry() bool {
+	hasAddresses := j.Address != "" || len(j.AltNames) > 0
+	hasFencing := j.Guest != "" || j.Trust.CAFile != "" || len(j.FenceArgs) > 0
+	return hasAddresses || hasFencing
+}
+
 // addTo adds the new node to f, whose configuration is conf. It finds the guest of e, if nobody has named it, and
 // settles how the nodes know its fence devices.
 func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, e *setup.Entry, inviter string) error {
 	like := e.FencedLike(conf, inviter)
-	if len(conf.Node(like).Methods) == 0 && (j.NamesGuest() || len(j.FenceArgs) > 0) {
+	describesFencing := j.NamesGuest() || len(j.FenceArgs) > 0
+	if describesFencing && len(conf.Node(like).Methods) == 0 {
 		return fmt.Errorf("%s has no fence device, so the new node gets none: omit --guest and KEY=VALUE", like)
 	}
 	if !j.NamesGuest() {
@@ -362,7 +377,8 @@ func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error
 		return "", nil
 	}
 	n := conf.Node(name)
-	if !j.NoStart && localnode.OnCorosync(j.Env) && !localnode.Resolves(name, machine) {
+	startsCorosync := !j.NoStart && localnode.OnCorosync(j.Env)
+	if startsCorosync && !localnode.Resolves(name, machine) {
 		return "", fmt.Errorf("cluster %s already has a node %s, at %s, which is not an address of this machine: "+
 			`give this machine another host name, or run "haobox node remove %[2]s" on a member`,
 			conf.Name, name, n.Host())
