@@ -1,4 +1,4 @@
-// Package backup saves in one archive what it takes to build a cluster again, and restores that (docs/adr/0089).
+// Package backup saves in one archive what it takes to build a cluster again, and restores that.
 //
 // The archive is a tar file with gzip. Its files have the paths that they have on a node, so tar can read it too.
 package backup
@@ -82,10 +82,11 @@ func Save(env platform.Env, name string) (Summary, error) {
 	}
 	name = cmp.Or(name, DefaultName(a.Conf, a.Time.Local()))
 	info, err := env.FS.Stat(name)
+	special := err == nil && !info.Mode().IsRegular()
 	switch {
 	case err == nil && info.IsDir():
 		name = path.Join(name, DefaultName(a.Conf, a.Time.Local()))
-	case name == "-" || err == nil && !info.Mode().IsRegular():
+	case name == "-" || special:
 		return Summary{}, fmt.Errorf("%s is not a regular file: name a file or a directory", name)
 	case err == nil && info.Size() > 0:
 		_, err = Open(env.FS, name)
@@ -129,7 +130,8 @@ func collect(env platform.Env) (*Archive, error) {
 	}
 	for _, name := range slices.Concat([]string{keyPath(conf)}, decisionFiles(), namedFiles(conf)) {
 		info, err := env.FS.Stat(name)
-		if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
+		special := err == nil && !info.Mode().IsRegular()
+		if special || errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
@@ -144,7 +146,8 @@ func collect(env platform.Env) (*Archive, error) {
 	if err := a.addRecord(env.FS, now); err != nil {
 		return nil, err
 	}
-	// With this, a restore under the same guest names on another z/VM is known to be a copy (docs/adr/0161).
+	// With these locations, a restore under the same guest names on another z/VM system knows that it is not the
+	// original, whose guests its fence devices would switch off.
 	nodes := ondemand.LoadIdentities(env.FS, conf.Name)
 	locations := machineid.Load(env.FS).Export(conf, func(n string) config.Machine { return nodes.Of(n).Machine })
 	if locations != nil {
@@ -178,7 +181,7 @@ func keyPath(conf *config.Config) string {
 	return path.Clean(name)
 }
 
-// decisionFiles have what is disabled, frozen, on standby or disarmed.
+// decisionFiles have what is disabled, frozen or on standby, and the maintenance mode.
 func decisionFiles() []string { return []string{api.SettingsFile, api.MaintenanceFile} }
 
 // namedFiles returns the files that a configuration needs: those with passwords, and those in our own folders.
@@ -195,8 +198,9 @@ func namedFiles(conf *config.Config) []string {
 	})
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		return !path.IsAbs(name) || name != path.Clean(name) || name == config.Path || name == keyPath(conf) ||
-			path.Dir(name) == secrets.Dir
+		isCleanPath := path.IsAbs(name) && name == path.Clean(name)
+		savedAnyway := name == config.Path || name == keyPath(conf) || path.Dir(name) == secrets.Dir
+		return !isCleanPath || savedAnyway
 	})
 }
 

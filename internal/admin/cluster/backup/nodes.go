@@ -32,7 +32,8 @@ func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []str
 			copyAttr(was.Elem, n.Elem, "address")
 			continue
 		}
-		same, added = false, append(added, n.Name)
+		same = false
+		added = append(added, n.Name)
 		list.Append(n.Elem.Clone())
 		keepDevices(doc, present, n)
 	}

@@ -83,8 +83,9 @@ func Prepare(ctx context.Context, l clusterops.Local, a *Archive, o Options) (*R
 			`first run "haobox cluster destroy" or "haobox node remove"`, own.Name, a.Conf.Name)
 	}
 	status, err := localnode.Status(ctx, l.Env)
-	if err != nil && !errors.Is(err, cluster.ErrNotRunning) && !errors.Is(err, corosync.ErrNotRunning) &&
-		!errors.Is(err, fs.ErrNotExist) {
+	stopped := errors.Is(err, cluster.ErrNotRunning) || errors.Is(err, corosync.ErrNotRunning) ||
+		errors.Is(err, fs.ErrNotExist)
+	if err != nil && !stopped {
 		return nil, fmt.Errorf("find out whether the cluster is running on this node: %w", err)
 	}
 	if slices.Contains(status.Members(), status.Local) && !runsSample(ctx, l.Env) {
@@ -137,7 +138,8 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 		case saved[name] == "":
 			continue // The members say if it is missing.
 		case err != nil:
-			r.missing, notes = append(r.missing, name), append(notes, "the secret "+name+" is restored")
+			r.missing = append(r.missing, name)
+			notes = append(notes, "the secret "+name+" is restored")
 		case value != saved[name]:
 			notes = append(notes, "the secret "+name+" has changed since the backup, and keeps its current value")
 		}
@@ -157,7 +159,8 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 	o.Check, o.Base = true, present.Version
 	r.Change, err = r.local.Apply(ctx, withoutSecrets(r.doc, r.missing), o)
 	r.options.Base = o.Base
-	r.Diff, r.Notes = clusterops.Diff(present.Doc, r.doc), append(notes, r.Notes...)
+	r.Diff = clusterops.Diff(present.Doc, r.doc)
+	r.Notes = append(notes, r.Notes...)
 	return err
 }
 
@@ -183,7 +186,9 @@ func (a *Archive) disabledBeyond(present *config.Config) (names []string) {
 	_ = json.Unmarshal(a.files[api.SettingsFile].data, &saved) // Without that file, nothing was disabled.
 	then, now := a.Conf.Outline(), present.Outline()
 	for _, s := range saved.Settings {
-		if s.What == state.SettingDisabled && s.On && then.ByID(s.Name) != nil && now.ByID(s.Name) == nil {
+		disabled := s.What == state.SettingDisabled && s.On
+		comesBack := then.ByID(s.Name) != nil && now.ByID(s.Name) == nil
+		if disabled && comesBack {
 			names = append(names, s.Name)
 		}
 	}
@@ -204,7 +209,8 @@ func (r *Restore) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.Changed, r.Version = r.Changed || change.Changed, change.Version
+	r.Changed = r.Changed || change.Changed
+	r.Version = change.Version
 	for _, name := range r.disable {
 		answer, err := r.local.Request(ctx, api.Request{Service: name, Action: "disable"})
 		if err != nil || answer.Code != api.ResultOK {

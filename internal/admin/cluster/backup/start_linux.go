@@ -8,7 +8,6 @@ package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +97,10 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 func (r *Restore) newestOf(own *config.Config) *config.Config {
 	files := r.local.Env.FS
 	all, _ := revision.List(files, r.archive.Conf.Name) // A bare node has none.
-	if len(all) == 0 || own != nil && own.Version > all[0].Version {
+	if len(all) == 0 {
+		return own
+	}
+	if own != nil && own.Version > all[0].Version {
 		return own
 	}
 	doc, err := revision.Read(files, all[0].Version)
@@ -187,13 +189,17 @@ func (r *Restore) placeSecrets(ctx context.Context, conf *config.Config) error {
 		return err
 	}
 	record, err := secrets.Load(env.FS)
+	if err != nil {
+		return err
+	}
 	saved := r.archive.secrets()
 	maps.DeleteFunc(saved, func(name, _ string) bool {
 		id := secrets.ID{Kind: secrets.Secret, Name: name}
 		_, missing := secrets.Read(env.FS, name)
-		return missing == nil || record.Get(id).Removed && conf.UsersOf(id) == nil
+		removedForGood := record.Get(id).Removed && conf.UsersOf(id) == nil
+		return missing == nil || removedForGood
 	})
-	return cmp.Or(err, store.Place(ctx, saved))
+	return store.Place(ctx, saved)
 }
 
 // placeFiles writes cluster.conf last, because that lets the cluster start.
@@ -237,7 +243,8 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 // notStarted says what has not started yet, or returns "".
 func (r *Restore) notStarted(ctx context.Context) string {
 	status, err := localnode.Status(ctx, r.local.Env)
-	if err != nil || !slices.Contains(status.Members(), status.Local) || runsSample(ctx, r.local.Env) {
+	member := err == nil && slices.Contains(status.Members(), status.Local)
+	if !member || runsSample(ctx, r.local.Env) {
 		return "corosync"
 	}
 	r.Quorate = status.Quorate

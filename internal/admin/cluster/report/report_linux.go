@@ -27,7 +27,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// The limits of a report, all ours.
+// These limits of a report are our choice.
 const (
 	sourceLimit = 20 * time.Second // each file, program and daemon
 	scriptLimit = 10 * time.Second // each script that prints a password, as in fence_zvmip(8)
@@ -164,6 +164,7 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 		k.redactor.Learn(strings.TrimSpace(text))
 	}
 	for i, file := range files {
+		current := i < 2 // Only cluster.conf and the running configuration go into the report.
 		text, err := config.Read(c.env.FS, file)
 		if err := unreadableSecrets(file, err); err != nil {
 			return nil, err
@@ -174,13 +175,13 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 		doc, err := config.Parse(file, text)
 		if err != nil {
 			k.redactor.LearnBroken(string(text), &sources)
-			if i < 2 {
+			if current {
 				k.files[file] = "left out, because the passwords in it cannot be identified: " + err.Error() + "\n"
 			}
 			continue
 		}
 		k.redactor.LearnConfig(doc, &sources)
-		if i < 2 {
+		if current {
 			k.files[file] = config.WithoutSecrets(doc)
 		}
 		if file == main {
@@ -206,7 +207,8 @@ func (c collector) configFiles(main string) ([]string, error) {
 		if err := unreadableSecrets(f, err); err != nil {
 			return nil, err
 		}
-		if err == nil && info.Mode().IsRegular() && f != main {
+		regular := err == nil && info.Mode().IsRegular()
+		if regular && f != main {
 			files = append(files, f)
 		}
 	}
@@ -246,7 +248,7 @@ func (c collector) readSecret(file string) (string, error) {
 	return string(text), err
 }
 
-// listFolder are the names in a folder, none if there is no such folder.
+// listFolder returns the paths of the entries of a folder, or none if there is no such folder.
 func (c collector) listFolder(dir string) (out []string, err error) {
 	entries, err := c.env.FS.ReadDir(dir)
 	for _, e := range entries {
@@ -255,7 +257,7 @@ func (c collector) listFolder(dir string) (out []string, err error) {
 	return out, unreadableSecrets(dir, err)
 }
 
-// addSubjects are the other nodes, and the services.
+// addSubjects notes the nodes and services whose history the report includes, and the names of the other nodes.
 func (c collector) addSubjects(ctx context.Context, k *knownConf, doc *xmldoc.Document) {
 	conf := config.Decode(doc)
 	for _, n := range conf.Nodes {
@@ -278,7 +280,7 @@ type gathered struct {
 	err  error
 }
 
-// pack writes the archive. What cannot be had is said in its README.
+// pack writes the archive. Its README says what could not be gathered.
 func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, now time.Time, k *knownConf) error {
 	archive := tar.NewWriter(w)
 	var index []Entry

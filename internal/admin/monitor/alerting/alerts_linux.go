@@ -112,11 +112,17 @@ func (h Handlers) AddAlert(ctx context.Context, in NewAlert) (out AlertResult, e
 	check := in.Options(ctx)
 	check.Check = true
 	out.Change, err = clusterops.Change(ctx, h.Node, check, a.edit)
-	if err == nil && out.Change.Changed && !in.Force {
+	if err != nil {
+		return out, err
+	}
+	if !out.Change.Changed {
+		return out, nil
+	}
+	if !in.Force {
 		files := AlertSpec{Name: in.Name, Program: in.Program, CA: in.CA}
 		_, err = a.try(ctx, conf, AlertTrial{AlertSpec: files, FilesOnly: true})
 	}
-	if err != nil || !out.Change.Changed || in.Check {
+	if err != nil || in.Check {
 		return out, err
 	}
 	return a.commit(ctx, conf, in.Options(ctx))
@@ -157,7 +163,9 @@ func (a *addition) commit(ctx context.Context, conf *config.Config, o api.ApplyO
 		route = " through the proxy " + proxy.Host + ` ("--proxy none" goes around it)`
 	}
 	eachSecret(&a.spec.URL, &a.spec.Key, &a.spec.Proxy, a.spec.Headers, func(what string, value *string) {
-		if _, named := secrets.Named(*value); !named && *value != "" && err == nil {
+		_, named := secrets.Named(*value)
+		inline := !named && *value != ""
+		if inline && err == nil {
 			c := secrets.Change{Name: "alert-" + a.spec.Name + "-" + what, Value: *value, By: o.By}
 			*value, err = created.Add(ctx, a.store, c, conf.NamedSecrets())
 		}

@@ -46,7 +46,11 @@ func (in MetricsSetup) edit(doc *xmldoc.Document) error {
 		e.SetAttr("port", strconv.Itoa(in.Port))
 	}
 	if in.Firewall != nil {
-		e.SetAttr("firewall", map[bool]string{false: "0", true: "1"}[*in.Firewall])
+		value := "0"
+		if *in.Firewall {
+			value = "1"
+		}
+		e.SetAttr("firewall", value)
 	}
 	if list := strings.Join(in.Allow, " "); list == "all" {
 		e.RemoveAttr("allow")
@@ -54,7 +58,8 @@ func (in MetricsSetup) edit(doc *xmldoc.Document) error {
 		e.SetAttr("allow", list)
 	}
 	networks, err := config.ParseNetworks(e.Get("allow"))
-	if err == nil && len(in.Allow) > 0 && e.Has("allow") && networks == nil { // It may be an unset shell variable.
+	emptyList := len(in.Allow) > 0 && e.Has("allow") && networks == nil // It may be an unset shell variable.
+	if err == nil && emptyList {
 		err = errors.New(`it is empty; name addresses, or "all"`)
 	}
 	if err != nil {
@@ -111,8 +116,11 @@ func (h Handlers) DisableMetrics(ctx context.Context, in MetricsRemoval) (api.Ch
 		}
 		return nil
 	})
-	if err != nil || in.Check || before.Metrics() == nil {
+	if err != nil {
 		return change, err
+	}
+	if in.Check || before.Metrics() == nil {
+		return change, nil
 	}
 	if _, err := h.await(ctx, before, PortState.closedFault); err != nil {
 		return change, fmt.Errorf("metrics are disabled, but %w", err)
@@ -195,7 +203,9 @@ func (h Handlers) InspectMetrics(ctx context.Context, in PortQuery) (s PortState
 		err = firewall.With(ctx, env, func(c *firewalld.Conn) {
 			for _, t := range firewall.MetricsTraffic(m, firewall.Resolve(ctx, env, firewall.Hosts(conf)...).Own) {
 				_, access := c.Admits(firewalld.Runtime, t)
-				s.Blocked = s.Blocked || access == firewalld.Closed && !c.Bans(t)
+				if !s.Blocked && access == firewalld.Closed {
+					s.Blocked = !c.Bans(t)
+				}
 			}
 		})
 	}

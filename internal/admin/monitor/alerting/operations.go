@@ -1,5 +1,5 @@
-// Package alerting sets up the alerts and the metrics of a cluster, and checks that they work on every member
-// (docs/adr/0181). The daemons send the alerts, and rgmanager serves the metrics.
+// Package alerting sets up the alerts and the metrics of a cluster, and checks that they work on every member. The
+// daemons send the alerts, and rgmanager serves the metrics.
 package alerting
 
 import (

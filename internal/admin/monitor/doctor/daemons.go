@@ -35,9 +35,14 @@ func checkDaemons(f *Facts, r *report) string {
 
 // ownChecks names the check that finds a kind of problem by itself, and then says more about it than "haobox status".
 var ownChecks = map[api.ProblemKind]string{
-	statuspage.KindConfigNotInForce: "config", statuspage.KindConfigsDiffer: "members", statuspage.KindNoSecretKey: "corosync",
-	statuspage.KindFencingBroken: "fencing", statuspage.KindUnguarded: "sbd", statuspage.KindRival: "resources",
-	statuspage.KindQdeviceNotVoting: "qdevice", statuspage.KindSSIMemberAway: "ssi",
+	statuspage.KindConfigNotInForce: "config",
+	statuspage.KindConfigsDiffer:    "members",
+	statuspage.KindNoSecretKey:      "corosync",
+	statuspage.KindFencingBroken:    "fencing",
+	statuspage.KindUnguarded:        "sbd",
+	statuspage.KindRival:            "resources",
+	statuspage.KindQdeviceNotVoting: "qdevice",
+	statuspage.KindSSIMemberAway:    "ssi",
 }
 
 // withProblems adds the problems of "haobox status" to the findings of the checks, so that both commands agree. A
@@ -53,10 +58,11 @@ func withProblems(all []Finding, f *Facts) []Finding {
 		told := slices.ContainsFunc(all, func(o Finding) bool {
 			return o.Check == ownChecks[x.Kind] && o.Verdict == verdict && strings.Contains(o.Text, x.Object)
 		})
+		reported := same >= 0 || told
 		switch {
 		case same >= 0 && verdict == severity.Problem:
 			all[same].Verdict, all[same].Fix = verdict, cmp.Or(all[same].Fix, x.Remedy)
-		case same < 0 && !told && x.Level != api.LevelGood:
+		case !reported && x.Level != api.LevelGood:
 			r.add(verdict, x.Text, x.Remedy)
 		}
 	}

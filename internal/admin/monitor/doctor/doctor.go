@@ -203,11 +203,11 @@ type Disk struct {
 	AtBoot bool
 }
 
-// check is a row of the answer. look reports what it finds, and returns what to say if that is
-// nothing; "" leaves the row out.
+// check is a row of the answer. run reports what it finds, and returns what to say if that is nothing; "" leaves the
+// row out.
 type check struct {
 	name string
-	look func(f *Facts, r *report) string
+	run  func(f *Facts, r *report) string
 }
 
 // checks lists all checks.
@@ -264,7 +264,7 @@ func Judge(f *Facts) []Finding {
 		if unanswered {
 			r.add(severity.Unknown, why, "")
 		} else {
-			fine := row.look(f, r)
+			fine := row.run(f, r)
 			if len(r.all) == 0 && fine != "" {
 				r.add(severity.OK, fine, "")
 			}

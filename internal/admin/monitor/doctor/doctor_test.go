@@ -58,8 +58,10 @@ func healthy(t *testing.T) *Facts {
 	return &Facts{
 		Unanswered: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
 		Conf: parse(t, conf), Running: parse(t, conf),
-		Members: map[string]configapply.Packet{"cnode2": {Version: 4, State: configapply.Quorate, Sum: []byte("same")}},
-		Sum:     []byte("same"), RunningSum: []byte("same"),
+		Members: map[string]configapply.Packet{
+			"cnode2": {Version: 4, State: configapply.Quorate, Sum: []byte("same")},
+		},
+		Sum: []byte("same"), RunningSum: []byte("same"),
 		Status: &cluster.Status{Local: 1, Quorate: true, Total: 3, Needed: 2, Nodes: []cluster.NodeStatus{
 			{Node: cluster.Node{ID: 1, Name: "cnode1"}, State: cluster.NodeMember},
 			{Node: cluster.Node{ID: 2, Name: "cnode2"}, State: cluster.NodeMember}}},

@@ -31,7 +31,9 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	// corosync alone may be Pacemaker's, or an administrator's.
 	_, neverStarted := e.env.FS.Stat(config.RunningPath)
 	member := facts.Status != nil && neverStarted == nil
-	if err == nil && (member || !api.IsNotRunning(facts.RGManager) || !api.IsNotRunning(facts.Fenced)) {
+	daemonsStopped := api.IsNotRunning(facts.RGManager) && api.IsNotRunning(facts.Fenced)
+	inCluster := member || !daemonsStopped
+	if err == nil && inCluster {
 		status.Deepen(ctx, e.env, &facts)
 		page = statuspage.Judge(facts)
 	}
@@ -52,8 +54,9 @@ func (e examiner) silentMembers(ctx context.Context) (faults []string) {
 	defer cancel()
 	members := peer.Client{Env: e.env, Conf: conf}
 	for _, r := range peer.CallMembers(ctx, members, members.Others(ctx), peer.Ping, rpc.None{}) {
-		if r.Err != nil && !errors.Is(r.Err, cluster.ErrNotMember) && !errors.Is(r.Err, localnode.ErrNoSecret) &&
-			!errors.As(r.Err, new(*localnode.ConnectError)) {
+		reportedElsewhere := errors.Is(r.Err, cluster.ErrNotMember) || errors.Is(r.Err, localnode.ErrNoSecret) ||
+			errors.As(r.Err, new(*localnode.ConnectError))
+		if r.Err != nil && !reportedElsewhere {
 			faults = append(faults, fmt.Sprintf("the node API of %s cannot be used: %v", r.Node, r.Err))
 		}
 	}

@@ -1,3 +1,5 @@
+// This file collects the facts that the checks judge. Each method of examiner is the question of one check.
+
 package doctor
 
 import (
@@ -46,8 +48,8 @@ import (
 	netprobe "github.com/haobox/haobox/platform/probe"
 )
 
-// The time limits of the checks, all ours: an answer that takes longer is too slow
-// for a cluster either. haobox(8) has them.
+// These limits of the checks are our choice: an answer that takes longer is too slow for a cluster as well. haobox(8)
+// lists them.
 const (
 	machineLimit   = 15 * time.Second // files and programs of this machine; all questions may share one slow processor
 	corosyncLimit  = 15 * time.Second // corosync of this node
@@ -89,11 +91,11 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	}
 	e.readConfig(ctx, base)
 	base.Guest = machineid.Read(e.env.FS).ZVMGuest()
-	tell := func(checks []string) {
+	sayWaiting := func(checks []string) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
 	login := firstLogin{fenced: api.NewClient(e.env.FS).WithLimit(corosyncLimit), done: make(chan struct{})}
-	f := gather(ctx, base, questions, tell, append([]question{
+	f := gather(ctx, base, questions, sayWaiting, append([]question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
 		{"corosync", machineLimit, e.corosync},
 		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
@@ -194,7 +196,9 @@ func (e examiner) readConfig(ctx context.Context, f *Facts) {
 	f.Conf, f.Rules = config.Decode(doc), localnode.Rules(ctx, e.env, doc, nil)
 	f.OCF = map[resource.OCFAgent]*resource.Rule{}
 	doc.Root.Walk(func(el *xmldoc.Element) {
-		if a, ok := resource.ParseOCFAgent(el.Get("agent")); ok && el.Name == "ocf" && f.OCF[a] == nil {
+		a, ok := resource.ParseOCFAgent(el.Get("agent"))
+		isOCF := ok && el.Name == "ocf"
+		if isOCF && f.OCF[a] == nil {
 			f.OCF[a] = a.Rule(ctx, e.env.FS, e.env.Runner)
 		}
 	})
@@ -212,7 +216,8 @@ func (e examiner) cluster(ctx context.Context, f *Facts) (answer, error) {
 	switch {
 	case errors.Is(err, cluster.ErrNotRunning):
 		text, _ := e.env.FS.ReadFile(corosyncconf.Path) // a missing one is made at the start
-		if f.Conf == nil || !localnode.OnCorosync(e.env) || !corosyncconf.Foreign(text) {
+		hasForeignFile := localnode.OnCorosync(e.env) && corosyncconf.Foreign(text)
+		if f.Conf == nil || !hasForeignFile {
 			return nil, nil
 		}
 		differences := localnode.Compare(ctx, e.env, corosyncconf.IdentityOf(text), f.Conf)
@@ -234,7 +239,7 @@ func (e examiner) cluster(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Status, f.Match = &s, m }, err
 }
 
-// others are the addresses of the other nodes.
+// others returns the addresses of the other nodes.
 func (e examiner) others(ctx context.Context, f *Facts) map[string]netip.Addr {
 	out := map[string]netip.Addr{}
 	var mu sync.Mutex
@@ -242,7 +247,10 @@ func (e examiner) others(ctx context.Context, f *Facts) map[string]netip.Addr {
 	for _, n := range f.Conf.Nodes {
 		all.Go(func() {
 			found, _ := host.Addresses(ctx, e.env.Runner, n.Host()) // names reports it
-			if len(found) == 0 || slices.Contains(f.Local, found[0].Unmap()) || found[0].IsLoopback() {
+			if len(found) == 0 {
+				return
+			}
+			if slices.Contains(f.Local, found[0].Unmap()) || found[0].IsLoopback() {
 				return
 			}
 			mu.Lock()
@@ -264,7 +272,8 @@ func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
 	keys := configapply.KeysOf(e.env, f.Conf)
 	self := configapply.NewPeerState(e.env, localnode.DisplayName(ctx, e.env, f.Conf), f.Conf).Own
 	self.Version = 0
-	p, err := configapply.OpenPeers(0, func() configapply.PeerState { return configapply.PeerState{Keys: keys, Own: self} }, nil)
+	state := func() configapply.PeerState { return configapply.PeerState{Keys: keys, Own: self} }
+	p, err := configapply.OpenPeers(0, state, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -285,7 +294,8 @@ func (e examiner) corosync(ctx context.Context, f *Facts) (answer, error) {
 	var out bytes.Buffer
 	_, err := e.env.Runner.Run(ctx,
 		platform.Cmd{Path: "corosync", Args: []string{"corosync", "-v"}, Stdout: &out, Limit: machineLimit})
-	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, exec.ErrNotFound) {
+	notInstalled := errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound)
+	if err != nil && !notInstalled {
 		return nil, err
 	}
 	version, _, _ := strings.Cut(out.String(), "\n")
@@ -382,7 +392,8 @@ func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
 		for _, r := range nodes.Missing(c, append(ports, firewall.Ports(f.Conf)...)) {
 			i := slices.IndexFunc(closed, func(z Zone) bool { return z.Name == r.Zone })
 			if i < 0 {
-				i, closed = len(closed), append(closed, Zone{Name: r.Zone})
+				i = len(closed)
+				closed = append(closed, Zone{Name: r.Zone})
 			}
 			closed[i].Ports = append(closed[i].Ports, r.Port)
 		}
@@ -586,7 +597,8 @@ func (e examiner) quorumDisk(_ context.Context, f *Facts) (answer, error) {
 // diskLinks asks z/VM which guests have the quorum disk.
 func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 	found, _, err := e.disks(f)
-	if err != nil || len(found) == 0 || found[0].Type != "dasd" || f.Guest == "" {
+	onDASD := err == nil && len(found) > 0 && found[0].Type == "dasd"
+	if !onDASD || f.Guest == "" {
 		return nil, nil // quorumDisk says what is wrong
 	}
 	client, guests, err := zvm.FirstClient(ctx, e.env, f.Conf)
@@ -597,8 +609,8 @@ func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Unlinked = without }, err
 }
 
-// unlinked are the guests that run without a link to the disk that self has at the
-// address of the device bus ("0.0.0200"). One that is off has no links.
+// unlinked returns the guests that run without a link to the disk that self has at the address of the device bus
+// ("0.0.0200"). One that is off has no links.
 func unlinked(
 	ctx context.Context, client *smapi.Client, self, bus string, guests map[string]string,
 ) ([]string, error) {
@@ -669,7 +681,8 @@ func lacksModule(files platform.FS) bool {
 			if err == nil && folder.Name() == "disabled" {
 				return true
 			}
-			known, installed = true, installed || err == nil
+			known = true
+			installed = installed || err == nil
 		}
 	}
 	return known && !installed

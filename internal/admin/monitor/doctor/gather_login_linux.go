@@ -32,7 +32,8 @@ func (l *firstLogin) first(ask asker) asker {
 		l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
 			return api.PasswordRefused(m.Reason())
 		})
-		if !l.refused && (found.Fencing == nil || found.FencingStopped != "") { // It may have given way to a fencing.
+		incomplete := found.Fencing == nil || found.FencingStopped != "" // It may have given way to a fencing.
+		if incomplete && !l.refused {
 			l.refused = l.knownAsRefused(ctx)
 		}
 		return set, err

@@ -73,7 +73,10 @@ func (e examiner) pathTimeouts(ctx context.Context) ([]DiskTimeout, error) {
 func multipathTimeouts(maps string) (all []DiskTimeout) {
 	for line := range strings.Lines(maps) {
 		f := strings.Fields(line)
-		if len(f) < 2 || f[1] == "on" || f[len(f)-1] == "sec" {
+		if len(f) < 2 {
+			continue
+		}
+		if f[1] == "on" || f[len(f)-1] == "sec" {
 			continue
 		}
 		checks, _ := strconv.Atoi(f[1]) // "off" and "-" are 0.

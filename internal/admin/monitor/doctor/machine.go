@@ -1,3 +1,5 @@
+// This file checks the kernel's modules, the fence devices, the agents, the quorum disk and SELinux.
+
 package doctor
 
 import (
@@ -19,7 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
-// resourceSet are the services of cluster.conf, empty without one.
+// resourceSet returns the services of cluster.conf, or an empty set without one.
 func (f *Facts) resourceSet() *resource.Set {
 	if f.Conf == nil {
 		return &resource.Set{}
@@ -167,7 +169,9 @@ func checkFencing(f *Facts, r *report) string {
 			x.key = strings.ReplaceAll(x.key, name, "*")
 		}
 		fix, cause := remedyFor(m)
-		x.why, x.fix, x.key = cmp.Or(x.why, "the agent gave no reason"), fix, cmp.Or(cause, x.key)
+		x.why = cmp.Or(x.why, "the agent gave no reason")
+		x.fix = fix
+		x.key = cmp.Or(cause, x.key)
 		faults = append(faults, x)
 	}
 	for i, x := range faults {
@@ -176,7 +180,8 @@ func checkFencing(f *Facts, r *report) string {
 			return o.nodes != nil && o.method == x.method && o.key == x.key &&
 				slices.Equal(f.devices(o.nodes[0]), f.devices(x.nodes[0]))
 		}); same >= 0 {
-			faults[same].nodes, x.nodes = append(faults[same].nodes, x.nodes...), nil
+			faults[same].nodes = append(faults[same].nodes, x.nodes...)
+			x.nodes = nil
 		}
 	}
 	for _, x := range faults {
@@ -201,7 +206,7 @@ func checkFencing(f *Facts, r *report) string {
 		phrase.Count(tested-skipped, "method"))
 }
 
-// devices are the names of a node's fence devices.
+// devices returns the names of a node's fence devices.
 func (f *Facts) devices(node string) (out []string) {
 	for _, d := range f.Conf.Node(node).Devices() {
 		out = append(out, d.Name)
@@ -209,7 +214,7 @@ func (f *Facts) devices(node string) (out []string) {
 	return out
 }
 
-// plugs are the names of a node at its fence devices, as agents write them.
+// plugs returns the names of a node at its fence devices, as agents write them.
 func (f *Facts) plugs(node string) []string {
 	out := []string{}
 	for _, d := range f.Conf.Node(node).Devices() {
@@ -228,7 +233,7 @@ type Need struct {
 	Fix string
 }
 
-// Needs are the agents and scripts that services need on every node.
+// Needs returns the agents and scripts that services need on every node.
 func Needs(set *resource.Set) (out []Need) {
 	for _, res := range set.Resources {
 		file, fix := "", "install it on every node that may run the service"
@@ -254,7 +259,7 @@ func Needs(set *resource.Set) (out []Need) {
 	return out
 }
 
-// wantedFiles are the files whose existence Facts.Files must tell.
+// wantedFiles returns the files whose existence Facts.Files must tell.
 func (f *Facts) wantedFiles() (out []string) {
 	for _, n := range Needs(f.resourceSet()) {
 		out = append(out, n.File)
@@ -408,7 +413,8 @@ func checkSELinux(f *Facts, r *report) string {
 			"install the package haobox-selinux")
 	}
 	parts := strings.Split(f.Label, ":")
-	if len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t") {
+	wrongType := len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t")
+	if wrongType {
 		r.addSafe(v, fmt.Sprintf("SELinux prevents systemd from starting %s: it has the type %s", f.Program, parts[2]),
 			"restorecon -F -v "+shell.Word(f.Program))
 	}

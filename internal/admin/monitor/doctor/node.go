@@ -1,3 +1,5 @@
+// This file checks a node's configuration, its corosync, its names and ports, and its clock.
+
 package doctor
 
 import (
@@ -38,10 +40,11 @@ func checkConfig(f *Facts, r *report) string {
 	stops := result.FirstFatal()
 	for _, i := range result.Issues {
 		text := fmt.Sprintf("line %d: %s", i.Pos.Line, i.Message())
+		fatal := stops != nil && i.Pos == stops.Pos && i.Text == stops.Text
 		switch {
 		case i.Severity == severity.Warning:
 			r.add(severity.Warning, text, "")
-		case stops != nil && i.Pos == stops.Pos && i.Text == stops.Text:
+		case fatal:
 			r.add(severity.Problem, text+": this prevents all nodes from joining the cluster", "correct "+f.File)
 		default:
 			r.add(severity.Problem, text, "correct "+f.File)
@@ -180,6 +183,8 @@ func checkNames(f *Facts, r *report) string {
 			continue
 		}
 		all := f.Names[name]
+		isSelf := found && name == f.Conf.Node(self).Host()
+		names := localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}
 		switch {
 		case len(all) == 0:
 			missing = append(missing, name)
@@ -187,21 +192,23 @@ func checkNames(f *Facts, r *report) string {
 			r.add(severity.Problem,
 				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
 					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
-		case found && name == f.Conf.Node(self).Host() &&
-			!localnode.Resolves(name,
-				localnode.Names{Local: f.Local, Lookup: func(string) []netip.Addr { return all }}):
+		case isSelf && !localnode.Resolves(name, names):
 			r.add(severity.Problem,
 				fmt.Sprintf("%s is this node, but its address, %v, does not belong to this machine",
 					name, all[0]), hosts)
 		}
 		for _, a := range all {
-			if other := owner[a]; other != "" && other != name && !a.IsLoopback() {
+			other := owner[a]
+			shared := other != "" && other != name
+			if shared && !a.IsLoopback() {
 				r.add(severity.Problem, fmt.Sprintf("%s and %s have the same address, %v", other, name, a), hosts)
 			}
 			owner[a] = name
 			for _, back := range f.Reverse[a] {
 				back = strings.TrimSuffix(back, ".")
-				if n := f.Conf.Node(back); n != nil && n.Host() != name && !a.IsLoopback() {
+				n := f.Conf.Node(back)
+				namesOtherNode := n != nil && n.Host() != name
+				if namesOtherNode && !a.IsLoopback() {
 					r.add(severity.Warning,
 						fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hosts)
 				}

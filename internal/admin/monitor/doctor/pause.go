@@ -17,7 +17,8 @@ type DiskTimeout struct {
 	Fix string
 }
 
-// checkStoragePause checks that the layers below the cluster outlast max_pause too (docs/adr/0130).
+// checkStoragePause checks that the layers below the cluster outlast max_pause too. If one gives up earlier, the
+// services get I/O errors during a pause that the cluster was told to sit out.
 func checkStoragePause(f *Facts, r *report) string {
 	if f.Conf == nil || f.Conf.Storage.MaxPause == 0 {
 		return ""

@@ -74,7 +74,8 @@ func onlineAtBoot(bus, text string) bool {
 			continue
 		}
 		for _, m := range deviceRange.FindAllStringSubmatch(line, -1) {
-			if m[1] == bus || m[2] != "" && m[1] <= bus && bus <= m[2] {
+			inRange := m[2] != "" && m[1] <= bus && bus <= m[2]
+			if m[1] == bus || inRange {
 				return true
 			}
 		}

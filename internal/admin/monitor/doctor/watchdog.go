@@ -18,6 +18,12 @@ type Watchdog struct {
 	Min, Max time.Duration
 }
 
+// supports reports whether a timeout is within the limits that the kernel names.
+func (w *Watchdog) supports(timeout time.Duration) bool {
+	tooLong := w.Max > 0 && timeout > w.Max
+	return timeout >= w.Min && !tooLong
+}
+
 // watchdogPath is the watchdog of cluster.conf, or else the first one of the machine.
 func (f *Facts) watchdogPath() string {
 	const first = "/dev/watchdog"
@@ -41,11 +47,13 @@ func checkWatchdog(f *Facts, r *report) string {
 	wayOut := "put \"options " + module +
 		" nowayout=0\" (or the name of its module) into /etc/modprobe.d/watchdog.conf, and reboot"
 	const fix = "use a hardware watchdog (diag288_wdt on IBM Z, i6300esb under KVM), and name it in quorumd"
+	fencingLacksDevice := q.Fencing && w == nil
+	fencingHasSoftdog := q.Fencing && w != nil && w.Software
 	switch {
-	case q.Fencing && w == nil && module == "softdog":
+	case fencingLacksDevice && module == "softdog":
 		r.add(severity.Problem, "there is no "+path+
 			", so qdiskd does not start and fence_qdisk cannot fence this node", fix)
-	case q.Fencing && w != nil && w.Software:
+	case fencingHasSoftdog:
 		r.add(severity.Problem, path+" is softdog, which hangs with the kernel, so fence_qdisk cannot fence this node",
 			fix)
 	case w == nil && q.Watchdog == "":
@@ -63,7 +71,7 @@ func checkWatchdog(f *Facts, r *report) string {
 			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node at a time", path))
 	case q.Watchdog == "":
 		return path + " exists, but cluster.conf does not use it"
-	case q.WatchdogTimeout < w.Min || w.Max > 0 && q.WatchdogTimeout > w.Max:
+	case !w.supports(q.WatchdogTimeout):
 		r.add(severity.Warning,
 			fmt.Sprintf("%s supports timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
 				path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()),

@@ -62,14 +62,19 @@ func (r *Report) Trim(most int) {
 func (r *Report) Select(q Query) {
 	s := newSearch(q, config.NewRedactor())
 	r.Lines = slices.DeleteFunc(r.Lines, func(l Line) bool {
-		return l.Time.Before(q.Since) || !s.finds(l, "") || q.Tags != nil && !slices.ContainsFunc(q.Tags, l.HasTag)
+		if l.Time.Before(q.Since) || !s.finds(l, "") {
+			return true
+		}
+		return q.Tags != nil && !slices.ContainsFunc(q.Tags, l.HasTag)
 	})
 }
 
 // add takes the lines of another report, and what it says about them.
 func (r *Report) add(other Report) {
-	r.Lines, r.CutAt = append(r.Lines, other.Lines...), later(r.CutAt, other.CutAt)
-	r.Missing, r.Warnings = append(r.Missing, other.Missing...), append(r.Warnings, other.Warnings...)
+	r.Lines = append(r.Lines, other.Lines...)
+	r.CutAt = later(r.CutAt, other.CutAt)
+	r.Missing = append(r.Missing, other.Missing...)
+	r.Warnings = append(r.Warnings, other.Warnings...)
 }
 
 // Follower asks again and again, and returns each line once.
@@ -138,7 +143,8 @@ func (f *Follower) unseen(lines []Line) (fresh []Line) {
 		k := lineKey{l.Time.Unix(), l.Node, l.Program, l.Text}
 		count[k]++
 		if count[k] > f.shown[k] {
-			fresh, f.shown[k] = append(fresh, l), count[k]
+			fresh = append(fresh, l)
+			f.shown[k] = count[k]
 		}
 	}
 	return fresh

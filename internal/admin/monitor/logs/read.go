@@ -1,5 +1,5 @@
 // Package logs reads what the cluster's programs have logged on a node, and merges the lines of all nodes. ricci and
-// "haobox logs" use it (docs/adr/0128).
+// "haobox logs" use it.
 package logs
 
 import (
@@ -154,14 +154,20 @@ func newSearch(q Query, redactor *config.Redactor) *search {
 // finds reports whether a line is wanted. service is its field of that name in the journal, or "". A password is not
 // among the words of a line, or the answer would tell whether a guess is right.
 func (q *search) finds(l Line, service string) bool {
-	if !q.Until.IsZero() && l.Time.After(q.Until) || q.Service != "" && !q.service.MatchString(service+" "+l.Text) {
+	if !q.Until.IsZero() && l.Time.After(q.Until) {
 		return false
+	}
+	if q.Service != "" && !q.service.MatchString(service+" "+l.Text) {
+		return false
+	}
+	if len(q.words) == 0 {
+		return true
 	}
 	in := func(text string) bool {
 		text = strings.ToLower(l.Program + " " + text)
 		return !slices.ContainsFunc(q.words, func(w string) bool { return !strings.Contains(text, w) })
 	}
-	return len(q.words) == 0 || in(l.Text) && in(q.redactor.Text(l.Text))
+	return in(l.Text) && in(q.redactor.Text(l.Text))
 }
 
 // excerpt has the newest lines of a source, newest first.
@@ -218,14 +224,15 @@ func Read(ctx context.Context, env platform.Env, query Query) (log Log, err erro
 		slices.Reverse(x.lines)
 		log.Lines = append(log.Lines, x.lines...)
 		if x.full {
-			log.Full, log.Complete = append(log.Full, s.String()), later(log.Complete, x.lines[0].Time)
+			log.Full = append(log.Full, s.String())
+			log.Complete = later(log.Complete, x.lines[0].Time)
 		} else if x.unread {
 			log.Unread = append(log.Unread, s.String())
 		}
 	}
 	slices.SortStableFunc(log.Lines, byTime)
 	for i, l := range log.Lines {
-		log.Lines[i].Text = redactor.Text(l.Text) // Who asks does not know the named secrets.
+		log.Lines[i].Text = redactor.Text(l.Text) // The caller does not know the named secrets, and cannot hide them.
 	}
 	log.JournalError = cmp.Or(errs...)
 	return log, nil
@@ -311,7 +318,10 @@ func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 			Unit    string      `json:"_SYSTEMD_UNIT"`
 			Service string      `json:"SERVICE"`
 		}
-		if json.Unmarshal(text, &j) != nil || j.Time < q.Since.UnixMicro() || !s.has(j.Program, j.Unit) {
+		if json.Unmarshal(text, &j) != nil {
+			return true
+		}
+		if j.Time < q.Since.UnixMicro() || !s.has(j.Program, j.Unit) {
 			return true
 		}
 		x.seen++
@@ -352,9 +362,11 @@ func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 // withFile adds the lines that only the daemon's file has. Any user can make journald forget
 // old lines, and a busy server makes it drop those of rgmanager. Only root writes the files.
 func (q *search) withFile(journal excerpt, s source) excerpt {
+	if s.unit == "" || s.unit == "haobox-ricci.service" { // ricci's file is the worker's.
+		return journal
+	}
 	ours := strings.HasPrefix(s.unit, "haobox-")
-	// ricci's file is the worker's. The files of other programs have other words than the journal.
-	if s.unit == "" || s.unit == "haobox-ricci.service" || !ours && journal.seen > 0 {
+	if !ours && journal.seen > 0 { // The files of other programs have other words than the journal.
 		return journal
 	}
 	file, twins := q.logFile(s.program), map[string]int{}
@@ -401,7 +413,8 @@ func (q *search) logFile(program string) (x excerpt) {
 		if at.After(q.now.AddDate(0, 0, 1)) {
 			at = at.AddDate(-1, 0, 0)
 		}
-		if err != nil || longer && start < 0 { // the first line is not whole
+		cutOff := longer && start < 0 // The first line is not whole.
+		if err != nil || cutOff {
 			continue
 		}
 		l := Line{Time: at, Program: program, Text: tidy(strings.TrimPrefix(line[end:], " "+program+" "))}

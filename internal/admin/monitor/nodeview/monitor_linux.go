@@ -172,8 +172,10 @@ func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Confi
 		s.ConfigVersion = conf.Version
 	}
 	// The embedded engine also answers a node that has left.
-	if st := facts.Status; !localnode.OnCorosync(m.env) && st != nil &&
-		!slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.ID == st.Local && n.Online }) {
+	st := facts.Status
+	isLocalMember := func(n api.Node) bool { return n.ID == st.Local && n.Online }
+	hasLeft := st != nil && !slices.ContainsFunc(st.Nodes, isLocalMember)
+	if hasLeft && !localnode.OnCorosync(m.env) {
 		facts.Status, facts.Engine = nil, errors.New("this node is not a member of the cluster")
 	}
 	if facts.Status != nil && m.running.conf != nil {
@@ -213,7 +215,9 @@ func (m *monitor) next(ctx context.Context, known string) (*sample, error) {
 	}
 	for {
 		s := m.current()
-		if s.status != nil && s.tag != known && (known != "" || !s.beganAt.Before(asked)) {
+		isNews := s.status != nil && s.tag != known
+		freshEnough := known != "" || !s.beganAt.Before(asked)
+		if isNews && freshEnough {
 			return s, nil
 		}
 		recheck, stop := m.env.Clock.After(recheckPause)

@@ -1,5 +1,4 @@
-// Package snmp gives the cluster's status and alerts to snmpd, as the objects of packaging/HAOBOX-MIB.txt
-// (docs/adr/0097).
+// Package snmp gives the cluster's status and alerts to snmpd, as the objects of packaging/HAOBOX-MIB.txt.
 package snmp
 
 import (
@@ -161,7 +160,9 @@ func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) 
 		row := []agentx.Value{number(0), text("Participating in cluster")}
 		offline := func(x api.Problem) bool { return x.Kind == statuspage.KindNodeOffline && x.Object == n.Name }
 		if slices.ContainsFunc(p.Problems, offline) { // also if it is off, and corosync has yet to notice
-			row, out, bits = []agentx.Value{number(2), text("Not running")}, append(out, n.Name), nodesUnavailable
+			row = []agentx.Value{number(2), text("Not running")}
+			out = append(out, n.Name)
+			bits = nodesUnavailable
 		} else {
 			in = append(in, n.Name)
 		}
@@ -175,13 +176,18 @@ func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) 
 }
 
 // services adds the services, and returns which of them each node runs.
-func (t *tree) services(p *statuspage.Page, st *api.Status, conf *config.Config) (hosted map[string][]string, bits int) {
+func (t *tree) services(
+	p *statuspage.Page, st *api.Status, conf *config.Config,
+) (hosted map[string][]string, bits int) {
 	hosted = map[string][]string{}
 	modes, waits := startModes(conf), map[string]api.Obstacle{}
 	for _, s := range st.Services {
-		// Of copies, a started one that waits for nothing decides.
+		// For a clone, a started instance that waits for nothing decides.
 		name := strings.TrimPrefix(s.ConfiguredName(), "service:")
-		if wait, seen := waits[name]; s.InstanceOf == "" || s.State == api.ServiceStarted && (!seen || wait != "") {
+		wait, seen := waits[name]
+		undecided := !seen || wait != ""
+		instanceDecides := s.State == api.ServiceStarted && undecided
+		if s.InstanceOf == "" || instanceDecides {
 			waits[name] = s.Wait.For
 		}
 	}

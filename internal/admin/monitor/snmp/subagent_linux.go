@@ -15,7 +15,7 @@ import (
 // Socket is where snmpd waits for subagents, unless its agentXSocket says otherwise (RFC 2741, 8.2.1).
 const Socket = "/var/agentx/master"
 
-// The times are all ours.
+// These times are our choice.
 const (
 	// questionLimit bounds a question to one daemon, and lookLimit all of them together. net-snmp's clients give up
 	// after 6 s.
@@ -38,7 +38,7 @@ func Serve(ctx context.Context, env platform.Env, socket string) {
 	var keptAt time.Time
 	view := func() []agentx.Variable {
 		if kept == nil || env.Clock.Now().Sub(keptAt) > keepFor {
-			kept = look(ctx, env)
+			kept = readObjects(ctx, env)
 			keptAt = env.Clock.Now()
 		}
 		return kept
@@ -61,7 +61,7 @@ func Serve(ctx context.Context, env platform.Env, socket string) {
 	}
 }
 
-func look(ctx context.Context, env platform.Env) []agentx.Variable {
+func readObjects(ctx context.Context, env platform.Env) []agentx.Variable {
 	ctx, cancel := context.WithTimeout(ctx, lookLimit)
 	defer cancel()
 	f, err := status.Facts(ctx, env, questionLimit)

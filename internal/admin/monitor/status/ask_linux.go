@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// Ask asks; limit bounds each question. The error is a configuration that cannot be
-// read.
+// Ask gets the status from rgmanager, or else from the cluster engine. limit bounds each question. The error means
+// that the configuration cannot be read.
 func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.NodeStatus, err error) {
 	a.Status, a.RGManager = api.NewClient(env.FS).WithLimit(limit).Status(ctx)
 	if a.RGManager == nil {

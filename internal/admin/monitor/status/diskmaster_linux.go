@@ -15,7 +15,8 @@ import (
 // on without those nodes. It reads the disk itself, so it needs no daemon. A disk that cannot be read shows no master.
 func RefuseDiskMaster(ctx context.Context, env platform.Env, nodes ...string) error {
 	conf, _ := localnode.RunningConfig(env) // The command itself reports a fault of cluster.conf.
-	if conf == nil || conf.Quorumd == nil || len(nodes) == 0 {
+	hasDisk := conf != nil && conf.Quorumd != nil
+	if !hasDisk || len(nodes) == 0 {
 		return nil
 	}
 	var ids []int

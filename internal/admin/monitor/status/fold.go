@@ -77,7 +77,8 @@ func foldBy[K comparable](all []Entry, pause time.Duration, join func([]Entry) (
 			open[k] = &series{}
 		}
 		of[i] = open[k]
-		of[i].entries, of[i].last = append(of[i].entries, e), i
+		of[i].entries = append(of[i].entries, e)
+		of[i].last = i
 	}
 	joined := map[*series]bool{}
 	for i, e := range slices.Backward(all) {

@@ -39,7 +39,8 @@ func TestTimeline_AfterRestart(t *testing.T) {
 	past := []api.Event{
 		{Time: at(1), Kind: api.EventJoined, Node: "a"}, {Time: at(2), Kind: api.EventJoined, Node: "a"},
 		{Time: at(10), Kind: api.EventConfigured, Version: 7, By: "ann", Node: "a", Detail: "haobox config apply"},
-		{Time: at(30), Kind: api.EventMaintenanceOn, By: "bob: new switch"}, {Time: at(40), Kind: api.EventMaintenanceOff},
+		{Time: at(30), Kind: api.EventMaintenanceOn, By: "bob: new switch"},
+		{Time: at(40), Kind: api.EventMaintenanceOff},
 		{Time: at(50), Kind: api.EventQuorumLost, Node: "a", Detail: "a"},
 		{Time: at(60), Kind: api.EventQuorumRegained, Node: "a"},
 	}

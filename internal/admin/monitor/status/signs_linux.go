@@ -1,3 +1,6 @@
+// This file searches for signs that missing nodes are alive. A person who goes on without a node that is only cut off
+// would start its services a second time.
+
 package status
 
 import (
@@ -18,8 +21,6 @@ import (
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/probe"
 )
-
-// This file searches for signs that missing nodes are alive (docs/adr/0165).
 
 // These limits are ours.
 const (
@@ -108,8 +109,9 @@ type searcher struct {
 func (s searcher) inRing(context.Context) (signs []statuspage.Sign) {
 	for _, name := range s.nodes {
 		if n := s.status.Node(name); n != nil && n.Online {
-			signs = append(signs,
-				statuspage.Sign{Node: name, Liveness: statuspage.Active, Text: name + " is a member of corosync's ring"})
+			signs = append(signs, statuspage.Sign{
+				Node: name, Liveness: statuspage.Active, Text: name + " is a member of corosync's ring",
+			})
 		}
 	}
 	return signs
@@ -172,15 +174,18 @@ func (s searcher) targets() (all []target) {
 		}
 	}
 	// Any service is elsewhere if no other member can have it. The last known owner may have changed since.
-	anywhere := !s.status.Quorate || len(owners) == 0 && countMembers(s.status) == 1
+	aloneWithoutStatus := len(owners) == 0 && countMembers(s.status) == 1
+	anywhere := !s.status.Quorate || aloneWithoutStatus
 	for _, a := range s.conf.ServiceAddresses() {
 		sign := statuspage.Sign{
-			Liveness: statuspage.Active, Text: "the address " + a.Addr.String() + " of " + Short(a.Service) + " answers",
+			Liveness: statuspage.Active,
+			Text:     "the address " + a.Addr.String() + " of " + Short(a.Service) + " answers",
 		}
 		if !anywhere {
 			sign.Node = owners[a.Service]
 		}
-		if (anywhere || slices.Contains(s.nodes, sign.Node)) && len(all) < maxServiceAddresses {
+		mayBeThere := anywhere || slices.Contains(s.nodes, sign.Node)
+		if mayBeThere && len(all) < maxServiceAddresses {
 			all = append(all, target{a.Addr.String(), sign})
 		}
 	}
@@ -189,8 +194,10 @@ func (s searcher) targets() (all []target) {
 			continue
 		}
 		for _, link := range n.Names() {
-			all = append(all, target{link,
-				statuspage.Sign{Node: n.Name, Liveness: statuspage.Answering, Text: n.Name + " answers on the network"}})
+			sign := statuspage.Sign{
+				Node: n.Name, Liveness: statuspage.Answering, Text: n.Name + " answers on the network",
+			}
+			all = append(all, target{link, sign})
 		}
 	}
 	return all

@@ -58,16 +58,26 @@ type Disk struct {
 // Among equals, the node that booted first has seen the most.
 func Best(all []*Status) (best *Status) {
 	for _, s := range all {
-		if s != nil &&
-			(best == nil ||
-				cmp.Or(compareBool(s.Quorate, best.Quorate), compareBool(s.Member, best.Member),
-					cmp.Compare(s.Ring, best.Ring),
-					compareBool(s.Complete, best.Complete), cmp.Compare(s.ConfigVersion, best.ConfigVersion),
-					best.Booted.Compare(s.Booted)) > 0) {
+		if s == nil {
+			continue
+		}
+		if best == nil || compareCredibility(s, best) > 0 {
 			best = s
 		}
 	}
 	return best
+}
+
+// compareCredibility is positive if a deserves more belief than b.
+func compareCredibility(a, b *Status) int {
+	return cmp.Or(
+		compareBool(a.Quorate, b.Quorate),
+		compareBool(a.Member, b.Member),
+		cmp.Compare(a.Ring, b.Ring),
+		compareBool(a.Complete, b.Complete),
+		cmp.Compare(a.ConfigVersion, b.ConfigVersion),
+		b.Booted.Compare(a.Booted),
+	)
 }
 
 // compareBool compares as cmp.Compare does, with true above false.

@@ -1,3 +1,5 @@
+// This file makes the timeline that luci shows, from the daemons' histories and from what this node has observed.
+
 package status
 
 import (
@@ -69,7 +71,8 @@ func Newest(marks []Mark) (newest []Mark) {
 		if e.Service != "" {
 			services++
 		}
-		if len(newest) < MaxMarks && (e.Service == "" || services <= maxServiceMarks) {
+		withinQuota := e.Service == "" || services <= maxServiceMarks
+		if withinQuota && len(newest) < MaxMarks {
 			newest = append(newest, e)
 		}
 	}
@@ -110,8 +113,12 @@ func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) [
 		if s.Health.State != old.Health.State {
 			marks = withHealth(marks, at, s)
 		}
-		if s.State != api.ServiceStarted.String() && s.State != api.ServiceDisabled.String() || s.Since.IsZero() ||
-			s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since) {
+		settled := s.State == api.ServiceStarted.String() || s.State == api.ServiceDisabled.String()
+		if !settled || s.Since.IsZero() {
+			continue
+		}
+		unchanged := s.State == old.State && s.Node == old.Node && s.Since.Equal(old.Since)
+		if unchanged {
 			continue
 		}
 		e := serviceMark(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
@@ -130,7 +137,8 @@ func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) [
 func withHealth(marks []Mark, at time.Time, s statuspage.ServiceRow) []Mark {
 	var last Mark
 	for _, e := range marks {
-		if e.Service == s.Name && (e.Kind == Unhealthy || e.Kind == Healthy) {
+		aboutHealth := e.Kind == Unhealthy || e.Kind == Healthy
+		if aboutHealth && e.Service == s.Name {
 			last = e
 		}
 	}
@@ -154,7 +162,10 @@ func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks 
 			return o.Name == n.Name && o.State == "online"
 		})
 		online := n.State == "online"
-		if online == before || !was.Member && !n.Local { // the others were there first
+		if online == before {
+			continue
+		}
+		if !was.Member && !n.Local { // This node has just joined, and the others were there first.
 			continue
 		}
 		if online {
@@ -163,10 +174,11 @@ func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks 
 			marks = append(marks, departureMark(at, n, conf))
 		}
 	}
+	lackedQuorum := was.Member && !was.Quorate
 	switch {
 	case was.Quorate && !is.Quorate:
 		marks = append(marks, quorumMark(at, is.Node, false, votes))
-	case was.Member && !was.Quorate && is.Quorate:
+	case lackedQuorum && is.Quorate:
 		marks = append(marks, quorumMark(at, is.Node, true, votes))
 	}
 	return marks
@@ -325,7 +337,10 @@ func unobservedEnd(d api.Decision, later []api.Decision, observed []Mark) string
 		api.ServiceStarting.String(): api.ServiceStarted, api.ServiceStopping.String(): api.ServiceDisabled,
 	}[d.To]
 	next := slices.IndexFunc(later, func(l api.Decision) bool { return l.Service == d.Service })
-	if end == 0 || d.From == d.To || next < 0 || later[next].From != end.String() {
+	if end == 0 || d.From == d.To {
+		return ""
+	}
+	if next < 0 || later[next].From != end.String() {
 		return ""
 	}
 	if slices.ContainsFunc(observed, func(o Mark) bool {
@@ -340,10 +355,15 @@ func unobservedEnd(d api.Decision, later []api.Decision, observed []Mark) string
 // isTransient reports whether a service was stopped only for a moment: between the
 // fencing and the next start, or while the nodes of a cluster start.
 func isTransient(d api.Decision, later []api.Decision) bool {
-	return d.To == api.ServiceStopped.String() && (d.From == d.To || d.Cause == d.Why) &&
-		slices.ContainsFunc(later, func(l api.Decision) bool {
-			return l.Service == d.Service && l.Time.Sub(d.Time) < lag
-		})
+	if d.To != api.ServiceStopped.String() {
+		return false
+	}
+	if d.From != d.To && d.Cause != d.Why {
+		return false
+	}
+	return slices.ContainsFunc(later, func(l api.Decision) bool {
+		return l.Service == d.Service && l.Time.Sub(d.Time) < lag
+	})
 }
 
 // plausibleTime keeps a decision after the one before it, after the loss that it waits
@@ -355,8 +375,11 @@ func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time
 	}
 	for _, n := range nodes {
 		awaited := e.Kind == Waiting && n.Kind == Lost && n.Node == e.Node
-		caused := n.Kind == Joined && (cause == api.ValidatedCause(n.Node) || cause == "node "+n.Node+" joined")
-		if (awaited || caused) && n.Time.After(at) && n.Time.Sub(at) < lag {
+		namesJoin := cause == api.ValidatedCause(n.Node) || cause == "node "+n.Node+" joined"
+		caused := n.Kind == Joined && namesJoin
+		comesFirst := awaited || caused
+		noticedLate := n.Time.After(at) && n.Time.Sub(at) < lag
+		if comesFirst && noticedLate {
 			at = n.Time
 		}
 	}
@@ -375,7 +398,8 @@ func withReasons(marks []Mark) []Mark {
 		before := cmp.Or(last[e.Service],
 			&Mark{Why: "the reason is no longer in rgmanager's history"})
 		if e.Service != "" && e.Why == "" {
-			if e.Kind == before.Kind && (e.Node == before.Node || e.Node == "") {
+			sameNode := e.Node == before.Node || e.Node == ""
+			if sameNode && e.Kind == before.Kind {
 				e.Kind = ""
 				continue
 			}
@@ -395,7 +419,9 @@ func withReasons(marks []Mark) []Mark {
 // may have noticed it after fenced did, or may not have been running.
 func withLoss(marks []Mark, op api.FenceOp, after time.Time, conf *config.Config) []Mark {
 	for i, e := range marks {
-		if e.Kind == Lost && e.Node == op.Name && e.Time.After(after) && e.Time.Before(op.End.Add(lag)) {
+		isLoss := e.Kind == Lost && e.Node == op.Name
+		inTime := e.Time.After(after) && e.Time.Before(op.End.Add(lag))
+		if isLoss && inTime {
 			if e.Time.After(op.Start) {
 				marks[i].Time = op.Start
 			}

@@ -130,8 +130,10 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	if err == nil {
 		nodes, err = fenced.Client.FenceNodes(ctx)
 	}
+	mayBeNode := configured || conf == nil
+	noHistory := err != nil && events == nil
 	switch {
-	case err != nil && events == nil && (configured || conf == nil):
+	case noHistory && mayBeNode:
 		return nil, fmt.Errorf("ask fenced: %w", err)
 	case err != nil:
 		story.Notes = append(story.Notes, fmt.Sprintf("Other nodes may know more than this one has saved: %v", err))
