@@ -147,7 +147,10 @@ func (s snapshot) joined(node string) error {
 // needs reports whether a service is down only because nodes are on standby, and this is one of them.
 func (s snapshot) needs(r *Roll, node string) bool {
 	n := s.st.Node(node)
-	return n != nil && n.Standby && n.RGManager && slices.ContainsFunc(s.st.Services, func(g api.Service) bool {
+	if n == nil || !n.RGManager {
+		return false
+	}
+	return n.Standby && slices.ContainsFunc(s.st.Services, func(g api.Service) bool {
 		return g.InstanceOf == "" && g.Wait.For == api.WaitForStandby && !s.excused(r, g.Name)
 	})
 }

@@ -218,7 +218,10 @@ func (s snapshot) lastFailures() map[string]time.Time {
 // updated reports whether the command or the reboot has begun on a node.
 func updated(r *Roll, node string) bool {
 	n := r.Node(node)
-	return n != nil && n.Step != StepPending && n.Step != StepDrain
+	if n == nil {
+		return false
+	}
+	return n.Step != StepPending && n.Step != StepDrain
 }
 
 // mustLeave reports whether a service should leave its node if it has failed: that node is updated, or the service has

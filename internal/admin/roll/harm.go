@@ -151,7 +151,10 @@ func (s snapshot) stopped(r *Roll, drain whatif.Answer) (names []string) {
 // excused reports whether a service is expected to be down now.
 func (s snapshot) excused(r *Roll, service string) bool {
 	n := r.Current()
-	return n != nil && n.Standby && slices.Contains(n.Stops, s.configuredName(service))
+	if n == nil {
+		return false
+	}
+	return n.Standby && slices.Contains(n.Stops, s.configuredName(service))
 }
 
 // stalled returns an error about a service that the roll waits for, if no node may run it and nothing is under way

@@ -268,7 +268,10 @@ func (m machine) findProgram(name string) string {
 	}
 	for _, file := range candidates {
 		info, err := m.env.FS.Stat(file)
-		executable := err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
+		if err != nil {
+			continue
+		}
+		executable := info.Mode().IsRegular() && info.Mode()&0o111 != 0
 		if executable {
 			return m.env.FS.Path(file)
 		}

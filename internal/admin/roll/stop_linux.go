@@ -87,12 +87,15 @@ func (l *leader) windDown(ctx context.Context, fault error) {
 
 // beyondHelp reports whether a service is still failing some time after the last move, and no other one is starting.
 func (l *leader) beyondHelp(s snapshot) bool {
+	if len(l.found.failing) == 0 {
+		return false
+	}
+	waitedEnough := l.env.Clock.Now().Sub(l.lastMove) > defaultPatience.rejected
 	failed := l.roll.Failed
 	undecided := func(g api.Service) bool {
 		return g.Owner != 0 && !serves(&g) && !slices.Contains(failed, g.Name)
 	}
-	return len(l.found.failing) > 0 && l.env.Clock.Now().Sub(l.lastMove) > defaultPatience.rejected &&
-		!slices.ContainsFunc(s.st.Services, undecided)
+	return waitedEnough && !slices.ContainsFunc(s.st.Services, undecided)
 }
 
 // sayOutcome says in what state windDown leaves the cluster. err is the end of its wait.

@@ -118,8 +118,10 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 		return out, err
 	}
 	s := st.Summary(st.FullName(in.Service))
-	runsApplication := s != nil && s.Up() && s.Application
-	if !runsApplication {
+	if s == nil || !s.Up() {
+		return out, nil
+	}
+	if !s.Application {
 		return out, nil
 	}
 	if s.Health.Check != "" || len(s.Health.Ports) == 0 {

@@ -161,8 +161,10 @@ func (o Operator) Undecided(ctx context.Context) error {
 
 // moving reports whether the cluster is stopping or starting a service.
 func moving(s api.Service) bool {
-	return s.State != api.ServiceStarted && s.Busy() != "" &&
-		!slices.Contains([]api.Obstacle{api.WaitForOwner, api.WaitForNode, api.WaitForQuorum}, s.Wait.For)
+	if s.State == api.ServiceStarted || s.Busy() == "" {
+		return false
+	}
+	return !slices.Contains([]api.Obstacle{api.WaitForOwner, api.WaitForNode, api.WaitForQuorum}, s.Wait.For)
 }
 
 // AwaitMoves waits for the moves that maintenance mode lets finish. It fails if one of them leaves its service down.

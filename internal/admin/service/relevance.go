@@ -30,7 +30,10 @@ func (x Setting) Relevance(line, service string) int {
 	}
 	words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(` "',;=<>()`, r) })
 	has := func(value string) bool {
-		return value != "" && value != service && slices.ContainsFunc(words, func(w string) bool {
+		if value == "" || value == service {
+			return false
+		}
+		return slices.ContainsFunc(words, func(w string) bool {
 			return strings.TrimSuffix(strings.TrimRight(w, ".:"), ".service") == value
 		})
 	}

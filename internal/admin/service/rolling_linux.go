@@ -175,7 +175,10 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 
 func (r rollingRestart) ready(st *api.Status) bool {
 	role := st.Service(r.role)
-	promoted := role != nil && role.State == api.ServiceStarted && role.Replication != nil
+	if role == nil {
+		return false
+	}
+	promoted := role.State == api.ServiceStarted && role.Replication != nil
 	if !promoted {
 		return false
 	}

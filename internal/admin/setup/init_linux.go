@@ -116,9 +116,12 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 	wanted := append([]config.Arg{{Name: "agent", Value: p.Agent}, {Name: "plug", Value: p.Guest}}, p.FenceArgs...)
 	fits := func(d config.Device) bool {
 		return !slices.ContainsFunc(wanted, func(a config.Arg) bool {
+			if a.Value == "" || config.Password("device", a.Name) {
+				return false
+			}
 			has := valueOf(own.FenceOptions(d), a.Name)
-			return a.Value != "" && !config.Password("device", a.Name) && !strings.EqualFold(has, a.Value) &&
-				!slices.Contains(config.FenceFiles(), has) // That is a copy of the file that was given.
+			isCopyOfGivenFile := slices.Contains(config.FenceFiles(), has)
+			return !strings.EqualFold(has, a.Value) && !isCopyOfGivenFile
 		})
 	}
 	sameFencing := len(node.Methods) == 0

@@ -597,9 +597,11 @@ func (e examiner) quorumDisk(_ context.Context, f *Facts) (answer, error) {
 // diskLinks asks z/VM which guests have the quorum disk.
 func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 	found, _, err := e.disks(f)
-	onDASD := err == nil && len(found) > 0 && found[0].Type == "dasd"
-	if !onDASD || f.Guest == "" {
-		return nil, nil // quorumDisk says what is wrong
+	if err != nil || len(found) == 0 {
+		return nil, nil //nolint:nilerr // quorumDisk says what is wrong.
+	}
+	if found[0].Type != "dasd" || f.Guest == "" {
+		return nil, nil
 	}
 	client, guests, err := zvm.FirstClient(ctx, e.env, f.Conf)
 	if client == nil {

@@ -176,10 +176,14 @@ func checkFencing(f *Facts, r *report) string {
 	}
 	for i, x := range faults {
 		// The same reason for several nodes is said once.
-		if same := slices.IndexFunc(faults[:i], func(o *fault) bool {
-			return o.nodes != nil && o.method == x.method && o.key == x.key &&
-				slices.Equal(f.devices(o.nodes[0]), f.devices(x.nodes[0]))
-		}); same >= 0 {
+		same := slices.IndexFunc(faults[:i], func(o *fault) bool {
+			if o.nodes == nil {
+				return false // It has been merged into an earlier one.
+			}
+			sameReason := o.method == x.method && o.key == x.key
+			return sameReason && slices.Equal(f.devices(o.nodes[0]), f.devices(x.nodes[0]))
+		})
+		if same >= 0 {
 			faults[same].nodes = append(faults[same].nodes, x.nodes...)
 			x.nodes = nil
 		}

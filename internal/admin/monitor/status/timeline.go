@@ -343,10 +343,12 @@ func unobservedEnd(d api.Decision, later []api.Decision, observed []Mark) string
 	if next < 0 || later[next].From != end.String() {
 		return ""
 	}
-	if slices.ContainsFunc(observed, func(o Mark) bool {
-		return o.Service == Short(d.Service) && o.Kind == MarkKind(end.String()) && !o.Time.Before(d.Time) &&
-			o.Time.Before(later[next].Time.Add(lag))
-	}) {
+	alreadyObserved := slices.ContainsFunc(observed, func(o Mark) bool {
+		sameEvent := o.Service == Short(d.Service) && o.Kind == MarkKind(end.String())
+		inPeriod := !o.Time.Before(d.Time) && o.Time.Before(later[next].Time.Add(lag))
+		return sameEvent && inPeriod
+	})
+	if alreadyObserved {
 		return ""
 	}
 	return end.String()

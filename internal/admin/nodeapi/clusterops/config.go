@@ -76,15 +76,20 @@ type Configuration struct {
 // GetConfig reads this node's files.
 func (h Handlers) GetConfig(ctx context.Context, in ConfigQuery) (Configuration, error) {
 	doc, err := h.Node.Config(ctx)
-	if err == nil && in.Previous {
-		in.Version, err = previous(ctx, h.Node, config.VersionOf(doc))
-	}
-	wantsEarlier := err == nil && in.Version != 0 && in.Version != config.VersionOf(doc)
-	if wantsEarlier {
-		doc, err = h.Node.Revision(ctx, in.Version)
-	}
 	if err != nil {
 		return Configuration{}, err
+	}
+	if in.Previous {
+		in.Version, err = previous(ctx, h.Node, config.VersionOf(doc))
+		if err != nil {
+			return Configuration{}, err
+		}
+	}
+	if in.Version != 0 && in.Version != config.VersionOf(doc) {
+		doc, err = h.Node.Revision(ctx, in.Version)
+		if err != nil {
+			return Configuration{}, err
+		}
 	}
 	return Configuration{Version: config.VersionOf(doc), XML: XMLOf(doc)}, nil
 }

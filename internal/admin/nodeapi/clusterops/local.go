@@ -81,8 +81,10 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 	}
 	outcome, err := l.Node.Apply(ctx, doc, r, func(n configapply.Notice) { o.Progress(n.Text) })
 	change, added := l.describe(outcome)
-	awaitsNewServices := err == nil && outcome.Activated && !o.SkipNew
-	if awaitsNewServices {
+	if err != nil {
+		return change, err
+	}
+	if outcome.Activated && !o.SkipNew {
 		err = l.awaitNew(ctx, added, o, &change)
 	}
 	return change, err

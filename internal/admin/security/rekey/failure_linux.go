@@ -36,7 +36,10 @@ func endLostPause(ctx context.Context, node clusterops.Local, leader string) {
 	}
 	daemons := api.NewClient(node.Env.FS)
 	domain, err := daemons.FenceDomain(ctx)
-	pausedForKey := err == nil && !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy == "haobox: "+pauseReason
+	if err != nil {
+		return
+	}
+	pausedForKey := !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy == "haobox: "+pauseReason
 	if pausedForKey {
 		_, _ = daemons.SetMaintenance(ctx, api.Maintenance{By: domain.MaintenanceBy}) // It also expires by itself.
 	}

@@ -174,7 +174,10 @@ func (j Joiner) hasJoined(ctx context.Context, own *config.Config) bool {
 		return false
 	}
 	s, err := localnode.Status(ctx, j.Env)
-	return err == nil && s.Quorate && s.Cluster == own.Name
+	if err != nil {
+		return false
+	}
+	return s.Quorate && s.Cluster == own.Name
 }
 
 // start writes the files, starts the node, and tells the inviting node what has become of that. A machine that
