@@ -36,6 +36,10 @@ type Env struct {
 	Log *slog.Logger
 }
 
+// InFolder reports whether the node lives in a folder, as in the demo and in tests. The machine's firewall, ports and
+// units are then not its own. Code that only uses files has no need to know: FS hides the difference.
+func (e Env) InFolder() bool { return e.FS.Path("/") != "/" }
+
 // AppletKey is the log attribute that holds the applet's name: the syslog tag.
 const AppletKey = "applet"
 

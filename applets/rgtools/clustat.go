@@ -23,7 +23,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/statuspage"
@@ -271,35 +270,17 @@ func (t *clustatCmd) status() (*api.Status, error) {
 	return s, nil
 }
 
-// engine opens the engine. On the embedded one it only looks on: nobody becomes a
-// member by that.
-func (t *clustatCmd) engine(ctx context.Context) (cluster.Engine, error) {
-	cfg := corosync.Config{Limit: t.limit}
-	if localnode.OnCorosync(t.env) {
-		return engine.OpenCorosync(ctx, cfg)
-	}
-	conf, err := localnode.RunningConfig(t.env)
-	if err != nil {
-		return nil, err
-	}
-	return localnode.Observe(ctx, t.env, conf, cfg)
-}
-
 // members is the cluster without its services.
 func (t *clustatCmd) members() (*api.Status, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.limit)
 	defer cancel()
-	e, err := t.engine(ctx)
+	e, err := localnode.StackOf(t.env).Inspect(ctx, t.limit)
 	if err != nil {
 		text, hint := "Connection refused", err.Error()
 		switch {
-		case !localnode.OnCorosync(t.env) && errors.Is(err, cluster.ErrNotRunning):
-			text = "No such file or directory"
-			hint = "no daemon is using the embedded engine; " +
-				"start fenced, rgmanager or qdiskd to make this node a member"
 		case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
 			text = "No such file or directory"
-			hint = "corosync is not running on this node; " + cluster.StartAdvice
+			hint = localnode.StackOf(t.env).NotRunningText()
 		case errors.Is(err, cluster.ErrDenied), errors.Is(err, corosync.ErrNotAllowed),
 			errors.Is(err, os.ErrPermission):
 			text, hint = "Permission denied", "only root may query rgmanager and the cluster engine"

@@ -83,7 +83,7 @@ func (d *Daemon) firstConfig() error {
 	file, err := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Valid)
 	fileIsNewer := err == nil && runErr == nil && file.Version > running.Version
 	switch {
-	case err == nil && runErr != nil, fileIsNewer && !localnode.OnCorosync(d.Env):
+	case err == nil && runErr != nil, fileIsNewer && localnode.StackOf(d.Env).ReloadsAlone():
 		return d.useConfig(file, true)
 	case runErr == nil:
 		if err != nil {
@@ -217,7 +217,7 @@ func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.E
 		return nil, err
 	}
 	d.serveOrders(e)
-	if localnode.OnCorosync(d.Env) {
+	if localnode.StackOf(d.Env).HasNetwork() {
 		d.serveStartingNodes(e)
 	}
 	return e, nil
@@ -228,15 +228,10 @@ func (d *Daemon) AwaitEngine(ctx context.Context) (cluster.Engine, error) {
 	logged := false
 	return engine.Wait(ctx, d.Env.Clock, func(ctx context.Context) (cluster.Engine, error) {
 		e, err := localnode.OpenEngine(ctx, d.Env, d.Conf(), corosync.Config{})
-		switch {
-		case logged || !errors.Is(err, cluster.ErrNotRunning):
-			return e, err
-		case localnode.OnCorosync(d.Env):
-			d.Infof(`Waiting for corosync to start; "haobox node start" starts it with the other daemons`)
-		default:
-			d.Infof("Waiting for the embedded cluster engine to start")
+		if !logged && errors.Is(err, cluster.ErrNotRunning) {
+			d.Infof("%s", localnode.StackOf(d.Env).WaitingText())
+			logged = true
 		}
-		logged = true
 		return e, err
 	})
 }

@@ -204,7 +204,7 @@ func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 	} else if err != nil {
 		s.NoStatusReason = "is starting, or does not answer"
 	}
-	return s.Check(in.node.Name, in.conf.Quorumd, !localnode.OnCorosync(in.env))
+	return s.Check(in.node.Name, in.conf.Quorumd, !localnode.StackOf(in.env).OwnsMachine())
 }
 
 func (in *inspector) checkAlerts() []api.Problem {

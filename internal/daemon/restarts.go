@@ -66,7 +66,7 @@ func (d *Daemon) AnswerAboutRestarts(ctx context.Context, e cluster.Engine) {
 
 // startedBySystemd reports whether this process belongs to a unit of a real node; see systemd.exec(5).
 func startedBySystemd(env platform.Env) bool {
-	return env.Getenv("INVOCATION_ID") != "" && systemd.Running() && localnode.OnCorosync(env)
+	return env.Getenv("INVOCATION_ID") != "" && systemd.Running() && localnode.StackOf(env).OwnsMachine()
 }
 
 // answerAboutRestarts joins the group. lost is called when the engine is gone.

@@ -508,7 +508,8 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 		if namesAgent(n) && !mayNameAgents(name) {
 			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
 		}
-		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n), environmentFault(name, n))
+		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n), environmentFault(name, n),
+			realNodeFault(name, n))
 		// fault = cmp.Or(fault, effectAfterError(n))
 		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))

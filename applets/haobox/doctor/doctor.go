@@ -71,7 +71,7 @@ func (t tool) times(c *cli.Context) error {
 }
 
 func (t tool) examine(c *cli.Context) error {
-	if c.Bool("fix") && t.env.FS.Path("/") != "/" {
+	if c.Bool("fix") && t.env.InFolder() {
 		return cmdline.Fail("haobox doctor: --fix only works on the real machine: unset HAOBOX_ROOT")
 	}
 	facts, err := doctor.Gather(c.Context, t.env, new(sync.WaitGroup))

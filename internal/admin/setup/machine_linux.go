@@ -159,7 +159,7 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 	e.FenceArgs = slices.DeleteFunc(slices.Clone(o.FenceArgs),
 		func(a config.Arg) bool { return canonical(a.Name) == "plug" })
 	e.Guest = cmp.Or(o.givenGuest(), machineid.Read(m.Env.FS).ZVMGuest(), short)
-	if o.NodeName != "" && !localnode.OnCorosync(m.Env) { // The embedded engine needs no address.
+	if o.NodeName != "" && !localnode.StackOf(m.Env).HasNetwork() {
 		return e, nil
 	}
 	address, err := m.address(ctx, o, hostname, peer)
@@ -196,8 +196,8 @@ func (m Machine) address(ctx context.Context, o Options, hostname string, peer n
 	case given != "":
 		a, _ := netip.ParseAddr(given)
 		// A cluster that lives on one machine has addresses of the loopback interface.
-		embeddedLoopback := a.IsLoopback() && !localnode.OnCorosync(m.Env)
-		if !slices.Contains(local, a) && !embeddedLoopback {
+		onOneMachine := a.IsLoopback() && !localnode.StackOf(m.Env).HasNetwork()
+		if !slices.Contains(local, a) && !onOneMachine {
 			return a, fmt.Errorf("%s is not an address at which other nodes reach this machine: "+
 				"specify one of %v with --address", given, local)
 		}

@@ -127,7 +127,7 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	named := next.NamedSecrets()
 	live.MissingSecrets = secrets.Missing(n.Env.FS, named)
 	live.NoKey = named != nil && localnode.SecretKey(n.Env, next) == nil
-	live.Alone = !localnode.OnCorosync(n.Env)
+	live.Alone = localnode.StackOf(n.Env).ReloadsAlone()
 	live.Systemd = systemd.Running()
 	if slices.ContainsFunc(old.Nodes, func(node config.Node) bool { return next.Node(node.Name) == nil }) {
 		live.Unfenced, err = n.unfenced(ctx, live.Members)

@@ -32,7 +32,7 @@ const (
 
 // managesCorosync reports whether the engine is a corosync whose file is made from cluster.conf.
 func (n *Node) managesCorosync() bool {
-	return localnode.OnCorosync(n.Env) && !localnode.KeepsCorosyncConf(n.Env)
+	return localnode.StackOf(n.Env).GeneratesCorosyncConf()
 }
 
 // writeCorosync writes corosync.conf for the node named local, unless the administrator maintains it.

@@ -58,7 +58,7 @@ type Found struct {
 // know, and listens on corosync's ports for nodes that they do not know. It fails if it hears a node that does not
 // answer. It changes nothing.
 func (n *Node) Search(ctx context.Context, configs []KnownConfig) (Found, error) {
-	if !localnode.OnCorosync(n.Env) {
+	if !localnode.StackOf(n.Env).HasNetwork() {
 		return Found{}, n.searchEmbedded(ctx, configs[0].Conf)
 	}
 	patience, ports := listenLimit, []int{}
@@ -264,7 +264,7 @@ func (c *callers) close() {
 
 // NameIn returns the name of this machine in a configuration, as corosync will find it.
 func (n *Node) NameIn(ctx context.Context, conf *config.Config) (string, error) {
-	if !localnode.OnCorosync(n.Env) {
+	if !localnode.StackOf(n.Env).HasNetwork() {
 		return localnode.LocalName(ctx, n.Env, conf)
 	}
 	return n.begin(Options{}).localName(ctx, conf)

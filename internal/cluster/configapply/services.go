@@ -61,7 +61,7 @@ var errReload = errors.New(`a reload reaches only this node, and could not roll 
 // cluster. On the embedded engine, a reload stands in for "cman_tool version -r".
 func (n *Node) checkAlone(ctx context.Context, old, next *config.Config, member bool) error {
 	var refusal error
-	if member && localnode.OnCorosync(n.Env) {
+	if member && !localnode.StackOf(n.Env).ReloadsAlone() {
 		refusal = errReload
 	}
 	if refusal == nil && confchange.SameElement(old, next, "rm") {

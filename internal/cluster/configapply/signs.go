@@ -29,7 +29,7 @@ func (n *Node) SignsOfLife(ctx context.Context, conf *config.Config) (signs []Si
 		}
 		return node.Name != local && !slices.Contains(status.Members(), cluster.NodeID(node.ID))
 	}
-	if localnode.OnCorosync(n.Env) {
+	if localnode.StackOf(n.Env).HasNetwork() {
 		signs = n.begin(Options{}).signsOnNetwork(ctx, conf, missing)
 	}
 	for _, id := range n.diskWriters(ctx, conf) {

@@ -15,7 +15,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/platform/corosync"
 )
 
 // turnGroup is the group of the engine in which a process is alone while it has the turn.
@@ -68,7 +67,7 @@ func (op *operation) takeTurn(ctx context.Context, wait bool) (release func(), e
 // joinAlone makes this process the only member of turnGroup. All members see the joins of a group in the same order,
 // so of two that join, at least one finds the other there. That one leaves, and tries again.
 func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), err error) {
-	e, err := op.openEngine(context.WithoutCancel(ctx))
+	e, err := localnode.StackOf(op.Env).ConnectAsMember(context.WithoutCancel(ctx))
 	if err != nil {
 		return nil, err
 	}
@@ -117,26 +116,6 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 			return nil, fmt.Errorf("wait for other configuration changes: %w", err)
 		}
 	}
-}
-
-// openEngine opens an engine that can join groups. The error is a *localnode.ConnectError if no cluster runs here.
-func (n *Node) openEngine(ctx context.Context) (cluster.Engine, error) {
-	if localnode.OnCorosync(n.Env) {
-		return localnode.Connect(ctx, n.Env)
-	}
-	// On the embedded engine, joining would make a member of a node that is stopped.
-	s, err := localnode.Status(ctx, n.Env)
-	if err != nil {
-		return nil, err
-	}
-	if !slices.Contains(s.Members(), s.Local) {
-		return nil, localnode.CannotConnect(n.Env, cluster.ErrNotRunning)
-	}
-	conf, err := localnode.RunningConfig(n.Env)
-	if err != nil {
-		return nil, err
-	}
-	return localnode.OpenEngine(ctx, n.Env, conf, corosync.Config{})
 }
 
 func nodeName(ctx context.Context, e cluster.Engine, id cluster.NodeID) string {

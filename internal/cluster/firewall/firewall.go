@@ -26,7 +26,7 @@ const (
 // With calls do if firewalld is running, and returns the first error of the connection. A node that lives in a
 // folder has no firewall of its own.
 func With(ctx context.Context, env platform.Env, do func(*firewalld.Conn)) error {
-	if env.FS.Path("/") != "/" {
+	if env.InFolder() {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)

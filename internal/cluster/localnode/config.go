@@ -80,9 +80,3 @@ const (
 	// NodeVariable is the name of the node that this process belongs to; see LocalName.
 	NodeVariable = "HAOBOX_NODE"
 )
-
-// OnCorosync reports whether the engine is corosync.
-func OnCorosync(env platform.Env) bool {
-	which := env.Getenv(EngineVariable)
-	return which == "" || which == "corosync"
-}

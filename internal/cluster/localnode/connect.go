@@ -39,7 +39,7 @@ func CannotConnect(env platform.Env, err error) error {
 func (e *ConnectError) Error() string {
 	switch {
 	case e.Stopped:
-		return "corosync is not running on this node; " + cluster.StartAdvice
+		return corosyncStack{}.NotRunningText()
 	case isDenied(e.Err):
 		return "Cannot open connection to cman, permission denied."
 	case isNotRunning(e.Err):
@@ -65,7 +65,7 @@ func isNotRunning(err error) bool {
 // Connect opens the engine for a command. It only observes the embedded engine, so that no node becomes a member
 // by being asked about. The error is a *ConnectError.
 func Connect(ctx context.Context, env platform.Env) (cluster.Engine, error) {
-	e, err := connect(ctx, env)
+	e, err := StackOf(env).Inspect(ctx, CallLimit)
 	if err != nil {
 		return nil, CannotConnect(env, err)
 	}
@@ -75,23 +75,12 @@ func Connect(ctx context.Context, env platform.Env) (cluster.Engine, error) {
 // Status asks the engine for the state of the cluster, within CallLimit. The error is a *ConnectError.
 func Status(ctx context.Context, env platform.Env) (cluster.Status, error) {
 	s, err := engine.Ask(ctx, CallLimit, func(ctx context.Context) (cluster.Engine, error) {
-		return connect(ctx, env)
+		return StackOf(env).Inspect(ctx, CallLimit)
 	})
 	if err != nil {
 		return s, CannotConnect(env, err)
 	}
 	return s, nil
-}
-
-func connect(ctx context.Context, env platform.Env) (cluster.Engine, error) {
-	if OnCorosync(env) {
-		return engine.OpenCorosync(ctx, corosync.Config{Limit: CallLimit})
-	}
-	conf, err := RunningConfig(env)
-	if err != nil {
-		return nil, err
-	}
-	return Observe(ctx, env, conf, corosync.Config{})
 }
 
 // corosyncName returns the name that a running corosync has for this node, or "".

@@ -4,59 +4,49 @@ package localnode
 
 import (
 	"context"
-	"fmt"
-	"strings"
+	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
+
+// engineAccess is the part of Stack that talks to the engine. A limit bounds each question to it.
+type engineAccess interface {
+	// Inspect opens the engine for a command that only asks. No node becomes a member by that.
+	Inspect(ctx context.Context, limit time.Duration) (cluster.Engine, error)
+	// ConnectAsMember opens the engine for a command that joins groups. The error is a *ConnectError if no cluster
+	// runs on this node.
+	ConnectAsMember(ctx context.Context) (cluster.Engine, error)
+	// End stops the engine, after the daemons have stopped.
+	End(ctx context.Context) error
+
+	// Linked returns the nodes to which a network link is up, whether or not they are members.
+	Linked(ctx context.Context, limit time.Duration) ([]cluster.NodeID, error)
+	// SaveDomain keeps the fence domain for as long as the engine runs, so that it outlives a restart of fenced.
+	SaveDomain(ctx context.Context, limit time.Duration, ids []cluster.NodeID) error
+	// LoadDomain returns what SaveDomain has kept.
+	LoadDomain(ctx context.Context, limit time.Duration) ([]cluster.NodeID, error)
+	// CompareStopped returns how the files of a stopped engine differ from conf, if somebody else has written them.
+	CompareStopped(ctx context.Context, conf *config.Config) []corosyncconf.Difference
+
+	open(ctx context.Context, conf *config.Config, cfg corosync.Config, observe bool) (cluster.Engine, error)
+	match(ctx context.Context, conf *config.Config, cfg corosync.Config) (corosyncconf.Match, error)
+}
 
 // OpenEngine opens the engine that EngineVariable names, once. conf may be nil
 // for corosync. Without a running engine the error is cluster.ErrNotRunning.
 func OpenEngine(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (cluster.Engine, error) {
-	return openEngine(ctx, env, conf, config, false)
+	return StackOf(env).open(ctx, conf, config, false)
 }
 
 // Observe opens the engine without joining it. It fails if no engine is running.
 func Observe(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (cluster.Engine, error) {
-	return openEngine(ctx, env, conf, config, true)
-}
-
-func openEngine(
-	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config, observe bool,
-) (cluster.Engine, error) {
-	which := env.Getenv(EngineVariable)
-	dir, local := strings.CutPrefix(which, "local:")
-	switch {
-	case OnCorosync(env):
-		return engine.OpenCorosync(ctx, config)
-	case !local || dir == "":
-		return nil, fmt.Errorf("%s is %q: it must be corosync or local:DIR", EngineVariable, which)
-	case conf == nil:
-		return nil, fmt.Errorf("open the local engine: %w", ErrConfig)
-	}
-	name, err := LocalName(ctx, env, conf)
-	if err != nil {
-		return nil, err
-	}
-	cfg := engine.LocalConfig{
-		Dir: dir, Observe: observe, Cluster: conf.Name, Version: conf.Version,
-		Node: cluster.NodeID(conf.Node(name).ID), TwoNode: conf.Cman.TwoNode, Token: conf.Totem.Token,
-	}
-	cfg.DeviceVotes = conf.DeviceVotes()
-	if cfg.DeviceVotes > 0 {
-		cfg.DeviceTimeout, cfg.Expected = conf.Cman.QuorumDevPoll, conf.Cman.ExpectedVotes
-	}
-	for _, n := range conf.Nodes {
-		cfg.Nodes = append(cfg.Nodes,
-			engine.LocalNode{Node: cluster.Node{ID: cluster.NodeID(n.ID), Name: n.Name}, Votes: n.Votes})
-	}
-	return engine.OpenLocal(ctx, cfg)
+	return StackOf(env).open(ctx, conf, config, true)
 }

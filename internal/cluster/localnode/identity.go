@@ -5,14 +5,10 @@ package localnode
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"net/netip"
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
@@ -56,26 +52,7 @@ func Compare(
 func Match(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (m corosyncconf.Match, err error) {
-	if !OnCorosync(env) {
-		return m, nil
-	}
-	id, accepted, err := engine.Identity(ctx, config)
-	if errors.Is(err, cluster.ErrNotRunning) {
-		return m, nil
-	}
-	if err != nil {
-		return m, fmt.Errorf("ask corosync which cluster it is running: %w", err)
-	}
-	m.Accepted = accepted
-	if conf != nil {
-		m.Differences = Compare(ctx, env, id, conf)
-	}
-	fits := conf != nil && len(m.Differences) == 0
-	if id.Sample() && !fits {
-		cib, _ := env.FS.ReadFile(cibPath) // missing without Pacemaker
-		m.Sample = !bytes.Contains(cib, []byte("<primitive"))
-	}
-	return m, nil
+	return StackOf(env).match(ctx, conf, config)
 }
 
 // Fit is Match for the configuration that a daemon would work with, and returns that one too.

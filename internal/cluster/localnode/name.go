@@ -30,17 +30,7 @@ func LocalName(ctx context.Context, env platform.Env, conf *config.Config) (stri
 	if name := conf.LocalNode(hostname); name != "" {
 		return name, nil
 	}
-	if !OnCorosync(env) { // All nodes of the embedded engine have the same addresses.
-		return "", fmt.Errorf("no clusternode of %s has the host name %s; set %s", conf.Name, hostname, NodeVariable)
-	}
-	if name := corosyncName(ctx); name != "" && conf.Node(name) != nil {
-		return name, nil
-	}
-	if name, found := nameByAddress(ctx, env, conf, host.Local()); found {
-		return name, nil
-	}
-	return "", fmt.Errorf("no clusternode of %s has the host name %s or an address of this machine; "+
-		"correct /etc/hosts or cluster.conf", conf.Name, hostname)
+	return StackOf(env).findName(ctx, conf, hostname)
 }
 
 // nameByAddress returns the node that has one of the local addresses. It looks up all names at the same time, so that

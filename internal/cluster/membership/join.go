@@ -12,10 +12,8 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/configapply"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/corosync"
 )
 
 const (
@@ -107,10 +105,7 @@ func (h *quorumAdvice) explain(ctx context.Context, s cluster.Status) {
 	if h.print == nil {
 		return
 	}
-	var linked []cluster.NodeID
-	if localnode.OnCorosync(h.env) {
-		linked, _ = engine.Linked(ctx, corosync.Config{Limit: localnode.CallLimit}) // Unknown counts as none.
-	}
+	linked, _ := localnode.StackOf(h.env).Linked(ctx, localnode.CallLimit) // Unknown counts as none.
 	names, now := strangers(s, linked), h.env.Clock.Now()
 	if h.linkedAt.IsZero() {
 		h.linkedAt = now

@@ -5,7 +5,6 @@ package peer
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -36,16 +34,6 @@ const (
 	addressLimit = 2 * time.Second
 )
 
-// EmbeddedSocket returns the unix socket that stands in for a node's port on the embedded engine. On corosync it
-// returns "".
-func EmbeddedSocket(getenv func(string) string, node string) string {
-	dir, embedded := strings.CutPrefix(getenv(localnode.EngineVariable), "local:")
-	if !embedded {
-		return ""
-	}
-	return fmt.Sprintf("%s/%.4x", dir, sha256.Sum256([]byte(node))) // The name may be too long for a socket's path.
-}
-
 // Over returns the endpoint for one call on an open connection.
 func Over(conn net.Conn) rpc.Endpoint {
 	return rpc.Dialer(func(context.Context) (net.Conn, error) { return conn, nil })
@@ -53,7 +41,7 @@ func Over(conn net.Conn) rpc.Endpoint {
 
 // addressBook returns the engine's view. It is empty if the engine does not answer, or has no addresses.
 func (c Client) addressBook(ctx context.Context) *cluster.Status {
-	if c.Status != nil || !localnode.OnCorosync(c.Env) {
+	if c.Status != nil || !localnode.StackOf(c.Env).HasNetwork() {
 		return cmp.Or(c.Status, new(cluster.Status))
 	}
 	ctx, cancel := context.WithTimeout(ctx, addressLimit)
@@ -107,7 +95,7 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 		}
 		return conn, err
 	}
-	if socket := EmbeddedSocket(n.Env.Getenv, n.name); socket != "" {
+	if socket := localnode.StackOf(n.Env).PeerSocket(n.name); socket != "" {
 		return open(ctx, nil, &net.UnixAddr{Net: "unix", Name: socket})
 	}
 	n.Status = n.addressBook(ctx)

@@ -51,7 +51,8 @@ func TestClient(t *testing.T) {
 	}
 	ask("by the passwords", "n2", nil)
 	ask("without a worker", "n3", rpc.ErrUnreachable)
-	second, third := peer.EmbeddedSocket(c.Env.Getenv, "n2"), peer.EmbeddedSocket(c.Env.Getenv, "n3")
+	stack := localnode.StackOf(c.Env)
+	second, third := stack.PeerSocket("n2"), stack.PeerSocket("n3")
 	if err := os.Symlink(second, third); err != nil {
 		t.Fatal(err)
 	}

@@ -77,7 +77,7 @@ func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) 
 		return c, nil
 	}
 	c.Node, _ = localnode.LocalName(ctx, h.Env, conf)
-	if len(c.Weak) > 0 && localnode.OnCorosync(h.Env) {
+	if len(c.Weak) > 0 && localnode.StackOf(h.Env).HasNetwork() {
 		c.Sources = Client{Env: h.Env, Conf: conf}.allAddresses(ctx)
 	}
 	return c, nil

@@ -110,9 +110,9 @@ type Qdiskd struct {
 	NoStatusReason string
 }
 
-// Check compares the status with the quorumd of cluster.conf. On the embedded engine, qdiskd
+// Check compares the status with the quorumd of cluster.conf. On a machine that nodes share, qdiskd
 // ignores the watchdog on purpose.
-func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Problem {
+func (s Qdiskd) Check(node string, q *config.Quorumd, sharedMachine bool) []api.Problem {
 	const noVote = "the quorum disk is not voting on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
 	// Where the master wins, it alone casts the votes.
@@ -136,7 +136,7 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, embedded bool) []api.Probl
 		text = fmt.Sprintf(noVote, node,
 			fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
 		remedy = `see "journalctl -u haobox-qdiskd" there`
-	case lacksWatchdog && !embedded:
+	case lacksWatchdog && !sharedMachine:
 		text = fmt.Sprintf("qdiskd on %s has not armed the watchdog %s", node, q.Watchdog)
 	case len(s.Pending) > 0:
 		text = fmt.Sprintf("qdiskd on %s is still using the old %s of the quorum disk",

@@ -215,12 +215,10 @@ func (e examiner) cluster(ctx context.Context, f *Facts) (answer, error) {
 	engine, err := localnode.Observe(ctx, e.env, f.Conf, corosync.Config{Limit: corosyncLimit})
 	switch {
 	case errors.Is(err, cluster.ErrNotRunning):
-		text, _ := e.env.FS.ReadFile(corosyncconf.Path) // a missing one is made at the start
-		hasForeignFile := localnode.OnCorosync(e.env) && corosyncconf.Foreign(text)
-		if f.Conf == nil || !hasForeignFile {
+		if f.Conf == nil {
 			return nil, nil
 		}
-		differences := localnode.Compare(ctx, e.env, corosyncconf.IdentityOf(text), f.Conf)
+		differences := localnode.StackOf(e.env).CompareStopped(ctx, f.Conf)
 		return func(f *Facts) { f.Match.Differences = differences }, nil
 	case errors.Is(err, localnode.ErrConfig):
 		return nil, nil

@@ -24,8 +24,8 @@ func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.N
 		a.Status.MaintenanceUntil = a.Status.MaintenanceUntil.Local()
 		return a, nil
 	}
-	conf, err := localnode.RunningConfig(env)
-	if err != nil && !localnode.OnCorosync(env) {
+	conf, err := localnode.StackOf(env).ConfigToObserve()
+	if err != nil {
 		return a, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -82,7 +82,7 @@ func search(ctx context.Context, env platform.Env, st *api.Status, nodes []strin
 	}
 	s := searcher{env, conf, st, nodes}
 	sources := []func(context.Context) []statuspage.Sign{s.inRing, s.fromDaemons}
-	if localnode.OnCorosync(env) { // The nodes of the embedded engine have no addresses.
+	if localnode.StackOf(env).HasNetwork() {
 		sources = append(sources, s.atQuorumDevice, s.atAddresses)
 	}
 	found := make([][]statuspage.Sign, len(sources))

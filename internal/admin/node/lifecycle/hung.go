@@ -29,12 +29,13 @@ var silence = "corosync has not answered for " + phrase.Duration(localnode.CallL
 // The handler runs again after the answer to the question, so corosync has been silent until just before its end.
 func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, err error) {
 	local := j.ownName(ctx)
+	notKillable := localnode.StackOf(j.Env).CheckKillable()
 	switch {
 	case !j.isHere(ctx, node):
 		return r, fmt.Errorf(`%s on this node: run this on another member; "haobox node stop" stops %s itself`,
 			silence, local)
-	case !localnode.OnCorosync(j.Env):
-		return r, errors.New("the embedded engine does not answer: continue or end its process, and try again")
+	case notKillable != nil:
+		return r, notKillable
 	case runningDaemon(j.Env) == "" && checkOwnCorosync(j.Env) != nil:
 		return j.stopOutsider(ctx)
 	}
@@ -74,7 +75,10 @@ func watchCorosync(ctx context.Context, env platform.Env) (end func() (notes []s
 	var watch sync.WaitGroup
 	var notes []string
 	watch.Go(func() {
-		for localnode.OnCorosync(env) && env.Clock.Sleep(ctx, watchPause) == nil {
+		if localnode.StackOf(env).CheckKillable() != nil {
+			return
+		}
+		for env.Clock.Sleep(ctx, watchPause) == nil {
 			_, err := localnode.Status(ctx, env)
 			if errors.Is(err, cluster.ErrSilent) && killCorosync(context.WithoutCancel(ctx), env) == nil {
 				notes = []string{silence + ", and was killed, so other members may fence the node"}

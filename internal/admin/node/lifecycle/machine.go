@@ -249,11 +249,8 @@ func stopCorosync(ctx context.Context, env platform.Env) error {
 	if err != nil {
 		return err
 	}
-	if localnode.OnCorosync(env) {
-		err = localnode.EndCorosync(ctx, env, false)
-		if err != nil {
-			return fmt.Errorf(`stop corosync: %w; run "systemctl stop corosync"`, err)
-		}
+	if err := localnode.StackOf(env).End(ctx); err != nil {
+		return fmt.Errorf(`stop corosync: %w; run "systemctl stop corosync"`, err)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
 
 // listen has systemd open ricci's port. It reports whether ricci answers there.
 func listen(ctx context.Context, env platform.Env) (served bool, err error) {
-	if !systemd.Running() || env.FS.Path("/") != "/" { // No unit sees the files of a node that lives in a folder.
+	if !systemd.Running() || env.InFolder() { // No unit sees the files of a node that lives in a folder.
 		return workerIsRunning(ctx, env), nil
 	}
 	if err := (systemd.Manager{}).Start(ctx, socketUnit); err != nil {

@@ -380,8 +380,7 @@ func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error
 		return "", nil
 	}
 	n := conf.Node(name)
-	startsCorosync := !j.NoStart && localnode.OnCorosync(j.Env)
-	if startsCorosync && !localnode.Resolves(name, machine) {
+	if !j.NoStart && !localnode.StackOf(j.Env).CanRunAs(name, machine) {
 		return "", fmt.Errorf("cluster %s already has a node %s, at %s, which is not an address of this machine: "+
 			`give this machine another host name, or run "haobox node remove %[2]s" on a member`,
 			conf.Name, name, n.Host())

@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/revision"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
@@ -263,7 +264,7 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) (everywhere bool, err error) {
 	origin := originOf(ctx)
 	origin.Forced, _ = in.Bool(ricci.Force)
-	if w.Embedded {
+	if localnode.StackOf(w.Env).ReloadsAlone() {
 		return w.activateEmbedded(ctx, doc, origin)
 	}
 	err = w.Rollout.Activate(ctx, configapply.ActivateOptions{Origin: origin})

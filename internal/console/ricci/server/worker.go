@@ -79,9 +79,6 @@ type Worker struct {
 	LockConfig func(ctx context.Context) (release func(), err error)
 	// Rollout checks, stores and activates a cluster.conf.
 	Rollout *configapply.Node
-	// Embedded says that the node runs on the embedded engine, where each node
-	// activates a configuration for itself.
-	Embedded bool
 
 	mu        sync.Mutex
 	jobs      map[int]*job

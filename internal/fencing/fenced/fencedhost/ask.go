@@ -9,13 +9,11 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/util/unixhttp"
-	"github.com/haobox/haobox/platform/corosync"
 )
 
 // Ask asks another daemon, or this machine.
@@ -67,10 +65,7 @@ func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error)
 	case fenced.UsesDLM:
 		return bit(h.opts.findUncontrolled(h.d.Env.FS) != nil || ondemand.DLMProcess(h.d.Env.FS) != 0), nil
 	case fenced.Linked:
-		if !localnode.OnCorosync(h.d.Env) {
-			return 0, nil
-		}
-		ids, err := engine.Linked(ctx, corosync.Config{Limit: fenced.AskLimit})
+		ids, err := localnode.StackOf(h.d.Env).Linked(ctx, fenced.AskLimit)
 		return bit(slices.Contains(ids, q.Node)), err
 	}
 	return 0, nil

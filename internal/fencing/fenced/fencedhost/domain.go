@@ -4,10 +4,8 @@ package fencedhost
 
 import (
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/fenced"
-	"github.com/haobox/haobox/platform/corosync"
 )
 
 // Save has corosync keep who is in the fence domain. It does not wait, and replaces a domain that is not saved yet.
@@ -30,10 +28,7 @@ func (h *daemonHost) saveDomains() {
 			if !more {
 				return
 			}
-			if !localnode.OnCorosync(h.d.Env) {
-				continue
-			}
-			err := engine.SaveDomain(h.ctx, corosync.Config{Limit: fenced.AskLimit}, ids)
+			err := localnode.StackOf(h.d.Env).SaveDomain(h.ctx, fenced.AskLimit, ids)
 			if err != nil && h.ctx.Err() == nil {
 				h.d.Debugf("after a restart, fenced will not know the domain: %v", err)
 			}

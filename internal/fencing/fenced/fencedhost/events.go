@@ -32,8 +32,8 @@ type eventFinder struct {
 	conf    func() *config.Config
 	now     func() time.Time
 	publish func(...api.Event)
-	// onCorosync is false on the embedded engine, which has no token timeout.
-	onCorosync bool
+	// detectionDelay says how long a lost node has been silent, or 0 if that is not known.
+	detectionDelay func(*config.Config) time.Duration
 
 	// group holds the members of fenced's group in the last view.
 	group []cluster.Member
@@ -133,9 +133,8 @@ func (f *eventFinder) nodeEvent(w fencing.NodeEvent) {
 	case e.Kind == api.EventLost:
 		e.Reporter = slices.Contains(f.unreported, e.Node)
 		f.unreported = slices.DeleteFunc(f.unreported, func(node string) bool { return node == e.Node })
-		if f.onCorosync {
-			totem := f.conf().Totem
-			e.LastHeardAt = e.Time.Add(-totem.Token - totem.Consensus)
+		if silence := f.detectionDelay(f.conf()); silence > 0 {
+			e.LastHeardAt = e.Time.Add(-silence)
 		}
 	case isOwnLeave && f.joined:
 		e.Reporter, f.admitted = f.admitted, false
@@ -266,7 +265,7 @@ func (f *eventFinder) publishMaintenance(domain api.FenceDomain) {
 func (h *daemonHost) startEvents(restarted bool) {
 	h.finder = &eventFinder{
 		self: h.engine.Local().ID, conf: h.d.Conf, now: h.Now, publish: h.d.Events.Publish,
-		onCorosync: localnode.OnCorosync(h.d.Env), admitted: restarted,
+		detectionDelay: localnode.StackOf(h.d.Env).DetectionDelay, admitted: restarted,
 	}
 	h.d.StartAlerts(h.engine, h.agentEnv)
 	h.d.Events.Subscribe(h.d.Loop, daemon.OfKind(api.EventFenceAttempted), h.attempts.count)

@@ -48,7 +48,8 @@ func newTestFinder(t *testing.T, self cluster.NodeID) *testFinder {
 	conf, f := config.Decode(doc), &testFinder{}
 	f.eventFinder = eventFinder{
 		self: self, conf: func() *config.Config { return conf }, now: time.Now,
-		publish: func(events ...api.Event) { f.events = append(f.events, events...) },
+		detectionDelay: func(*config.Config) time.Duration { return 0 },
+		publish:        func(events ...api.Event) { f.events = append(f.events, events...) },
 	}
 	return f
 }

@@ -49,7 +49,7 @@ func (h *daemonHost) updateHeartbeats(domain api.FenceDomain) {
 
 // watchHeartbeats reports members that miss knet's heartbeats, until the daemon ends. The embedded engine has none.
 func (h *daemonHost) watchHeartbeats() {
-	if !localnode.OnCorosync(h.d.Env) {
+	if !localnode.StackOf(h.d.Env).HasNetwork() {
 		return
 	}
 	links := engine.NewLinks(corosync.Config{Limit: fenced.AskLimit})

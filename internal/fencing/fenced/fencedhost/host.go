@@ -20,7 +20,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/config"
@@ -33,7 +32,6 @@ import (
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -136,11 +134,9 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 			h.engine.Close()
 		}
 	})
-	var before []cluster.NodeID
-	if localnode.OnCorosync(d.Env) {
-		if before, err = engine.LoadDomain(ctx, corosync.Config{Limit: fenced.AskLimit}); err != nil {
-			d.Warnf("the state of the previous fenced is lost: %v", err)
-		}
+	before, err := localnode.StackOf(d.Env).LoadDomain(ctx, fenced.AskLimit)
+	if err != nil {
+		d.Warnf("the state of the previous fenced is lost: %v", err)
 	}
 	// If the previous fenced was in the domain, the others know of the lock spaces and
 	// file systems here: corosync has not ended in between.

@@ -21,8 +21,8 @@ func (h *daemonHost) watchHypervisors(conf *config.Config) {
 	}
 	ctx, cancel := context.WithCancel(h.ctx)
 	h.stopWatchers = cancel
-	// The embedded engine has no token, so events gain nothing there.
-	subscribe := conf.FenceDaemon.Events && localnode.OnCorosync(h.d.Env)
+	// Without a network there is no token to wait for, so events gain nothing.
+	subscribe := conf.FenceDaemon.Events && localnode.StackOf(h.d.Env).HasNetwork()
 	var all []guestwatch.Watcher
 	for _, d := range h.opts.Drivers {
 		all = append(all, d.Watch(ctx, watcherHost{h}, conf, subscribe))

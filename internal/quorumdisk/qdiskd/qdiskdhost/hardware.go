@@ -44,13 +44,13 @@ const highestPriority = 99
 const gcPercent = 25
 
 // hardware returns the real machine.
-func (b *boot) hardware(local bool, e cluster.Engine) hardware {
+func (b *boot) hardware(sharedMachine bool, e cluster.Engine) hardware {
 	env := daemon.Unconfined(b.d)
 	m := hardware{reboot: host.Reboot, leave: leaveCorosync, run: func(ctx context.Context, program string) error {
 		return heuristic(ctx, env, program)
 	}}
 	switch {
-	case local:
+	case sharedMachine:
 		// The nodes share this machine: what goes down is the node's engine.
 		m.reboot = func() error { return errors.Join(errNoReboot, killNode(e)) }
 		m.leave = func(context.Context) error { return killNode(e) }

@@ -128,12 +128,13 @@ func (b *boot) begin(ctx context.Context) error {
 	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
 	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
 	setup.Run, setup.Boot = rand.Uint64()|1, bootID(b.d.Env.FS, b.d.Env.Getenv("QDISKD_BOOT_ID"))
-	local := !localnode.OnCorosync(b.d.Env)
-	if !local {
+	stack, onCorosync := localnode.StackOf(b.d.Env), localnode.OnCorosync(b.d.Env)
+	sharedMachine := !stack.OwnsMachine()
+	if onCorosync {
 		b.checkCorosync(ctx, &setup)
 	}
-	m := b.hardware(local, e)
-	disk, err := b.openDisk(&setup, local)
+	m := b.hardware(sharedMachine, e)
+	disk, err := b.openDisk(&setup, sharedMachine)
 	if err != nil {
 		if setup.StopCman {
 			err = errors.Join(err, b.leave(ctx, m))
@@ -141,11 +142,11 @@ func (b *boot) begin(ctx context.Context) error {
 		return err
 	}
 	closing = false
-	if !local {
+	if onCorosync {
 		go b.keepMark(ctx, e)
 	}
 	b.d.Loop.Post(func() {
-		if path := b.watchdogPath(&setup, local); path != "" {
+		if path := b.watchdogPath(&setup, sharedMachine); path != "" {
 			// Not before: a daemon that was stopped meanwhile never comes here, and
 			// nobody would disarm it.
 			if m.watchdog, err = arm(b.d, path, &setup, openWatchdog); err != nil {
@@ -162,7 +163,7 @@ func (b *boot) begin(ctx context.Context) error {
 		}
 		b.routesAdded()
 		go s.followWeight(ctx)
-		go s.followNetwork(ctx, !local && len(setup.Heuristics) == 0)
+		go s.followNetwork(ctx, stack.HasNetwork() && len(setup.Heuristics) == 0)
 		s.debug = b.Debug
 		if now := b.d.Conf(); now != conf {
 			s.Reload(now)
@@ -210,7 +211,7 @@ func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
 }
 
 // openDisk finds and opens the disk.
-func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, error) {
+func (b *boot) openDisk(setup *quorumdisk.Setup, sharedMachine bool) (quorumdisk.Disk, error) {
 	env := b.d.Env
 	o := blockdev.Options{Write: true}
 	path := env.FS.Path(setup.Device)
@@ -235,7 +236,7 @@ func (b *boot) openDisk(setup *quorumdisk.Setup, local bool) (quorumdisk.Disk, e
 		}
 		path, setup.Device = found[0].Path(), found[0].Path()
 		b.d.Infof("Quorum Partition: %s Label: %s", setup.Device, setup.Label)
-	} else if local {
+	} else if sharedMachine {
 		// All nodes are on this machine, so a file is as good as a disk.
 		o.File = 512
 	}

@@ -74,9 +74,9 @@ func stopKeeper() {
 
 // watchdogPath returns the device to use, or "". An experiment with the cluster.conf of a real cluster must not reset
 // the machine.
-func (b *boot) watchdogPath(setup *quorumdisk.Setup, local bool) string {
+func (b *boot) watchdogPath(setup *quorumdisk.Setup, sharedMachine bool) string {
 	fromConfig := b.Watchdog == "" && setup.WatchdogPath != ""
-	mustNotReboot := local || b.NoReboot
+	mustNotReboot := sharedMachine || b.NoReboot
 	if fromConfig && mustNotReboot {
 		b.d.Warnf("Ignoring the watchdog of cluster.conf: this qdiskd must not reboot the machine")
 		setup.Watchdog = 0

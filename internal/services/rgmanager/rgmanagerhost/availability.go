@@ -114,17 +114,14 @@ func (o *observer) stepped(core *executor.Core) (news bool) {
 	return news
 }
 
-// noteEngine takes an event before the core does. corosync does not say when it last heard a node, but it has waited
-// for the token and for consensus since.
+// noteEngine takes an event before the core does.
 func (o *observer) noteEngine(ev cluster.Event) {
 	m, is := ev.(cluster.Membership)
 	if !is {
 		return
 	}
-	conf, silence := o.d.Conf(), time.Duration(0)
-	if localnode.OnCorosync(o.d.Env) {
-		silence = conf.Totem.Token + conf.Totem.Consensus
-	}
+	conf := o.d.Conf()
+	silence := localnode.StackOf(o.d.Env).DetectionDelay(conf)
 	o.withRecorder(func(r *availability.Recorder) {
 		for _, id := range m.Left {
 			r.NodeLost(id, api.NodeName(conf, id), silence)

@@ -455,7 +455,7 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 	how := env.Getenv(HardDownVariable)
 	if how == "" {
 		how = "reboot"
-		if !localnode.OnCorosync(env) {
+		if !localnode.StackOf(env).OwnsMachine() {
 			how = "exit"
 		}
 	}

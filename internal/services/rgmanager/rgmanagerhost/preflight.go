@@ -82,7 +82,7 @@ func (h *daemonHost) serveHealthChecks(ctx context.Context, in *api.HealthTrials
 // trustInGroup says what health checks are worth that come through the engine. Only a cluster without a secret sends
 // them that way. The embedded engine has no network on which to forge anything.
 func trustInGroup(env platform.Env, conf *config.Config) (accepted, authentic bool) {
-	return !localnode.HasSecret(env, conf), !localnode.OnCorosync(env)
+	return !localnode.HasSecret(env, conf), !localnode.StackOf(env).HasNetwork()
 }
 
 // answerQuestion answers a question on this node, outside the loop.

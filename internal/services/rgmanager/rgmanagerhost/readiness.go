@@ -94,7 +94,7 @@ func (h *daemonHost) checkReadiness() {
 		}
 		firewall := watch.KeepFirewall(h.ctx, ports, ownNames, h.d.Infof)
 		found := append(watch.Check(h.ctx, services, nodes), watch.Blocked(ports, firewall)...)
-		if len(ports) > 0 && h.d.Env.FS.Path("/") == "/" { // Nodes that live in folders may share their ports.
+		if len(ports) > 0 && !h.d.Env.InFolder() { // Nodes that live in folders may share their ports.
 			sockets, _ := prober.Listening() // Unknown is not in use.
 			found = append(found, watch.Occupied(ports, sockets)...)
 		}

@@ -67,7 +67,7 @@ func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string))
 func (m *machine) serveEmbedded(ctx context.Context, d *daemon.Daemon, operations rpc.Endpoint) error {
 	own, _ := peer.Host{Env: m.env}.Credentials(ctx, rpc.None{}) // It never fails.
 	name := cmp.Or(own.Node, m.env.Getenv(localnode.NodeVariable))
-	socket := peer.EmbeddedSocket(m.env.Getenv, name)
+	socket := localnode.StackOf(m.env).PeerSocket(name)
 	if name == "" || socket == "" {
 		return nil
 	}

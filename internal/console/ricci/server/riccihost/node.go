@@ -13,7 +13,6 @@ import (
 	"github.com/haobox/haobox/internal/admin/security/clustertrust"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/modclusterd"
@@ -38,7 +37,7 @@ func newMachine(env platform.Env, node *configapply.Node) *machine {
 // worker returns a worker for this machine that has not been loaded.
 func (m *machine) worker(log server.Log) *server.Worker {
 	return &server.Worker{
-		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout, Embedded: !localnode.OnCorosync(m.env),
+		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout,
 		Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
 		Authenticated: func() { m.recordClients(log) },
 		CheckStop:     lifecycle.Handlers{Node: clusterops.Local{Node: m.rollout}}.CheckStop,

@@ -47,7 +47,7 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 			return err
 		}
 		operations := nodeAPI{nodeapi.Table(clusterops.Local{Node: o.Rollout}), o.Rollout, d}
-		if !localnode.OnCorosync(env) {
+		if !localnode.StackOf(env).HasNetwork() {
 			if err := m.serveEmbedded(ctx, d, operations); err != nil {
 				d.Warnf("the other nodes cannot reach this one: %v", err)
 			}
