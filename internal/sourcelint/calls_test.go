@@ -37,7 +37,7 @@ var hostNameReaders = map[string]string{
 
 var readsHostName = regexp.MustCompile(`\b(os|[eE]nv)\.Hostname$`)
 
-// reservedCall finds a call that bypasses the one function that is responsible for it (docs/adr/0159).
+// reservedCall finds a call that bypasses the one function that is responsible for it.
 func reservedCall(file string, n ast.Node) string {
 	call, ok := n.(*ast.CallExpr)
 	if !ok {
@@ -62,7 +62,8 @@ func TestDeps_ReservedCalls(t *testing.T) {
 	t.Parallel()
 	const source = `package p; func f() { m.env.Hostname(); os.Hostname(); url.Hostname(); cfg.Reload(ctx) }`
 	for file, want := range map[string]int{
-		"internal/admin/roll/a.go": 3, "internal/cluster/configapply/reload.go": 2, "internal/cluster/localnode/a.go": 1,
+		"internal/admin/roll/a.go": 3, "internal/cluster/configapply/reload.go": 2,
+		"internal/cluster/localnode/a.go": 1,
 	} {
 		faults, err := sourceFaults(token.NewFileSet(), file, source)
 		if err != nil || len(faults) != want {

@@ -353,7 +353,8 @@ func TestDeps_RulesBite(t *testing.T) {
 	}
 	want := []string{
 		"config -> util/a -> " + module + "/platform/proc", "api imports daemon",
-		"fencing/fenceexec imports services/agents", "services/scheduler imports services/state", "ksys imports os/exec",
+		"fencing/fenceexec imports services/agents", "services/scheduler imports services/state",
+		"ksys imports os/exec",
 		"applets/one imports " + module + "/applets/two", "admin/a imports os/user",
 		"hypervisor/a imports util/webproxy",
 	}
@@ -437,7 +438,7 @@ var selfStarters = map[string]string{
 	"applets/rgtools":                           "resource agents",
 	"internal/admin/node/install":               "nothing: it copies the binary",
 	"internal/admin/cluster/report":             "the commands whose output a support case wants",
-	"internal/admin/roll":                       "the unit of the command, which must outlive an update of the daemons",
+	"internal/admin/roll":                       "the command's unit, which must outlive an update of the daemons",
 	"internal/admin/node/sharedstorage":         "nothing: it names the binary in a file",
 	"internal/admin/setup/invitation":           "ricci, where no systemd starts it",
 	"internal/daemon":                           "nothing: it notices that the binary was replaced",
@@ -471,7 +472,7 @@ func sourceFault(pkg string, n ast.Node) string {
 	return cmp.Or(rawAccess(pkg, n), hiddenFlow(n))
 }
 
-// runsAgents matches the packages in which the end of a limit fails a resource (docs/adr/0155).
+// runsAgents matches the packages in which the end of a limit fails a resource.
 var runsAgents = regexp.MustCompile(`^internal/services/(agents|postgres|runner)`)
 
 var route = regexp.MustCompile(`^"([A-Z]+ )?/v1/`)
@@ -594,11 +595,13 @@ func mayNameAgents(file string) bool {
 	return file != "." && (agentNamers[file] != "" || mayNameAgents(filepath.Dir(file)))
 }
 
-// TestDeps_AgentNames shows that TestDeps_Sources keeps the names of agents in their places (docs/adr/0125).
+// TestDeps_AgentNames shows that TestDeps_Sources keeps the names of agents in their places.
 func TestDeps_AgentNames(t *testing.T) {
 	t.Parallel()
 	const source = `package p; var _ = []any{"fence_libvirt", config.AgentLPAR, zvm.IP, "see fence_zvmip(8)"}`
-	for file, want := range map[string]int{"internal/admin/monitor/doctor/a.go": 3, "internal/hypervisor/zvm/a.go": 0} {
+	for file, want := range map[string]int{
+		"internal/admin/monitor/doctor/a.go": 3, "internal/hypervisor/zvm/a.go": 0,
+	} {
 		faults, err := sourceFaults(token.NewFileSet(), file, source)
 		if err != nil || len(faults) != want {
 			t.Errorf("%s: %q, %v; want %d faults", file, faults, err, want)

@@ -14,8 +14,7 @@ import (
 var followsProxy = regexp.MustCompile(
 	`^http\.(DefaultClient|DefaultTransport|Get|Head|Post|PostForm|ProxyFromEnvironment|ProxyURL)$`)
 
-// environmentFault finds source that takes the umask, the accounts or a proxy from anywhere but their one place
-// (docs/adr/0208).
+// environmentFault finds source that takes the umask, the accounts or a proxy from anywhere but their one place.
 func environmentFault(file string, n ast.Node) string {
 	pkg, text := filepath.Dir(file), ""
 	switch n := n.(type) {

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// listeners has a row for each place that opens a port or a socket (docs/adr/0074). strangers is a
+// listeners has a row for each place that opens a port or a socket. strangers is a
 // test with platformtest.Strangers, or one that shows that they cannot open the socket.
 var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"internal/console/luci/lucihost/host.go", "luci's port", "FuzzConsole", "TestStrangers_5000"},
@@ -23,14 +23,16 @@ var listeners = []struct{ file, what, fuzz, strangers string }{
 	{"internal/console/ricci/server/riccihost/port.go", "ricci's port, as -p or --listen name it", "FuzzListener",
 		"TestStrangers_5000"},
 	{"packaging/haobox-ricci.socket", "ricci's port", "FuzzListener", "TestStrangers_5000"},
-	{"internal/console/ricci/server/riccihost/worker.go", "ricci's worker", "FuzzWorkerSockets", "TestWorker_NodeInfo"},
+	{"internal/console/ricci/server/riccihost/worker.go", "ricci's worker", "FuzzWorkerSockets",
+		"TestWorker_NodeInfo"},
 	{"packaging/haobox-ricci-worker.socket", "ricci's worker", "FuzzWorkerSockets", "TestListeners_SocketUnits"},
 	{"packaging/haobox-ricci-worker.socket", "the node API", "FuzzNodeAPI", "TestListeners_SocketUnits"},
 	{"internal/console/ricci/server/riccihost/api.go", "the node API on the embedded engine", "FuzzNodeAPI",
 		"TestTransport_Unix"},
 	{"internal/console/ricci/server/riccihost/nodeinfo.go", "the worker's socket for modclusterd", "FuzzWorkerSockets",
 		"TestWorker_NodeInfo"},
-	{"internal/console/modclusterd/modclusterdhost/peers.go", "modclusterd's port", "FuzzPeerPort", "TestPeerPort_Strangers"},
+	{"internal/console/modclusterd/modclusterdhost/peers.go", "modclusterd's port", "FuzzPeerPort",
+		"TestPeerPort_Strangers"},
 	{"internal/console/modclusterd/modclusterdhost/host.go", "clumond.sock, from systemd", "FuzzClientSocket",
 		"TestListeners_SocketUnits"},
 	{"internal/console/modclusterd/modclusterdhost/host.go", "clumond.sock, opened by hand", "FuzzClientSocket",

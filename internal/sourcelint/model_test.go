@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// modelled are the attributes of cluster.conf that have a typed reader in internal/config (docs/adr/0117).
+// modelled are the attributes of cluster.conf that have a typed reader in internal/config.
 var modelled = append(resource.ConstraintNames(),
 	"config_version", "two_node", "expected_votes", "nodeid", "votes", "capacity", "agent_limit", "verify",
 	"domain", "autostart", "exclusive", "recovery", "__recovery", "hardrecovery", "depend_mode", "on_standby",

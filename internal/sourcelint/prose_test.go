@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// This file holds the rules of docs/adr/0136. TestDeps_Sources applies them to all product code.
+// This file holds two rules: no code decides by the words of a message, and a helper has no second copy.
+// TestDeps_Sources applies them to all product code.
 
 // textReaders are the files and folders that may search a text for words, and whose text that is.
 var textReaders = map[string]string{

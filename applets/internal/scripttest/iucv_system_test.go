@@ -22,7 +22,7 @@ import (
 // directorySize is the number of further guests. Their list has 96,000 bytes, which is more than one IUCV message.
 const directorySize = 8000
 
-// TestIUCV lets fence_zvm in the guest CNODE1 fence CNODE2 through the kernel's AF_IUCV, and smapid (docs/adr/0200).
+// TestIUCV lets fence_zvm in the guest CNODE1 fence CNODE2 through the kernel's AF_IUCV, and smapid.
 // The agent has its default address and no password. Both programs share a codec, so the bytes are judged without it.
 func TestIUCV(t *testing.T) {
 	z := startIUCV(t)
