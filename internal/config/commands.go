@@ -45,8 +45,10 @@ var commands = sync.OnceValue(func() commandSyntax {
 
 // isCommand reports whether the value of an attribute is a command or a connection string that may have a secret.
 func isCommand(attr, value string) bool {
-	return firstHint(lowerASCII(attr), commandHints) >= 0 && commands().attribute.MatchString(attr) &&
-		!commands().plain.MatchString(value)
+	if firstHint(lowerASCII(attr), commandHints) < 0 {
+		return false // Most attributes need no regular expression.
+	}
+	return commands().attribute.MatchString(attr) && !commands().plain.MatchString(value)
 }
 
 // hideCommand returns what is shown of a command. A heuristic and a health check keep their program, because they

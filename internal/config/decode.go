@@ -80,7 +80,7 @@ func (r reader) flag(name string, def bool) bool {
 // word is a flag that is written as yes or on.
 func (r reader) word(name string) bool {
 	v := r.Get(name)
-	return v == "yes" || v == "on" || v == "1"
+	return slices.Contains([]string{"yes", "on", "1"}, v)
 }
 
 func (r reader) ms(name string, def time.Duration) time.Duration {
@@ -275,7 +275,8 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	decodeHeuristics(q, e, seconds)
 	// Automatic with the one vote that two nodes need, whether it is written out or
 	// not.
-	q.MasterWins = r.flag("master_wins", q.Votes == 1) && len(q.Heuristics) == 0 && len(c.Nodes) == 2
+	possible := len(q.Heuristics) == 0 && len(c.Nodes) == 2
+	q.MasterWins = possible && r.flag("master_wins", q.Votes == 1)
 	c.Quorumd = q
 }
 

@@ -42,7 +42,8 @@ func (c *Config) Places(set *resource.Set, top *resource.Node) (names []string) 
 	required := set.Constraints(top, func(resource.ConstraintAttr, error) {}).Require
 	for _, n := range c.Nodes {
 		if set.Allows(top, n.Name) && !slices.ContainsFunc(required, func(x resource.Condition) bool {
-			return x.Service == "" && !x.Holds(n.attribute) && !slices.ContainsFunc(x.Attributes(), transient)
+			isFixed := x.Service == "" && !slices.ContainsFunc(x.Attributes(), transient)
+			return isFixed && !x.Holds(n.attribute)
 		}) {
 			names = append(names, n.Name)
 		}

@@ -39,7 +39,9 @@ func ParseFenceSwitches(agent, metadata string) FenceSwitches {
 		param, content := attributes(text), attributes(rest)
 		option := switchName(cmp.Or(param["obsoletes"], param["name"]))
 		switches[switchName(param["name"])], switches[option] = option, option
-		others[option] = others[option] || content["type"] != "boolean" || !isFalse(content["default"])
+		if content["type"] != "boolean" || !isFalse(content["default"]) {
+			others[option] = true
+		}
 	}
 	maps.DeleteFunc(switches, func(_, option string) bool { return others[option] })
 	return switches

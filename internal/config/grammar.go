@@ -413,7 +413,8 @@ func (a *attrDef) accepts(v string) bool {
 		// XML Schema allows white space around a number, and a sign.
 		n, err := strconv.Atoi(strings.Trim(v, " \t\r\n"))
 		low, high := a.bounds()
-		return err == nil && low <= n && n <= high
+		inRange := low <= n && n <= high
+		return err == nil && inRange
 	case oneOf:
 		return slices.Contains(a.values, v)
 	case shortText:
@@ -444,7 +445,7 @@ func (a *attrDef) bounds() (low, high int) {
 func isNCName(v string) bool {
 	for i, r := range v {
 		mayBegin := r == '_' || unicode.IsLetter(r)
-		mayFollow := r == '-' || r == '.' || unicode.IsDigit(r)
+		mayFollow := strings.ContainsRune("-.", r) || unicode.IsDigit(r)
 		follows := i > 0 && mayFollow
 		if !mayBegin && !follows {
 			return false

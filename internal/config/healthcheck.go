@@ -73,7 +73,10 @@ func (v *validator) healthCheckValues(e *xmldoc.Element) {
 	}, "status")
 	check("a host name with an optional port, as in shop.example.org", func(s string) bool {
 		u, err := url.Parse("//" + s)
-		return err == nil && u.Host == s && u.Hostname() != ""
+		if err != nil {
+			return false
+		}
+		return u.Host == s && u.Hostname() != ""
 	}, "host")
 	check("the absolute path of a PEM file, or none", func(s string) bool {
 		return s == resource.NoCA || path.IsAbs(s)

@@ -174,8 +174,8 @@ func (c *Config) CompareMethod(node string, method Method, m Machine, subject st
 	for _, d := range method.Devices {
 		host := c.FenceAgent(d).HostOption
 		runsElsewhere := slices.ContainsFunc(method.Devices, func(o Device) bool {
-			return c.Agent(o) == c.Agent(d) && c.FenceOptions(o).Get(host) != c.FenceOptions(d).Get(host) &&
-				c.CompareDevice(node, o, m, subject).Match == MatchSame
+			forOtherHost := c.Agent(o) == c.Agent(d) && c.FenceOptions(o).Get(host) != c.FenceOptions(d).Get(host)
+			return forOtherHost && c.CompareDevice(node, o, m, subject).Match == MatchSame
 		})
 		x := c.CompareDevice(node, d, m, subject)
 		counts := x.Match == MatchSame || !runsElsewhere

@@ -38,8 +38,11 @@ func (c *Config) Metrics() *Metrics {
 // Allows reports whether a client may read the metrics. The node's loopback addresses always may. m may be nil.
 func (m *Metrics) Allows(client netip.Addr) bool {
 	client = client.Unmap().WithZone("")
-	return m == nil || len(m.Allow) == 0 || client.IsLoopback() ||
-		slices.ContainsFunc(m.Allow, func(p netip.Prefix) bool { return p.Contains(client) })
+	unrestricted := m == nil || len(m.Allow) == 0
+	if unrestricted || client.IsLoopback() {
+		return true
+	}
+	return slices.ContainsFunc(m.Allow, func(p netip.Prefix) bool { return p.Contains(client) })
 }
 
 // ParseNetworks reads IP addresses and networks that are separated by commas or spaces.

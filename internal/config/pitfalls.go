@@ -139,7 +139,7 @@ func volumeGroup(device string) (string, bool) {
 		return strings.ReplaceAll(parts[0], "\x00", "-"), len(parts) == 2 && !strings.HasPrefix(m, "mpath")
 	}
 	parts := strings.Split(strings.TrimPrefix(device, "/dev/"), "/")
-	inGroupFolder := len(parts) == 2 && parts[0] != "disk" && parts[0] != "loop"
+	inGroupFolder := len(parts) == 2 && !slices.Contains([]string{"disk", "loop"}, parts[0])
 	return parts[0], strings.HasPrefix(device, "/dev/") && inGroupFolder
 }
 
@@ -484,7 +484,7 @@ func (p *pitfallFinder) clusterFileSystemAsFs(warn warnFunc) {
 	}
 	for _, r := range resourcesOf(p.set, "clusterfs") {
 		t := r.Value("fstype")
-		singleNode := strings.HasPrefix(t, "ext") || t == "xfs" || t == "btrfs"
+		singleNode := strings.HasPrefix(t, "ext") || slices.Contains([]string{"xfs", "btrfs"}, t)
 		if singleNode {
 			warn(r.Elem, "fstype", "%s is corrupted if two nodes mount it: use fs", t)
 		}

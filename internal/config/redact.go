@@ -99,7 +99,10 @@ var wholeName = sync.OnceValue(func() *regexp.Regexp {
 // secretName reports whether a value with this name is taken for a secret, as it is in a text.
 func secretName(name string) bool {
 	name = strings.ToLower(name)
-	return firstHint(name, nameHints) >= 0 && !hasHarmlessSuffix(name) && wholeName().MatchString(name)
+	if firstHint(name, nameHints) < 0 {
+		return false // Most names need no regular expression.
+	}
+	return !hasHarmlessSuffix(name) && wholeName().MatchString(name)
 }
 
 // firstHint returns the place of the earliest hint, or -1.

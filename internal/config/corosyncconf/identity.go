@@ -79,7 +79,8 @@ func (id Identity) Sample() bool {
 // cluster.conf. Only "cman_tool join" replaces such a file.
 func Foreign(conf []byte) bool {
 	id := IdentityOf(conf)
-	return !Ours(conf) && len(id.Nodes) > 0 && !id.Sample()
+	isCluster := len(id.Nodes) > 0 && !id.Sample()
+	return isCluster && !Ours(conf)
 }
 
 // Difference is a point in which corosync and cluster.conf disagree.

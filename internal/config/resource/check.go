@@ -91,7 +91,11 @@ func (o *outage) note(now time.Time, out bool) {
 }
 
 func (o *outage) tolerated(tolerance time.Duration) bool {
-	return o.active && o.length < tolerance && o.excess < flappingFactor*tolerance
+	if !o.active {
+		return false
+	}
+	flapping := o.excess >= flappingFactor*tolerance
+	return o.length < tolerance && !flapping
 }
 
 // InOutage reports whether the last check of n has found a transient fault, or a stop on purpose.

@@ -41,7 +41,10 @@ func (s *Set) DomainOf(top *Node) *Domain { return s.Domain(top.Get(AttrDomain))
 // Allows reports whether the failover domain of a service lets a node run it.
 func (s *Set) Allows(top *Node, node string) bool {
 	d := s.DomainOf(top)
-	return d == nil || !d.Restricted || slices.ContainsFunc(d.Nodes, func(n DomainNode) bool { return n.Name == node })
+	if d == nil || !d.Restricted {
+		return true
+	}
+	return slices.ContainsFunc(d.Nodes, func(n DomainNode) bool { return n.Name == node })
 }
 
 // Ranked returns the members of a domain, the best first. d may be nil.

@@ -49,8 +49,10 @@ type OCFAgent struct{ Provider, Type string }
 func ParseOCFAgent(name string) (a OCFAgent, ok bool) {
 	a.Provider, a.Type, _ = strings.Cut(strings.TrimPrefix(name, "ocf:"), ":")
 	plain := func(s string) bool {
-		return s != "" && s[0] != '.' &&
-			strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789-_.") == ""
+		if s == "" || s[0] == '.' {
+			return false
+		}
+		return strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789-_.") == ""
 	}
 	return a, plain(a.Provider) && plain(a.Type)
 }

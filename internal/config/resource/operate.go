@@ -616,12 +616,17 @@ func (n *Node) HasChildren() bool { return len(n.Children) > 0 }
 // KeepOnDelete reports whether deleting n from the configuration leaves the
 // resource running: a childless one with a migrate action whose rule says so.
 func (n *Node) KeepOnDelete() bool {
-	return !n.HasChildren() && !n.Resource.Rule.DestroyOnDelete && n.Resource.Rule.HasAction("migrate")
+	return n.migratesAlone() && !n.Resource.Rule.DestroyOnDelete
 }
 
 // KeepOnAdd reports the same for a resource that is added.
 func (n *Node) KeepOnAdd() bool {
-	return !n.HasChildren() && !n.Resource.Rule.InitOnAdd && n.Resource.Rule.HasAction("migrate")
+	return n.migratesAlone() && !n.Resource.Rule.InitOnAdd
+}
+
+// migratesAlone reports whether n has the action migrate and no children, as a plain virtual machine does.
+func (n *Node) migratesAlone() bool {
+	return !n.HasChildren() && n.Resource.Rule.HasAction("migrate")
 }
 
 // Adopt counts what is found started below n, and n itself, as started here: a

@@ -37,7 +37,9 @@ func ParsePorts(value string) (all []PortRange, err error) {
 		first, badFirst := strconv.ParseUint(from, 10, 16)
 		last, badLast := strconv.ParseUint(to, 10, 16)
 		protocol = cmp.Or(protocol, "tcp")
-		validRange := badFirst == nil && badLast == nil && 0 < first && first <= last
+		areNumbers := badFirst == nil && badLast == nil
+		ascends := 0 < first && first <= last
+		validRange := areNumbers && ascends
 		knownProtocol := protocol == "tcp" || protocol == "udp"
 		if !validRange || !knownProtocol {
 			err = fmt.Errorf("%.20q is not a port; write a list such as 80,443,53/udp,6000-6009", word)
@@ -57,6 +59,7 @@ func (n *Node) OpenPorts() []PortRange {
 // OpensPort reports whether a TCP port is among OpenPorts.
 func (n *Node) OpensPort(port uint16) bool {
 	return slices.ContainsFunc(n.OpenPorts(), func(r PortRange) bool {
-		return r.Protocol == "tcp" && r.First <= port && port <= r.Last
+		inRange := r.First <= port && port <= r.Last
+		return r.Protocol == "tcp" && inRange
 	})
 }

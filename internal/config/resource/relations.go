@@ -79,8 +79,10 @@ const (
 
 // IsAttributeName reports whether a name has only letters, digits and the characters "-_.:#", and not too many.
 func IsAttributeName(name string) bool {
-	return name != "" && len(name) <= MaxAttributeName &&
-		strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789-_.:#") == ""
+	if name == "" || len(name) > MaxAttributeName {
+		return false
+	}
+	return strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789-_.:#") == ""
 }
 
 // Amount is one word of capacity or uses, such as memory=8. The unit is the administrator's.

@@ -140,7 +140,10 @@ func (q question) favours(side, other group) bool {
 func (c Cluster) DiskDecides() bool {
 	members := c.members()
 	needed := func(n Node) bool { return members.votes()-n.Votes < c.Quorum }
-	return c.Arbiter.Disk && len(members) > 1 && slices.ContainsFunc(members, needed)
+	if !c.Arbiter.Disk || len(members) < 2 {
+		return false
+	}
+	return slices.ContainsFunc(members, needed)
 }
 
 // StandbyCaution warns if the members on standby, with some more that are about to be, cannot all shut down without a

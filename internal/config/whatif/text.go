@@ -81,7 +81,8 @@ func Merge(answers []Answer) (merged []Answer) {
 	var keys []string
 	for _, a := range answers {
 		if a.Event.Kind == HostLoss && slices.ContainsFunc(answers, func(o Answer) bool {
-			return o.Event.Kind == SiteLoss && slices.Equal(o.Event.Nodes, a.Event.Nodes) && o.Survives == a.Survives
+			isItsSite := o.Event.Kind == SiteLoss && slices.Equal(o.Event.Nodes, a.Event.Nodes)
+			return isItsSite && o.Survives == a.Survives
 		}) {
 			continue
 		}

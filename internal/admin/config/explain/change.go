@@ -42,7 +42,8 @@ func fenced(c *config.Config, n config.Node) bool {
 // spareNodes is how many nodes may fail while the quorum disk works.
 func spareNodes(c *config.Config) (most int) {
 	for _, x := range quorum(c).Cases {
-		if x.Quorate && x.Disk == (c.Quorumd != nil || c.Qdevice != nil) {
+		hasArbiter := c.Quorumd != nil || c.Qdevice != nil
+		if x.Quorate && x.Disk == hasArbiter {
 			most = x.Down
 		}
 	}

@@ -112,7 +112,8 @@ func cells(c *config.Config, d *resource.Domain) []Cell {
 	}
 	out := make([]Cell, len(c.Nodes))
 	for i, n := range c.Nodes {
-		out[i] = Cell{Allowed: d == nil || !d.Restricted || choice[n.Name] > 0, Choice: choice[n.Name]}
+		restricted := d != nil && d.Restricted
+		out[i] = Cell{Allowed: !restricted || choice[n.Name] > 0, Choice: choice[n.Name]}
 	}
 	return out
 }

@@ -220,7 +220,8 @@ func (x *exporter) resources() {
 // hasFenceRace reports whether fence_race decides which of two nodes fences first.
 func (x *exporter) hasFenceRace() bool {
 	race := x.conf.FenceDaemon.Race
-	return race != "" && race != "none" && len(x.conf.Nodes) == 2
+	decides := race != "" && race != "none"
+	return decides && len(x.conf.Nodes) == 2
 }
 
 // unfencing marks the resources of the devices that let nodes in.

@@ -166,7 +166,8 @@ func (Checks) Expect(
 		// Nobody can see a service whose owner has no rgmanager. It must not hold up a change that is not about it.
 		owner := st.Node(s.OwnerName)
 		ownerSilent := owner != nil && !owner.RGManager && !isJoining(*owner)
-		unseen := ownerSilent && !e.changed && !e.checkChanged
+		concerned := e.changed || e.checkChanged
+		unseen := ownerSilent && !concerned
 		managed := s.Up() && s.Flags&api.FlagFrozen == 0
 		if managed && !unseen {
 			all = append(all, e.expectation(&s))

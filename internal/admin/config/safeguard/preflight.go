@@ -194,7 +194,9 @@ func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]st
 func startsAsNew(before, after *resource.Set, top *resource.Node) bool {
 	promotableClone := top.Instances() != 0 && top.Promotables() != nil
 	replicated := promotableClone || after.Relations(top).Promotes != nil
-	return !replicated && top.Service().Autostart && before.ByID(top.ID()) == nil
+	isNew := before.ByID(top.ID()) == nil
+	startsByItself := top.Service().Autostart && !replicated
+	return isNew && startsByItself
 }
 
 // addedWithUnits returns the new services that have units, and that the cluster starts by itself.

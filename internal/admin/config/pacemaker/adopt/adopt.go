@@ -150,5 +150,8 @@ func attributes(node string, values map[string]string, lifetime api.Lifetime) (a
 }
 
 func isOfAgents(name, value string) bool {
-	return value != "" && name != mark && name != maintenance && !cib.IsBookkeeping(name)
+	if slices.Contains([]string{mark, maintenance}, name) {
+		return false // The adoption sets these itself.
+	}
+	return value != "" && !cib.IsBookkeeping(name)
 }

@@ -101,8 +101,9 @@ func (r *Resource) PingAttribute() string {
 // Monitors returns the operations that check a primitive while it runs.
 func (r *Resource) Monitors() []Op {
 	return slices.DeleteFunc(slices.Clone(r.Ops), func(o Op) bool {
-		return o.Name != "monitor" || o.Interval == 0 || !o.Settings.Bool("enabled", true) ||
-			ParseRole(o.Settings.Get("role")) == Stopped
+		recurs := o.Name == "monitor" && o.Interval != 0
+		applies := o.Settings.Bool("enabled", true) && ParseRole(o.Settings.Get("role")) != Stopped
+		return !recurs || !applies
 	})
 }
 

@@ -117,6 +117,9 @@ func (l Location) ScoreOn(n *Node) int {
 func (c *CIB) Offered(r *Resource, n *Node) bool {
 	return c.Properties.Bool("symmetric-cluster", true) || slices.ContainsFunc(c.Locations, func(l Location) bool {
 		ofAnother := l.Resource != r && l.Resource.Kind == Primitive
-		return l.Resource.Top() == r.Top() && !ofAnother && l.Role != Promoted && l.Rule.Holds(n)
+		if l.Resource.Top() != r.Top() || ofAnother {
+			return false
+		}
+		return l.Role != Promoted && l.Rule.Holds(n)
 	})
 }

@@ -307,5 +307,8 @@ func (m *importer) native(t *xmldoc.Element, x *item) bool {
 func isName(text string) bool {
 	const letters = "abcdefghijklmnopqrstuvwxyz_"
 	text = strings.ToLower(text)
-	return text != "" && strings.Contains(letters, text[:1]) && strings.Trim(text, letters+"0123456789-.") == ""
+	if text == "" {
+		return false
+	}
+	return strings.Contains(letters, text[:1]) && strings.Trim(text, letters+"0123456789-.") == ""
 }

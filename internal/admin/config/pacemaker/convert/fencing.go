@@ -123,7 +123,7 @@ func (m *importer) pacemakersOption(v cib.Value) bool {
 	if v.Name == "provides" { // see methods
 		return true
 	}
-	own := strings.HasPrefix(v.Name, "pcmk_") || v.Name == "priority" || v.Name == "stonith-timeout"
+	own := strings.HasPrefix(v.Name, "pcmk_") || slices.Contains([]string{"priority", "stonith-timeout"}, v.Name)
 	if own {
 		m.differs(v.Elem, "left out: fenced tries the methods in their order until one succeeds")
 	}
@@ -286,8 +286,9 @@ func (m *importer) level(n *cib.Node, parts []*xmldoc.Element, devices []*cib.Re
 // excludes reports whether a device has a fixed list of nodes that lacks one. An agent for a single machine ignores
 // the port: it would switch off another node, and report success.
 func excludes(r *cib.Resource, n *cib.Node) bool {
-	return r.Params.Get("pcmk_host_list", "pcmk_host_map") != "" && !reaches(r, n) &&
-		cmp.Or(r.Params.Get("pcmk_host_check"), "static-list") == "static-list"
+	hasList := r.Params.Get("pcmk_host_list", "pcmk_host_map") != ""
+	listIsFixed := hasList && cmp.Or(r.Params.Get("pcmk_host_check"), "static-list") == "static-list"
+	return listIsFixed && !reaches(r, n)
 }
 
 // methods writes how a node is fenced, and let in again.

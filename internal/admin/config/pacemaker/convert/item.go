@@ -211,7 +211,8 @@ func isChain(group *cib.Resource) bool {
 // groupOption reads an option that a group does not inherit: "ordered" of a clone means something else.
 func groupOption(group *cib.Resource, name string) bool {
 	v, _ := group.Meta.Find(name)
-	return v.Elem == nil || v.Elem.Parent.Parent != group.Elem || cib.Bool(v.Value, true)
+	isOwn := v.Elem != nil && v.Elem.Parent.Parent == group.Elem
+	return !isOwn || cib.Bool(v.Value, true)
 }
 
 // stickiness returns how much an item wants to stay where it is. That of a clone does not hold its role.

@@ -136,7 +136,7 @@ func alternatives(l cib.Location) []cib.Rule {
 // subjects returns the attributes of a rule that can change while the cluster runs, each once.
 func subjects(r cib.Rule) []string {
 	names := slices.DeleteFunc(r.Attributes(), func(name string) bool {
-		return name == "#uname" || name == "#id" || name == "#kind"
+		return slices.Contains([]string{"#uname", "#id", "#kind"}, name)
 	})
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -223,7 +223,8 @@ func withValue(name, value string) *cib.Node {
 // isTestable reports whether a condition can ask for an attribute.
 func isTestable(name string) bool {
 	own := strings.HasPrefix(name, "#") && !strings.HasPrefix(name, "#health") // Pacemaker computes those
-	return !own && resource.IsAttributeName(name) && !strings.Contains(name, ":")
+	validName := resource.IsAttributeName(name) && !strings.Contains(name, ":")
+	return validName && !own
 }
 
 // convertSimpleRule gives an item the condition that means what a rule on one attribute means. There may be none.

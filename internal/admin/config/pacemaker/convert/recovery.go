@@ -61,7 +61,11 @@ func (x *item) policy() string {
 // concernsService reports whether an item cannot be restarted without its service: other services or a role must
 // notice that, or that of an item inside it.
 func (x *item) concernsService() bool {
-	return x.awaited || x.role || x.res.Top().Promotable || slices.ContainsFunc(x.children, (*item).concernsService)
+	hasRoles := x.role || x.res.Top().Promotable
+	if x.awaited || hasRoles {
+		return true
+	}
+	return slices.ContainsFunc(x.children, (*item).concernsService)
 }
 
 // disablesAlone reports whether the first item of a service needs "disable" as its own policy. As that of the service,
