@@ -1,6 +1,6 @@
 // Package driver is the contract between a kind of hypervisor and the commands of an administrator: what
 // "haobox init" asks and writes, what "haobox doctor" checks, and which form luci shows. Package guestwatch has the
-// part that fenced needs, and package hypervisor lists the drivers. See docs/adr/0125.
+// part that fenced needs, and package hypervisor lists the drivers.
 package driver
 
 import (

@@ -8,7 +8,7 @@
 //	driver.go     tries a password with one logon
 //
 // Sources: IBM's client zhmcclient for the requests and codes, and runs of the Python fence_ibmz 4.12.1.
-// docs/adr/0095 has the decisions, and says what has not run on a real HMC.
+// None of this has run on a real HMC. docs/rules/hypervisors.md says what counts as proof that a partition is off.
 package hmc
 
 import (

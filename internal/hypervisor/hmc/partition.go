@@ -68,7 +68,7 @@ func (s state) String() string {
 	return "on"
 }
 
-// state judges the status. Only one value in each mode means off.
+// state returns what the status means for fencing. Only one value in each mode means off.
 func (p partition) state() state {
 	states := map[string]state{"not-activated": off, "operating": running, "exceptions": running,
 		"not-operating": halted}

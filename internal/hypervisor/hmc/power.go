@@ -26,7 +26,8 @@ var errLate = errors.New("gave up")
 // power does on, off or reboot. Several plugs are parts of one node: a reboot switches all off before it switches
 // any on. already says that there was nothing to do.
 func (r *request) power(ctx context.Context) (already bool, err error) {
-	already, r.ledger = true, agentproto.NewLedger(r.env, r.values)
+	already = true
+	r.ledger = agentproto.NewLedger(r.env, r.values)
 	each := func(s *session, do func(*session, context.Context, plug) (bool, error)) error {
 		for _, name := range r.plugs {
 			changed, err := do(s, ctx, name)
@@ -87,7 +88,10 @@ func (s *session) switchOn(ctx context.Context, name plug) (changed bool, err er
 		if errors.Is(err, errLate) {
 			err = failure{agentproto.WaitingOn, err}
 		}
-		if err == nil || left == 0 || errors.Is(err, errRefused) || codeOf(err) == codeNoPermission {
+		if err == nil || left == 0 {
+			return changed, err
+		}
+		if isFinal(err) {
 			return changed, err
 		}
 		s.log.Debug(err.Error())
@@ -142,13 +146,14 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 	end := clock.Now().Add(limit)
 	for pause := s.pauses(); !slices.Contains(op.to, p.state()); {
 		due := !accepted && !clock.Now().Before(patience)
+		hopeless := failed != nil && !mayRepeat(failed)
 		switch {
 		case !clock.Now().Before(end) && failed != nil:
 			return p, fmt.Errorf("%w after %v, and %s: %w", errLate, phrase.Duration(limit), p, failed)
 		case !clock.Now().Before(end):
 			return p, fmt.Errorf("%s: %w after %v, and %s; see power_timeout", op.name, errLate,
 				phrase.Duration(limit), p)
-		case due && failed != nil && !mayRepeat(failed):
+		case due && hopeless:
 			return p, failed
 		case due && slices.Contains(op.from, p.state()):
 			if slices.Contains(op.to, off) {
@@ -161,7 +166,10 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 			began := clock.Now()
 			failed = s.operate(ctx, p, op)
 			accepted = failed == nil
-			if accepted && op.detach || isFinal(failed) {
+			if accepted && op.detach {
+				return p, nil
+			}
+			if isFinal(failed) {
 				return p, failed
 			}
 			patience = clock.Now().Add(lagLimit)
@@ -185,7 +193,7 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 
 // mayRepeat reports whether an operation is sent again after it has failed in this way.
 func mayRepeat(err error) bool {
-	return codeOf(err) == codeBusy || errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)
+	return codeOf(err) == codeBusy || isSilence(err)
 }
 
 // isFinal reports whether it is useless to watch the status after this failure of an operation.
@@ -216,7 +224,8 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 	}
 	err := s.call(ctx, "POST", p.URI+"/operations/"+op.name, body, &answer)
 	end(errors.Is(err, errNoAnswer))
-	if err == nil && !op.detach && s.values.Duration("operation_timeout") > 0 {
+	followsJob := !op.detach && s.values.Duration("operation_timeout") > 0
+	if err == nil && followsJob {
 		err = s.awaitJob(ctx, answer.Job)
 	}
 	if err != nil {

@@ -85,10 +85,9 @@ type session struct {
 // password ends it: the HMCs may share their users, and count wrong passwords.
 func (r *request) ask(ctx context.Context, do func(*session) error) error {
 	errs := make([]error, len(r.consoles))
-	retry := func(err error) bool { return err == nil || errors.Is(err, errNoConnection) && !isPermanent(err) }
 	for round := range r.values.Int("connect_retries") + 1 {
 		for i, c := range r.consoles {
-			if !retry(errs[i]) {
+			if !worthConnecting(errs[i]) {
 				continue
 			}
 			if round > 0 {
@@ -111,6 +110,17 @@ func (r *request) ask(ctx context.Context, do func(*session) error) error {
 	}
 	return all
 }
+
+// worthConnecting reports whether an HMC is tried after this result of the last attempt. It is nil before the first.
+func worthConnecting(last error) bool {
+	if last == nil {
+		return true
+	}
+	return errors.Is(last, errNoConnection) && !isPermanent(last)
+}
+
+// isSilence reports whether a request has failed without any word from the HMC.
+func isSilence(err error) bool { return errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection) }
 
 // isPermanent reports whether the next attempt to connect would fail in the same way, as with a wrong certificate.
 func isPermanent(err error) bool {
@@ -179,8 +189,10 @@ func (s *session) remove(ctx context.Context, path string) {
 func (s *session) get(ctx context.Context, path string, out any) error {
 	for left := s.values.Int("read_retries"); ; left-- {
 		err := s.call(ctx, "GET", path, nil, out)
-		silent := errors.Is(err, errNoAnswer) || errors.Is(err, errNoConnection)
-		if !silent || left == 0 || s.env.Clock.Sleep(ctx, retryPause) != nil {
+		if !isSilence(err) || left == 0 {
+			return err
+		}
+		if s.env.Clock.Sleep(ctx, retryPause) != nil {
 			return err
 		}
 	}

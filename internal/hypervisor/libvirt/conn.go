@@ -133,7 +133,9 @@ func await[T any](ctx context.Context, c *Conn, f func(*rpc.Libvirt) (T, error))
 		return value, context.Cause(ctx)
 	case err = <-done:
 	}
-	if _, said := errors.AsType[rpc.Error](err); err != nil && !said && c.stream.lost() != nil {
+	_, answered := errors.AsType[rpc.Error](err)
+	brokeOff := err != nil && !answered
+	if brokeOff && c.stream.lost() != nil {
 		err = c.stream.lost()
 	}
 	if hasCode(err, rpc.ErrOperationDenied, rpc.ErrAccessDenied) {
@@ -233,8 +235,8 @@ func Lookup(l *rpc.Libvirt, plug string) (rpc.Domain, error) {
 	return l.DomainLookupByName(plug)
 }
 
-// look implements [hypervisor]. It makes two calls for a guest that runs, and three for one that does not.
-func (c *Conn) look(ctx context.Context, plug string) (hostReport, error) {
+// queryGuest implements [hypervisor]. It makes two calls for a guest that runs, and three for one that does not.
+func (c *Conn) queryGuest(ctx context.Context, plug string) (hostReport, error) {
 	return Ask(ctx, c, func(l *rpc.Libvirt) (hostReport, error) {
 		s := hostReport{host: c.URI, known: true}
 		var state, image int32
@@ -310,7 +312,9 @@ func namesLockedDisk(definition string) bool {
 		return false
 	}
 	for _, d := range domain.Disks {
-		if d.Type == "file" && d.Device == "disk" && d.ReadOnly == nil && d.Shareable == nil && d.Transient == nil {
+		diskInFile := d.Type == "file" && d.Device == "disk"
+		exclusive := d.ReadOnly == nil && d.Shareable == nil && d.Transient == nil
+		if diskInFile && exclusive {
 			return true
 		}
 	}

@@ -31,7 +31,7 @@ func examine(ctx context.Context, env platform.Env, n driver.Node) (all driver.F
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, judgeGuest(domains, marksOf(env.FS), device.Plug(), hasPanicDriver(env.FS))...)
+		all = append(all, checkGuest(domains, marksOf(env.FS), device.Plug(), hasPanicDriver(env.FS))...)
 	}
 	return all, nil
 }
@@ -47,15 +47,15 @@ func hasPanicDriver(files platform.FS) bool {
 	})
 }
 
-// judgeGuest judges the guest that plug names, for the machine that has the marks own.
-func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f driver.Findings) {
+// checkGuest checks the guest that plug names, for the machine that has the marks own.
+func checkGuest(domains []domain, own marks, plug string, panicDriver bool) (f driver.Findings) {
 	const correct = "correct the port of this node's fence device in cluster.conf"
 	actual := own.find(domains)
 	if actual != nil && !actual.isNamed(plug) {
 		return nil // The check "machine" says that this is another guest.
 	}
-	copies := slices.DeleteFunc(slices.Clone(domains), func(d domain) bool { return !d.isNamed(plug) })
-	i := slices.IndexFunc(copies, func(d domain) bool { return d.active })
+	definitions := slices.DeleteFunc(slices.Clone(domains), func(d domain) bool { return !d.isNamed(plug) })
+	i := slices.IndexFunc(definitions, func(d domain) bool { return d.active })
 	if i < 0 {
 		return nil // The check "fencing" says that the guest is off or does not exist.
 	}
@@ -63,9 +63,10 @@ func judgeGuest(domains []domain, own marks, plug string, panicDriver bool) (f d
 		f.Add(severity.Warning, "guest "+plug+" has neither the UUID nor a MAC address of this machine, so it may be "+
 			"another one", `prove it with "haobox drill", or `+correct)
 	}
-	f = slices.Concat(f, judgePanic(copies[i], panicDriver), judgeStarts(copies[i], copies))
+	running := definitions[i]
+	f = slices.Concat(f, checkPanicReport(running, panicDriver), checkStarts(running, definitions))
 	if f == nil {
-		f.Add(severity.OK, "guest "+copies[i].Name+" at "+copies[i].uri+", which reports a kernel panic", "")
+		f.Add(severity.OK, "guest "+running.Name+" at "+running.uri+", which reports a kernel panic", "")
 	}
 	return f
 }
@@ -75,8 +76,8 @@ func (d domain) virsh(verb string) string {
 	return fmt.Sprintf("on the host: virsh %s %s", verb, d.Name)
 }
 
-// judgePanic judges whether the cluster learns of a kernel panic at once.
-func judgePanic(d domain, panicDriver bool) (f driver.Findings) {
+// checkPanicReport checks whether the cluster learns of a kernel panic at once.
+func checkPanicReport(d domain, panicDriver bool) (f driver.Findings) {
 	const slow = ", so after a kernel panic the failover waits for the token timeout"
 	const restart = "; then switch the guest off and on"
 	switch {
@@ -87,7 +88,7 @@ func judgePanic(d domain, panicDriver bool) (f driver.Findings) {
 		f.Add(severity.Warning, "this kernel has not loaded the driver pvpanic"+slow,
 			"modprobe -a pvpanic-mmio pvpanic-pci; some distributions have them in a package of extra modules")
 	}
-	if d.OnCrash != "" && d.OnCrash != "destroy" && d.OnCrash != "preserve" {
+	if !slices.Contains([]string{"", "destroy", "preserve"}, d.OnCrash) {
 		f.Add(severity.Warning, fmt.Sprintf("guest %s has on_crash %s, so after a kernel panic libvirt restarts or "+
 			"dumps it while the cluster tries to switch it off", d.Name, d.OnCrash),
 			d.virsh("edit")+", and set <on_crash>destroy</on_crash>"+restart)
@@ -95,11 +96,11 @@ func judgePanic(d domain, panicDriver bool) (f driver.Findings) {
 	return f
 }
 
-// judgeStarts judges whether an active guest starts again when it should, and only then. copies are its definitions
-// on all hosts.
-func judgeStarts(d domain, copies []domain) (f driver.Findings) {
+// checkStarts checks whether an active guest starts again when it should, and only then. definitions are the guest as
+// each host knows it.
+func checkStarts(d domain, definitions []domain) (f driver.Findings) {
 	var starters []string
-	for _, c := range copies {
+	for _, c := range definitions {
 		if c.autostart {
 			starters = append(starters, c.uri)
 		}
@@ -116,7 +117,7 @@ func judgeStarts(d domain, copies []domain) (f driver.Findings) {
 	case len(starters) > 1, len(starters) == 1 && !d.autostart:
 		f.Add(severity.Warning, fmt.Sprintf("guest %s runs at %s and has autostart at %s: the boot of a host may "+
 			"start it a second time", d.Name, d.uri, strings.Join(starters, " and ")), d.virsh("autostart --disable"))
-	case len(starters) == 0 && len(copies) == 1:
+	case len(starters) == 0 && len(definitions) == 1:
 		f.Add(severity.Warning, "guest "+d.Name+" has no autostart: it stays off after a reboot of its host",
 			d.virsh("autostart"))
 	}

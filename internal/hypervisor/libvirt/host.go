@@ -76,7 +76,8 @@ func Hosts(v *agentproto.Values) ([]Host, error) {
 // parseURI reads one URI. An error repeats it only if it is known to hold no password.
 func parseURI(text string) (Host, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme == "" || u.Path != "/system" && u.Path != "/session" {
+	isURI := err == nil && u.Scheme != ""
+	if !isURI || !slices.Contains([]string{"/system", "/session"}, u.Path) {
 		return Host{}, usagef("uri is not of the form qemu+ssh://USER@HOST/system, or qemu:///system")
 	}
 	if _, has := u.User.Password(); has {
@@ -108,10 +109,11 @@ func parseURI(text string) (Host, error) {
 		socket: query.Get("socket"), keyFile: query.Get("keyfile"), knownHosts: query.Get("known_hosts"),
 		pkiPath: query.Get("pkipath"),
 	}
+	sessionOfUnknownUser := u.Path == "/session" && h.socket == ""
 	switch {
 	case transport == "unix" && u.Host != "":
 		return Host{}, usagef("uri %s names a host, but unix is local; use qemu+ssh", text)
-	case transport == "unix" && h.socket == "" && u.Path == "/session":
+	case transport == "unix" && sessionOfUnknownUser:
 		return Host{}, usagef("uri %s does not say whose session it is; add ?socket=FILE", text)
 	case transport != "unix" && u.Hostname() == "":
 		return Host{}, usagef("uri %s names no host", text)

@@ -26,8 +26,8 @@ const (
 
 // hypervisor is one host, as far as fencing needs it. [Conn] is the real one.
 type hypervisor interface {
-	// look returns what the host says about a guest.
-	look(ctx context.Context, plug string) (hostReport, error)
+	// queryGuest returns what the host says about a guest.
+	queryGuest(ctx context.Context, plug string) (hostReport, error)
 	// isLeaving reports whether the host is sending the guest to another one.
 	isLeaving(ctx context.Context, domain rpc.Domain) (bool, error)
 	// abortJob asks the host to stop that.
@@ -65,7 +65,7 @@ type guest struct {
 func (g *guest) queryHosts(ctx context.Context) (hostReports, error) {
 	var before hostReports
 	for range maxQueryRounds {
-		seen, err := each(g.hosts, func(h hypervisor) (hostReport, error) { return h.look(ctx, g.plug) })
+		seen, err := each(g.hosts, func(h hypervisor) (hostReport, error) { return h.queryGuest(ctx, g.plug) })
 		if err != nil {
 			return nil, err
 		}
@@ -74,17 +74,21 @@ func (g *guest) queryHosts(ctx context.Context) (hostReports, error) {
 			g.log.Debug(fmt.Sprintf("%s: known %t, state %d, reason %d, managed save image %t",
 				s.host, s.known, s.state, s.reason, s.image))
 		}
-		if len(v) == 1 || v.condition() == active || slices.Equal(v, before) {
-			return v, cmp.Or(v.checkIdentity(), g.trace(ctx, v))
+		conclusive := len(v) == 1 || v.condition() == active || slices.Equal(v, before)
+		if conclusive {
+			if err := v.checkIdentity(); err != nil {
+				return v, err
+			}
+			return v, g.markUntraced(ctx, v)
 		}
 		before = v
 	}
 	return nil, failf(agentproto.StatusUnknown, "the answers of its hosts keep changing; try again")
 }
 
-// trace marks the hosts that the guest has left, unless it went to a host that has seen it end. libvirt does not say
-// when a guest has ended, so an old end could hide a migration to a host that is not in uri.
-func (g *guest) trace(ctx context.Context, v hostReports) error {
+// markUntraced marks the hosts that the guest has left, unless it went to a host that has seen it end. libvirt does
+// not say when a guest has ended, so an old end could hide a migration to a host that is not in uri.
+func (g *guest) markUntraced(ctx context.Context, v hostReports) error {
 	left := v.where(migrated)
 	if v.condition() != ended || len(left) == 0 {
 		return nil
@@ -137,9 +141,11 @@ func (g *guest) switchOff(parent context.Context, limit time.Duration) (changed 
 		switch {
 		case c == active:
 			g.home = v[v.decisive()].host
-			changed, err = true, g.destroy(ctx, v)
+			changed = true
+			err = g.destroy(ctx, v)
 		case c == saved:
-			changed, err = true, g.startAndDestroy(ctx, v)
+			changed = true
+			err = g.startAndDestroy(ctx, v)
 			g.destroyed = g.destroyed || err == nil
 		case g.destroyed:
 			return changed, nil
@@ -180,7 +186,7 @@ func (g *guest) destroy(ctx context.Context, v hostReports) error {
 		leaving, err := h.isLeaving(brief, s.domain)
 		if err != nil { // QEMU hangs. A migration that still ends would pause the guest first, so look again.
 			g.log.Debug(err.Error())
-			s, err = h.look(ctx, g.plug)
+			s, err = h.queryGuest(ctx, g.plug)
 		}
 		if err != nil || s.condition() != active {
 			return err
@@ -188,7 +194,8 @@ func (g *guest) destroy(ctx context.Context, v hostReports) error {
 		if leaving {
 			g.log.Debug(fmt.Sprint("abort of the migration: ", h.abortJob(ctx, s.domain)))
 		}
-		if leaving || s.inTransit() || s.isStarting() {
+		mayRunElsewhere := leaving || s.inTransit() || s.isStarting()
+		if mayRunElsewhere {
 			return failure{agentproto.WaitingOff, errMigrating}
 		}
 	}
@@ -229,10 +236,12 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 	if err != nil || v.condition() == active {
 		return false, err
 	}
-	switch c := v.condition(); {
+	c := v.condition()
+	hasLeft := c == migrated || c == untraced
+	switch {
 	case c == missing && g.destroyed:
 		return false, errors.New("it was transient, so libvirt has forgotten it; start it with virsh create")
-	case c == missing, (c == migrated || c == untraced) && !g.destroyed:
+	case c == missing, hasLeft && !g.destroyed:
 		_, err = v.isOn(false)
 		return false, err
 	}
@@ -242,7 +251,10 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 	}
 	started := make(chan error, 1)
 	go func() { started <- g.hosts[i].start(ctx, v[i].domain, false) }()
-	for !wait && len(started) == 0 && g.clock.Sleep(ctx, lookPause) == nil {
+	for !wait && len(started) == 0 {
+		if g.clock.Sleep(ctx, lookPause) != nil {
+			break
+		}
 		if g.isActive(ctx, i) {
 			return true, nil
 		}
@@ -255,6 +267,6 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 }
 
 func (g *guest) isActive(ctx context.Context, host int) bool {
-	s, _ := g.hosts[host].look(ctx, g.plug) // Without an answer, it is missing.
+	s, _ := g.hosts[host].queryGuest(ctx, g.plug) // Without an answer, it is missing.
 	return s.condition() == active
 }

@@ -75,7 +75,7 @@ func (h *fakeHost) note(order string) {
 	h.world.orders = append(h.world.orders, order+" "+h.name)
 }
 
-func (h *fakeHost) look(ctx context.Context, _ string) (hostReport, error) {
+func (h *fakeHost) queryGuest(ctx context.Context, _ string) (hostReport, error) {
 	time.Sleep(h.world.lookTime)
 	if ctx.Err() != nil {
 		return hostReport{}, context.Cause(ctx)

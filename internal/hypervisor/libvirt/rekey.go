@@ -1,4 +1,4 @@
-// This file replaces the key with which the nodes log in to the hosts (docs/adr/0164).
+// This file replaces the key with which the nodes log in to the hosts.
 
 package libvirt
 
@@ -74,15 +74,21 @@ func replaceKey(ctx context.Context, env platform.Env, r driver.KeyReplacement) 
 	if err := r.Share(next.text); err != nil {
 		return err
 	}
+	var failures []error // A host that fails must not leave the old key valid on the others.
 	for _, h := range hosts {
 		r.Progress("Removing the old key on " + h.URI + ".")
-		err = cmp.Or(err, h.withdraw(ctx, env, old, next))
+		failures = append(failures, h.withdraw(ctx, env, old, next))
 	}
-	if err != nil {
+	if err := cmp.Or(failures...); err != nil {
 		return fmt.Errorf("all nodes use the new key, but %w", err)
 	}
-	return cmp.Or(env.FS.WriteFile(config.FencePublicKeyFile, []byte(next.public+" "+keyComment+"\n"), 0o644),
-		env.FS.Remove(nextKeyFile+".pub"), env.FS.Remove(nextKeyFile), env.FS.Remove(oldKeyFile))
+	err = env.FS.WriteFile(config.FencePublicKeyFile, []byte(next.public+" "+keyComment+"\n"), 0o644)
+	// The replacement is complete, so its files go in any case.
+	for _, name := range []string{nextKeyFile + ".pub", nextKeyFile, oldKeyFile} {
+		removeErr := env.FS.Remove(name)
+		err = cmp.Or(err, removeErr)
+	}
+	return err
 }
 
 // hostsOfKey returns each account that the devices log in to with the cluster's key.
@@ -94,7 +100,8 @@ func hostsOfKey(devices []config.FenceOptions) (all []Host, err error) {
 		}
 		for _, h := range hosts {
 			same := func(o Host) bool { return o.address == h.address && o.user == h.user }
-			if h.transport == "ssh" && h.keyFile == config.FenceKeyFile && !slices.ContainsFunc(all, same) {
+			usesClusterKey := h.transport == "ssh" && h.keyFile == config.FenceKeyFile
+			if usesClusterKey && !slices.ContainsFunc(all, same) {
 				all = append(all, h)
 			}
 		}
@@ -139,8 +146,11 @@ func (h Host) withdraw(ctx context.Context, env platform.Env, old, next keyFile)
 	if errors.Is(err, errKeyRefused) {
 		return nil
 	}
-	return cmp.Or(err, fmt.Errorf("%s still accepts the old one: remove %s from authorized_keys there, "+
-		"and repeat this command on this node", h.URI, old.public))
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("%s still accepts the old one: remove %s from authorized_keys there, "+
+		"and repeat this command on this node", h.URI, old.public)
 }
 
 // runWith logs in with a key, and runs a script unless that is "".

@@ -2,7 +2,6 @@ package libvirt
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -64,10 +63,13 @@ func TestReplaceKey(t *testing.T) {
 	} {
 		env := platformtest.NewEnv(t)
 		files, address := env.FS, shellServer(t, env.Root, tt.shell)
-		err := cmp.Or(makeKey(files, config.FenceKeyFile), files.MkdirAll("/.ssh", 0o700))
+		if err := makeKey(files, config.FenceKeyFile); err != nil {
+			t.Fatal(err)
+		}
 		old, known := must(readKey(files, config.FenceKeyFile)), env.Root+"/known"
 		hostKey := knownhosts.Line([]string{address}, must(ssh.NewPublicKey(keyOf(2).Public())))
-		err = cmp.Or(err, files.WriteFile("/known", []byte(hostKey), 0o600), files.MkdirAll(known, 0o700),
+		err := errors.Join(files.MkdirAll("/.ssh", 0o700), files.MkdirAll(known, 0o700),
+			files.WriteFile("/known", []byte(hostKey), 0o600),
 			files.WriteFile("/.ssh/authorized_keys", []byte("# other\nno-pty "+old.public+" "+tt.comment), 0o600))
 		if err != nil {
 			t.Fatal(err)
@@ -81,7 +83,9 @@ func TestReplaceKey(t *testing.T) {
 					With("uri", "qemu+ssh://fence@"+address+"/system").
 					With("identity_file", config.FenceKeyFile).With("known_hosts", known)},
 				Progress: func(string) {},
-				Share:    func(key []byte) error { return cmp.Or(files.WriteFile(old.name, key, 0o600), otherNode) },
+				Share: func(key []byte) error {
+					return errors.Join(files.WriteFile(old.name, key, 0o600), otherNode)
+				},
 			})
 		}
 		if replace(errors.New("it is down")) == nil || !has(old.public) {

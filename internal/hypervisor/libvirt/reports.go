@@ -44,15 +44,18 @@ type tracker struct {
 
 // matches reports whether a domain is this guest.
 func (t *tracker) matches(d rpc.Domain) bool {
+	if d.Name == t.plug {
+		return true
+	}
 	id, isUUID := parseUUID(t.plug)
-	return d.Name == t.plug || isUUID && d.UUID == id
+	return isUUID && d.UUID == id
 }
 
 func (t *tracker) vote(verb api.VoteVerb, event string) fencing.Vote {
 	return fencing.Vote{Verb: verb, Node: t.node, Voter: voterName, Event: event}
 }
 
-// saw takes what a host says now.
+// saw records what a host says now, and returns the reports that follow from it.
 func (t *tracker) saw(now time.Time, host int, p presence) []fencing.Vote {
 	t.at[host] = p
 	isMoving, reported := slices.Contains(t.at, moving), !t.reportedAt.IsZero()
@@ -69,7 +72,7 @@ func (t *tracker) saw(now time.Time, host int, p presence) []fencing.Vote {
 	return nil
 }
 
-// lost takes the end of the connection to a host. That is no arrival: the lease runs out by itself.
+// lost records the end of the connection to a host. That is no arrival: the lease runs out by itself.
 func (t *tracker) lost(host int) { t.at[host] = absent }
 
 // endings describes the ways in which a guest stops for good. One that migrates or is saved stops too, but lives on.
@@ -80,7 +83,7 @@ var endings = map[rpc.DomainEventStoppedDetailType]string{
 	rpc.DomainEventStoppedFailed:    "has lost its QEMU",
 }
 
-// heard takes an event of a host.
+// heard records an event of a host, and returns the reports that follow from it.
 func (t *tracker) heard(now time.Time, host int, e rpc.DomainEventLifecycleMsg) []fencing.Vote {
 	switch kind := rpc.DomainEventType(e.Event); {
 	case kind == rpc.DomainEventStopped:

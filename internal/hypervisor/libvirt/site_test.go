@@ -69,9 +69,9 @@ func TestIdentify(t *testing.T) {
 	}
 }
 
-func TestJudgeGuest(t *testing.T) {
+func TestCheckGuest(t *testing.T) {
 	t.Parallel()
-	// The guest is a, which runs at the host A. b is another one, unless a row makes it the copy of a at B.
+	// The guest is a, which runs at the host A. b is another one, unless a row makes it the definition of a at B.
 	elsewhere := func(a, b *domain) { *b = domain{Name: a.Name, UUID: a.UUID, uri: "B", persistent: true} }
 	for want, change := range map[string]func(a, b *domain){
 		"ok guest a at A":                     func(_, _ *domain) {},
@@ -86,7 +86,7 @@ func TestJudgeGuest(t *testing.T) {
 	} {
 		a, b := wellDefined(t, "a", "m1"), wellDefined(t, "b", "m2")
 		change(&a, &b)
-		f := judgeGuest([]domain{a, b}, marks{uuid: "a-id"}, "a", true)
+		f := checkGuest([]domain{a, b}, marks{uuid: "a-id"}, "a", true)
 		if len(f) != 1 || !strings.HasPrefix(string(f[0].Verdict)+" "+f[0].Text, want) {
 			t.Errorf("got %v, want %s", f, want)
 		}

@@ -21,7 +21,9 @@ func Follow(ctx context.Context, env platform.Env, undelivered func(error)) erro
 	report := func(q api.VoteRequest) {
 		q.Voter = voterName
 		err := api.NewClient(env.FS).Vote(ctx, q)
-		if e, is := errors.AsType[*unixhttp.Error](err); is && e.Status == http.StatusNotFound && q.Name != "" {
+		e, refused := errors.AsType[*unixhttp.Error](err)
+		notANode := refused && e.Status == http.StatusNotFound && q.Name != ""
+		if notANode {
 			return // The host has other guests, too.
 		}
 		if err != nil {

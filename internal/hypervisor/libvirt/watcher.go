@@ -173,12 +173,15 @@ func (w *watcher) Devices() (all []selfcheck.Device) {
 		}
 		i := slices.IndexFunc(all, func(d selfcheck.Device) bool { return d.Name == device })
 		if i < 0 {
-			i, all = len(all), append(all, selfcheck.Device{Name: device})
+			i = len(all)
+			all = append(all, selfcheck.Device{Name: device})
 		}
 		all[i].Broken = append(all[i].Broken, selfcheck.Failure{Name: name, Error: err.Error()})
-		// One host that is away is enough to stop all fencing through the device (docs/adr/0124).
+		// The guest could run on any host, so one that is away is enough to stop all fencing through the device.
 		dial, failed := errors.AsType[*net.OpError](err)
-		all[i].Unreachable = all[i].Unreachable || failed && dial.Op == "dial"
+		if failed && dial.Op == "dial" {
+			all[i].Unreachable = true
+		}
 	}
 	for _, dev := range w.devices {
 		add(dev.name, dev.name, dev.invalid)
@@ -239,7 +242,8 @@ func (l *listener) setConn(c *Conn, err error) {
 	case !wasBroken:
 		l.warnNoEvents(l.dev.label(l.index), err)
 	}
-	if worked || wasBroken && err == nil {
+	recovered := wasBroken && err == nil
+	if worked || recovered {
 		l.fenced.ProveAgain()
 	}
 }
@@ -266,9 +270,10 @@ func (l *listener) follow(ctx context.Context) error {
 		due, stop := env.Clock.After(l.untilNextLook())
 		select {
 		case e := <-events:
-			err = l.hear(ctx, c, e)
+			err = l.handleEvent(ctx, c, e)
 		case <-due:
-			l.pause, err = 0, l.lookAtAll(ctx, c, false)
+			l.pause = 0
+			err = l.lookAtAll(ctx, c, false)
 			if err == nil && env.Clock.Now().Sub(l.watchedAt) >= heartbeatEvery {
 				l.renewWatch()
 			}
@@ -346,8 +351,8 @@ func (l *listener) untilNextLook() time.Duration {
 	return heartbeatEvery - l.fenced.Env().Clock.Now().Sub(l.watchedAt)
 }
 
-// hear takes an event. It reports an end at once, and then looks at the guest.
-func (l *listener) hear(ctx context.Context, c *Conn, event any) error {
+// handleEvent reports the end of a guest at once, and then asks the host about that guest.
+func (l *listener) handleEvent(ctx context.Context, c *Conn, event any) error {
 	for _, t := range l.dev.guests {
 		var err error
 		switch e := event.(type) {
@@ -388,7 +393,7 @@ func (l *listener) lookAtAll(ctx context.Context, c *Conn, askJob bool) error {
 // lookAt asks the host about a guest. The question for its job can wait behind a QEMU that hangs, so it is asked only
 // with askJob, or during a migration.
 func (l *listener) lookAt(ctx context.Context, c *Conn, t *tracker, askJob bool) error {
-	s, err := c.look(ctx, t.plug)
+	s, err := c.queryGuest(ctx, t.plug)
 	if err != nil {
 		return err
 	}
@@ -402,7 +407,8 @@ func (l *listener) lookAt(ctx context.Context, c *Conn, t *tracker, askJob bool)
 		brief, cancel := within(ctx, jobLimit)
 		defer cancel()
 		leaving, err := c.isLeaving(brief, s.domain)
-		if leaving || err != nil && l.isMoving(t) { // Without an answer, the last one stands.
+		presumedMoving := err != nil && l.isMoving(t) // Without an answer, the last one stands.
+		if leaving || presumedMoving {
 			p = moving
 		}
 	}

@@ -17,22 +17,7 @@ const elsewhereAfter = 2 * time.Second
 // advanceOn drives the guest to "on": on the member where it was last seen,
 // else on the first that answers. One member that says on is enough.
 func (c *Core) advanceOn(now time.Time, acts *Actions) {
-	seen := slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn })
-	d := &c.verification
-	switch elsewhere := !d.alreadyActiveAt.IsZero() && now.Sub(d.alreadyActiveAt) >= elsewhereAfter; {
-	case c.plan.Action == agentproto.Reboot && !d.alreadyActiveAt.IsZero() &&
-		(d.assumption != "" || elsewhere && !seen):
-		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: fmt.Sprintf(
-			"guest %s is not active here, but Image_Activate says that it is already active: it is running on "+
-				"another member of the SSI cluster; name the addresses of all members in ip, separated by commas",
-			c.plan.Guest)})
-		return
-	case seen && d.assumption != "" && !c.activated: // It may have moved here while the logon was held back.
-		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff,
-			Detail: "guest " + c.plan.Guest + " has appeared before it was proven off; fence it again"})
-		return
-	case seen, elsewhere && c.plan.Action == agentproto.On:
-		c.finish(Outcome{On: true, Already: c.plan.Action == agentproto.On && !c.activated})
+	if c.concludeOn(now) {
 		return
 	}
 	held := c.holdOn(now)
@@ -47,28 +32,68 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	waiting := false
 	for i := range c.members {
 		m := &c.members[i]
-		if m.excused || m.pending.ID == 0 && c.givenUp(now, i) {
+		if m.excused || c.abandoned(now, i) {
 			continue
 		}
 		waiting = true
 		if m.pending.ID != 0 || m.nextCallAt.After(now) {
 			continue
 		}
+		mayLogOn := i == target && !held
+		offElsewhere := target >= 0 && i != target && m.power == guestOff
 		switch {
-		case i == target && !held && m.awaitsLogon(now):
+		case mayLogOn && m.awaitsLogon(now):
 			c.call(now, i, acts, smapi.ImageActivate, "")
-		case target < 0 || i == target || m.power != guestOff:
+		case !offElsewhere:
 			c.call(now, i, acts, smapi.ImageStatusQuery, "")
 		}
 	}
-	if !waiting || target >= 0 && c.givenUp(now, target) && c.members[target].pending.ID == 0 {
+	targetLost := target >= 0 && c.abandoned(now, target)
+	if !waiting || targetLost {
 		c.retryOn(now, acts)
 	}
 }
 
+// concludeOn ends the operation if the guest is on, and reports whether it has done so. A reboot fails if the guest
+// turns out to have been running all the time.
+func (c *Core) concludeOn(now time.Time) bool {
+	seen := slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn })
+	d := &c.verification
+	foundActive := !d.alreadyActiveAt.IsZero()
+	elsewhere := foundActive && now.Sub(d.alreadyActiveAt) >= elsewhereAfter
+	offAssumed := d.assumption != ""
+	offRefuted := foundActive && offAssumed
+	onUnnamedMember := elsewhere && !seen
+	neverOff := offRefuted || onUnnamedMember
+	appeared := seen && !c.activated
+	switch {
+	case c.plan.Action == agentproto.Reboot && neverOff:
+		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: fmt.Sprintf(
+			"guest %s is not active here, but Image_Activate says that it is already active: it is running on "+
+				"another member of the SSI cluster; name the addresses of all members in ip, separated by commas",
+			c.plan.Guest)})
+	case appeared && offAssumed: // It may have moved here while the logon was held back.
+		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff,
+			Detail: "guest " + c.plan.Guest + " has appeared before it was proven off; fence it again"})
+	case seen, elsewhere && c.plan.Action == agentproto.On:
+		c.finish(Outcome{On: true, Already: c.plan.Action == agentproto.On && !c.activated})
+	default:
+		return false
+	}
+	return true
+}
+
+// abandoned reports whether a member is given up, and has no call under way that could still be answered.
+func (c *Core) abandoned(now time.Time, i int) bool {
+	return c.members[i].pending.ID == 0 && c.givenUp(now, i)
+}
+
 // awaitsLogon reports whether the guest is off there, and no recent Image_Activate is about to change that.
 func (m *member) awaitsLogon(now time.Time) bool {
-	return m.power == guestOff && m.overdue.ID == 0 && (m.changedAt.IsZero() || now.Sub(m.changedAt) >= resendAfter)
+	if m.power != guestOff || m.overdue.ID != 0 {
+		return false
+	}
+	return m.changedAt.IsZero() || now.Sub(m.changedAt) >= resendAfter
 }
 
 // answerActivate takes in an Image_Activate that was accepted, or refused
@@ -77,12 +102,15 @@ func (m *member) awaitsLogon(now time.Time) bool {
 func (c *Core) answerActivate(now time.Time, i int, res result) {
 	if res.ret == 0 {
 		c.activated, c.verification.assumption = true, ""
-		if c.plan.SkipWaitOn && c.plan.Action == agentproto.Reboot && c.verification.alreadyActiveAt.IsZero() {
+		skipsWait := c.plan.SkipWaitOn && c.plan.Action == agentproto.Reboot
+		if skipsWait && c.verification.alreadyActiveAt.IsZero() {
 			c.finish(Outcome{})
 		}
 		return
 	}
-	if !c.activated && c.verification.alreadyActiveAt.IsZero() && (c.excusedMayRun || !c.members[c.home].forced) {
+	firstSign := !c.activated && c.verification.alreadyActiveAt.IsZero()
+	mayHaveSurvived := c.excusedMayRun || !c.members[c.home].forced
+	if firstSign && mayHaveSurvived {
 		c.verification.alreadyActiveAt = now
 	}
 	for j := range c.members {
@@ -98,9 +126,12 @@ func (c *Core) activationTarget(now time.Time) int {
 	best := -1
 	for i := range c.members {
 		m := &c.members[i]
-		undecided := m.power == guestUnknown && m.fault == nil && m.changedAt.IsZero() || m.power == guestGoingOff
+		unheard := m.power == guestUnknown && m.fault == nil && m.changedAt.IsZero()
+		undecided := unheard || m.power == guestGoingOff
+		candidate := !m.excused && m.power == guestOff
+		preferred := best < 0 || i == c.home
 		switch {
-		case !m.excused && m.power == guestOff && (best < 0 || i == c.home):
+		case candidate && preferred:
 			best = i
 		case !m.excused && undecided:
 			return -1
@@ -142,9 +173,10 @@ func (c *Core) onFault(now time.Time) *agentproto.FaultError {
 		return &agentproto.FaultError{Fault: agentproto.WaitingOn,
 			Detail: "earlier requests may still log guest " + c.plan.Guest + " off; log it on later"}
 	}
-	for i := range c.members {
-		if f := c.members[i].fault; f != nil && (c.members[i].permanentFault || len(c.members) == 1) {
-			return f
+	for _, m := range c.members {
+		decisive := m.permanentFault || len(c.members) == 1
+		if m.fault != nil && decisive {
+			return m.fault
 		}
 	}
 	return &agentproto.FaultError{Fault: agentproto.WaitingOn,

@@ -13,10 +13,10 @@
 //	moves.go     follows the relocations of guests
 //	driver.go    tries a password with one login
 //	smapi/       the protocol
-//	setup/       the files that prepare z/VM for a cluster
+//	zvmsetup/    the files that prepare z/VM for a cluster
 //
 // Sources: the manual chapters 5.3 to 5.6 and 8; IBM's "Systems Management
-// Application Programming" for the functions and codes.
+// Application Programming" for the functions and codes. docs/rules/hypervisors.md says when a guest counts as off.
 package zvm
 
 import (
@@ -336,7 +336,7 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto
 		}
 		return agentproto.Print(env, r.listing(guests))
 	}
-	if delay := v.Duration("delay"); delay > 0 && (r.action == agentproto.Off || r.action == agentproto.Reboot) {
+	if delay := v.Duration("delay"); delay > 0 && r.switchesOff() {
 		log.Debug("waiting for the delay of " + phrase.Duration(delay))
 		if err := env.Clock.Sleep(ctx, delay); err != nil {
 			return r.conclude(log,
@@ -346,6 +346,11 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto
 		}
 	}
 	return r.power(ctx, env, log, d, plan)
+}
+
+// switchesOff reports whether the action logs the guest off.
+func (r *request) switchesOff() bool {
+	return r.action == agentproto.Off || r.action == agentproto.Reboot
 }
 
 // plan is the plan for a guest still to be named.
@@ -383,7 +388,8 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 // reboot switches off all before it switches any on, and status is on if one
 // is.
 func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.Log, d *device, p Plan) int {
-	if p.ForceTime != smapi.Immediate && r.action != agentproto.On && r.action != agentproto.Status {
+	leavesRunning := r.action == agentproto.On || r.action == agentproto.Status
+	if p.ForceTime != smapi.Immediate && !leavesRunning {
 		log.Warn("force_time is '" + p.ForceTime +
 			"', not IMMED: the guest keeps running for a time, which is not what fencing is for")
 	}
@@ -394,10 +400,11 @@ func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.L
 	started := env.Clock.Now()
 	all := Outcome{Already: true}
 	for _, step := range steps {
+		logonOfReboot := step == agentproto.On && r.action == agentproto.Reboot
 		for _, plug := range r.plugs {
 			p.Guest, p.Action = plug, step
 			o := d.fence(ctx, p)
-			if o.Err != nil && step == agentproto.On && r.action == agentproto.Reboot {
+			if o.Err != nil && logonOfReboot {
 				log.Warn(agentproto.WaitingOn.String() + ": " + o.Err.Detail)
 				continue // All guests are off, so the reboot has fenced.
 			}

@@ -52,9 +52,12 @@ const (
 	VerifyDevice
 )
 
+// asksForExistence reports whether z/VM is asked if a guest that nobody has seen exists.
+func (v Verify) asksForExistence() bool { return v != VerifyNever && v != VerifyDevice }
+
 // Plan describes the operation on one guest.
 type Plan struct {
-	// Action is one of agent.On, Off, Reboot and Status.
+	// Action is one of agentproto.On, Off, Reboot and Status.
 	Action string
 	Guest  string
 	// Members name the z/VM systems in messages; calls use their index. More
@@ -380,19 +383,22 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 	if m.recycleAccepted {
 		longest = min(longest, cyclePause)
 	}
-	m.nextCallAt, m.pause = now.Add(m.pause), min(m.pause+m.pause/pauseGrowth, longest)
+	m.nextCallAt = now.Add(m.pause)
+	m.pause = min(m.pause+m.pause/pauseGrowth, longest)
 	if a.Err != nil {
 		m.fault = transportFault(c.plan.Members[i], a.Err)
 		m.permanentFault = permanent(a.Err)
 		if !m.permanentFault && call.Function != smapi.ImageStatusQuery {
 			// What was asked for may have been done anyway: look first.
 			m.power = guestUnknown
-			c.activated = c.activated || call.Function == smapi.ImageActivate && !errors.Is(a.Err, smapi.ErrConnect)
+			if call.Function == smapi.ImageActivate && !errors.Is(a.Err, smapi.ErrConnect) {
+				c.activated = true
+			}
 		}
 		return
 	}
-	if !m.answered && c.plan.Action != agentproto.Status &&
-		!slices.ContainsFunc(c.members, func(m member) bool { return m.answered }) {
+	firstAnswer := !slices.ContainsFunc(c.members, func(m member) bool { return m.answered })
+	if firstAnswer && c.plan.Action != agentproto.Status {
 		// The time for the change begins with the first word from z/VM.
 		c.deadline = earlier(c.deadline, now.Add(c.plan.PowerTimeout))
 	}
@@ -478,6 +484,7 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 	if function == smapi.ImageActivate {
 		accepted = res.ret == 0 || res.is(200, 8)
 	}
+	mustExist := c.plan.Action == agentproto.Reboot && !c.seenOn && !c.plan.MissingAsOff
 	switch {
 	case accepted:
 		if function == smapi.ImageActivate {
@@ -485,11 +492,13 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 		} else if res.ret == 0 {
 			m.forced = true
 		}
-		m.changedAt, m.pause, m.nextCallAt = now, firstPause, now.Add(c.plan.PowerWait)
+		m.changedAt = now
+		m.pause = firstPause
+		m.nextCallAt = now.Add(c.plan.PowerWait)
 		m.recycleAccepted = m.recycleAccepted || function == smapi.ImageRecycle
 	case res.is(200, 12), res.is(200, 4) && function != smapi.ImageActivate:
 		return // The guest is not active on the system that was asked to log it off.
-	case res.is(200, 4) && c.plan.Action == agentproto.Reboot && !c.seenOn && !c.plan.MissingAsOff:
+	case res.is(200, 4) && mustExist:
 		c.failMissing()
 	case function == smapi.ImageRecycle && res.permanent():
 		m.skipRecycle = true
@@ -508,10 +517,11 @@ func (c *Core) answerActivationTime(now time.Time, i int, res result, names []st
 	if res.ret == 0 {
 		stamp = strings.Join(names, " ")
 	}
+	loggedOnAnew := stamp != "" && m.activationTime != "" && stamp != m.activationTime
 	switch {
 	case !m.recycleAccepted:
 		m.activationTime, m.activationAsked, m.nextCallAt = stamp, true, now // The Recycle is next.
-	case stamp != "" && m.activationTime != "" && stamp != m.activationTime:
+	case loggedOnAnew:
 		m.power, m.askedAt, m.recycleProven = guestOff, now, true
 	case res.ret == 0:
 		m.activationCompared, m.nextCallAt = true, now // It is the same activation as before.
@@ -548,19 +558,23 @@ func (c *Core) advance(now time.Time) Actions {
 // nextWake is the earliest time at which something is due without an answer.
 func (c *Core) nextWake(now time.Time) time.Time {
 	at := c.deadline
+	wakeAt := func(t time.Time) {
+		if t.After(now) && t.Before(at) {
+			at = t
+		}
+	}
 	for i := range c.members {
 		m := &c.members[i]
-		if m.pending.ID == 0 && !m.permanentFault && !c.settled(i) && m.nextCallAt.After(now) &&
-			m.nextCallAt.Before(at) {
-			at = m.nextCallAt
+		polled := m.pending.ID == 0 && !m.permanentFault && !c.settled(i)
+		if polled {
+			wakeAt(m.nextCallAt)
 		}
 		if due := m.sentAt.Add(resendAfter); m.pending.power() != "" && due.Before(at) {
 			at = due
 		}
-		for _, look := range []time.Time{c.begunAt.Add(c.plan.FirstAnswerLimit), m.sentAt.Add(silentAfter)} {
-			if !m.answered && look.After(now) && look.Before(at) {
-				at = look
-			}
+		if !m.answered {
+			wakeAt(c.begunAt.Add(c.plan.FirstAnswerLimit))
+			wakeAt(m.sentAt.Add(silentAfter))
 		}
 	}
 	return at
@@ -602,7 +616,16 @@ func (c *Core) newCall(now time.Time, i int, function, target, param string) Cal
 // cluster, so an older "off" proves nothing.
 func (c *Core) reportsOff(i int) bool {
 	m := &c.members[i]
-	return m.power == guestOff && (!c.seenOn || m.askedAt.After(c.lastOnAt))
+	if m.power != guestOff {
+		return false
+	}
+	return !c.seenOn || m.askedAt.After(c.lastOnAt)
+}
+
+// accountedFor reports whether a member reports the guest off, has proven a Recycle, or need not answer.
+func (c *Core) accountedFor(i int) bool {
+	m := &c.members[i]
+	return c.reportsOff(i) || m.excused || m.recycleProven
 }
 
 // settled reports whether nothing more is to be found out about a member. Of
@@ -615,8 +638,12 @@ func (c *Core) settled(i int) bool {
 		return true
 	case c.stage == stageOn, c.openLogon() > 0:
 		return false
+	case !c.reportsOff(i):
+		return false
+	case len(c.members) == 1:
+		return true
 	}
-	return c.reportsOff(i) && (len(c.members) == 1 || !c.allOffAt.IsZero() && !m.askedAt.Before(c.allOffAt))
+	return !c.allOffAt.IsZero() && !m.askedAt.Before(c.allOffAt)
 }
 
 // secondRound begins when all members have said "off" for the first time.
@@ -625,7 +652,7 @@ func (c *Core) secondRound(now time.Time) {
 		return
 	}
 	for i := range c.members {
-		if m := &c.members[i]; !c.reportsOff(i) && !m.excused && !m.recycleProven && !c.givenUp(now, i) {
+		if !c.accountedFor(i) && !c.givenUp(now, i) {
 			return
 		}
 	}
@@ -639,8 +666,13 @@ func (c *Core) secondRound(now time.Time) {
 // stays, or silence for FirstAnswerLimit since the start.
 func (c *Core) givenUp(now time.Time, i int) bool {
 	m := &c.members[i]
-	return m.permanentFault || !m.answered && (m.fault != nil || c.needsNoOthers()) &&
-		!now.Before(c.begunAt.Add(c.plan.FirstAnswerLimit))
+	switch {
+	case m.permanentFault:
+		return true
+	case m.answered, now.Before(c.begunAt.Add(c.plan.FirstAnswerLimit)):
+		return false
+	}
+	return m.fault != nil || c.needsNoOthers()
 }
 
 // forcedOff reports whether the guest is gone from the member that forced it off. Other members
@@ -648,7 +680,10 @@ func (c *Core) givenUp(now time.Time, i int) bool {
 // given time to shut down may have been moved in that time.
 func (c *Core) forcedOff() bool {
 	h := &c.members[c.home]
-	return h.recycleProven || h.forced && c.reportsOff(c.home) && c.plan.ForceTime == smapi.Immediate
+	if h.recycleProven {
+		return true
+	}
+	return h.forced && c.reportsOff(c.home) && c.plan.ForceTime == smapi.Immediate
 }
 
 // needsNoOthers reports whether the plan lets a guest that was forced off excuse the silent members.
@@ -656,7 +691,8 @@ func (c *Core) needsNoOthers() bool { return c.plan.Unreachable == UnreachableDo
 
 // advanceOff drives every member to "off", or only looks for status.
 func (c *Core) advanceOff(now time.Time, acts *Actions) {
-	if c.ssiAsked && c.query.ID != 0 && !now.Before(c.deadline) {
+	awaitsSSI := c.ssiAsked && c.query.ID != 0
+	if awaitsSSI && !now.Before(c.deadline) {
 		c.answer(now, &Answer{ID: c.query.ID, Err: smapi.ErrTimeout})
 	}
 	c.holdOff(now)
@@ -672,12 +708,14 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 			lost++
 		default:
 			open++
-			if m.pending.ID == 0 && !m.nextCallAt.After(now) && !c.waitsForOthers(i) {
+			due := m.pending.ID == 0 && !m.nextCallAt.After(now)
+			if due && !c.waitsForOthers(i) {
 				c.callNext(now, i, acts)
 			}
 		}
 	}
-	if c.plan.Unreachable == UnreachableDown && !c.ssiAskedEarly && c.onlySilent(now) {
+	mayAskEarly := c.plan.Unreachable == UnreachableDown && !c.ssiAskedEarly
+	if mayAskEarly && c.onlySilent(now) {
 		c.ssiAskedEarly = true
 		c.askSSI(now, acts)
 	}
@@ -709,33 +747,40 @@ func (c *Core) waitsForOthers(i int) bool {
 func (c *Core) callNext(now time.Time, i int, acts *Actions) {
 	m := &c.members[i]
 	since := now.Sub(m.changedAt)
-	if m.recycleAccepted && !m.skipRecycle && since >= c.plan.PowerTimeout/2 {
+	recycling := m.recycleAccepted && !m.skipRecycle
+	if recycling && since >= c.plan.PowerTimeout/2 {
 		// Accepted, but not proven in half of the time.
 		m.skipRecycle, m.changedAt = true, time.Time{}
 		c.warnf("%sImage_Recycle of guest %s cannot be proven; forcing it off and on instead",
 			c.prefix(i), c.plan.Guest)
 	}
 	function, param := c.nextFunction(m, since)
-	if c.plan.Console && !m.consoleAsked && m.power == guestOn &&
-		(function == smapi.ImageDeactivate || function == smapi.ImageRecycle) {
-		m.consoleAsked, function, param = true, smapi.ImageConsoleGet, ""
+	wantsConsole := c.plan.Console && !m.consoleAsked && m.power == guestOn
+	forcesOff := function == smapi.ImageDeactivate || function == smapi.ImageRecycle
+	if wantsConsole && forcesOff {
+		m.consoleAsked = true
+		function, param = smapi.ImageConsoleGet, ""
 	}
 	c.call(now, i, acts, function, param)
 }
 
 // nextFunction chooses the next call to a member. since is the time since the member last accepted a change.
 func (c *Core) nextFunction(m *member, since time.Duration) (function, param string) {
-	if c.plan.Action == agentproto.Status || m.power != guestOn || m.overdue.ID != 0 {
+	mayOrder := c.plan.Action != agentproto.Status && m.power == guestOn && m.overdue.ID == 0
+	if !mayOrder {
 		return smapi.ImageStatusQuery, ""
 	}
 	// The logon of a Recycle cannot be held back.
 	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.skipRecycle && c.openLogoff() == 0
+	comparisonDue := m.recycleAccepted && m.activationTime != "" && !m.activationCompared
+	resendDue := since >= resendAfter && c.plan.ForceTime == smapi.Immediate
+	orderDue := m.changedAt.IsZero() || resendDue
 	switch {
-	case cycle && !m.activationAsked, cycle && m.recycleAccepted && m.activationTime != "" && !m.activationCompared:
+	case cycle && !m.activationAsked, cycle && comparisonDue:
 		return smapi.ImageQueryActivateTime, ""
 	case cycle && !m.recycleAccepted:
 		return smapi.ImageRecycle, ""
-	case !cycle && (m.changedAt.IsZero() || since >= resendAfter && c.plan.ForceTime == smapi.Immediate):
+	case !cycle && orderDue:
 		return smapi.ImageDeactivate, c.plan.ForceTime
 	}
 	return smapi.ImageStatusQuery, ""
@@ -750,10 +795,10 @@ func (c *Core) excuse(now time.Time, acts *Actions) bool {
 	switch c.plan.Unreachable {
 	case UnreachableIgnored:
 		for i := range c.members {
-			if m := &c.members[i]; !m.recycleProven && !c.reportsOff(i) && !m.excused {
+			if !c.accountedFor(i) {
 				c.warnf("%sdoes not answer and is ignored, as ssi_unreachable=ignore says; "+
 					"a guest %s running there is not noticed", c.prefix(i), c.plan.Guest)
-				m.excused = true
+				c.members[i].excused = true
 			}
 		}
 		c.deadline = now.Add(c.plan.CallLimit) // The others need time for their second round.
@@ -779,15 +824,14 @@ func (c *Core) onlySilent(now time.Time) bool {
 		if m.excused {
 			continue
 		}
+		justAsked := m.fault == nil && m.pending.ID != 0 && now.Sub(m.sentAt) < silentAfter
 		switch {
 		case m.recycleProven, c.reportsOff(i):
 			off++
-		case !m.silent():
+		case !m.silent(), justAsked:
 			return false
-		case m.fault != nil || m.pending.ID == 0 || now.Sub(m.sentAt) >= silentAfter:
-			silent++
 		default:
-			return false // The first call has just begun.
+			silent++
 		}
 	}
 	return silent > 0 && off > 0
@@ -803,7 +847,10 @@ func (c *Core) askSSI(now time.Time, acts *Actions) {
 // silent reports whether a member gives no answer, and the guest was never
 // seen on there. One that refuses is not silent.
 func (m *member) silent() bool {
-	return !m.seenOn && !m.permanentFault && (!m.answered || m.fault != nil)
+	if m.seenOn || m.permanentFault {
+		return false
+	}
+	return !m.answered || m.fault != nil
 }
 
 // answerSSI excuses the silent members if z/VM says that they are down. When they have had
@@ -824,7 +871,8 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 	case !c.ssiAsked:
 		return // They may still answer.
 	case c.needsNoOthers() && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
-		why, c.excusedMayRun = "guest "+c.plan.Guest+" was forced off on "+c.plan.Members[c.home], true
+		why = "guest " + c.plan.Guest + " was forced off on " + c.plan.Members[c.home]
+		c.excusedMayRun = true
 	default:
 		c.ssi = a.SSI
 		return
@@ -881,7 +929,9 @@ func (c *Core) startOn(now time.Time) {
 	}
 	for i := range c.members {
 		m := &c.members[i]
-		m.fault, m.permanentFault, m.changedAt, m.pause, m.nextCallAt = nil, false, time.Time{}, firstPause, now
+		m.fault, m.permanentFault = nil, false
+		m.changedAt = time.Time{}
+		m.pause, m.nextCallAt = firstPause, now
 		if m.recycleProven {
 			m.power, m.recycleProven = guestUnknown, false // It logs on by itself: look first.
 		}

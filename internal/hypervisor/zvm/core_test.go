@@ -616,7 +616,7 @@ func TestCore_NeverLies(t *testing.T) {
 			// Nor can a member of an SSI cluster that claims not to know SSI_Query.
 			lies = lies || f.kind == "code" && f.ret == 900 && f.reason == 12 && w.elsewhere
 			// Nor can one that confirms a force, and lets the guest move to a silent member
-			// instead (docs/adr/0060).
+			// instead.
 			escapes = escapes || f.kind == "lie" && w.moves != nil
 		}
 		o, took := w.run(t, p)
@@ -664,7 +664,7 @@ func drawFault(t *rapid.T) fault {
 	return f
 }
 
-// TestProof_EveryMemberTwice stands for a sentence of docs/adr/0045. A guest that moves
+// TestProof_EveryMemberTwice checks that each member is asked a second time. A guest that moves
 // between two questions is on neither member in the first round.
 func TestProof_EveryMemberTwice(t *testing.T) {
 	t.Parallel()

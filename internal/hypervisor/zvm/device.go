@@ -70,7 +70,8 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 			if withheld != nil && !ordered {
 				return Outcome{Err: withheld}
 			}
-			ordered, waited = true, waited+watch.Now().Sub(asked)
+			ordered = true
+			waited += watch.Now().Sub(asked)
 		}
 		for _, call := range acts.Calls {
 			calls.Go(func() {
@@ -189,8 +190,8 @@ func (d *device) login(ctx context.Context, i int) (Answer, error) {
 	return a, nil
 }
 
-// listBusy is how often list asks again after a while when the directory
-// manager is busy (592), and the pause in between.
+// listBusyTries is how often list asks while the directory manager is busy (592), and listBusyPause is the pause in
+// between.
 const (
 	listBusyTries = 10
 	listBusyPause = time.Second

@@ -43,7 +43,8 @@ func (d *device) exchange(
 		return smapi.Response{}, &smapi.TransportError{Function: req.Function, Kind: smapi.ErrLost, Err: err}
 	}
 	resp, err := client.Do(ctx, req)
-	abandoned := errors.Is(err, smapi.ErrLost) && (errors.Is(err, smapi.ErrTimeout) || ctx.Err() != nil)
+	gaveUp := errors.Is(err, smapi.ErrTimeout) || ctx.Err() != nil
+	abandoned := gaveUp && errors.Is(err, smapi.ErrLost)
 	if !abandoned {
 		_ = d.fs.Remove(link) // If it stays, it expires.
 	}
@@ -68,8 +69,12 @@ func (d *device) awaitDirectory(ctx context.Context, link string, limit time.Dur
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
-		case age >= limit, d.clock.Sleep(ctx, directoryPoll) != nil:
+		case age >= limit:
 			return errDirectoryAsleep
+		default:
+			if d.clock.Sleep(ctx, directoryPoll) != nil {
+				return errDirectoryAsleep
+			}
 		}
 	}
 }

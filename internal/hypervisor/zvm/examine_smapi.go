@@ -110,10 +110,10 @@ func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (dri
 	if err != nil {
 		return nil, nil // The user may not ask it, or the check "fencing" says why.
 	}
-	return judgeDirectory(env.Clock.Now().Sub(begin)), nil
+	return checkDirectoryDelay(env.Clock.Now().Sub(begin)), nil
 }
 
-func judgeDirectory(took time.Duration) (f driver.Findings) {
+func checkDirectoryDelay(took time.Duration) (f driver.Findings) {
 	if took > maxDirectoryDelay {
 		f.Add(severity.Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask "+
 			"it whether a guest exists", phrase.Duration(took.Round(time.Second))),
@@ -124,7 +124,7 @@ func judgeDirectory(took time.Duration) (f driver.Findings) {
 	return f
 }
 
-// examineSSI asks each z/VM fence device about its SSI cluster, once for each list of addresses (docs/adr/0060).
+// examineSSI asks each z/VM fence device about its SSI cluster, once for each list of addresses.
 func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, err error) {
 	var asked, summaries []string
 	for use := range deviceUses(n.Conf) {
@@ -136,10 +136,11 @@ func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.
 		asked = append(asked, key)
 		// The check "fencing" says what is wrong with a device that has an error.
 		s, err := use.agent.QueryTopology(ctx, env, use.input, memberConnectLimit)
-		if err != nil || s.Addresses < 2 && len(s.SSI.Members) == 0 && s.Gap == nil {
+		singleSystem := s.Addresses < 2 && len(s.SSI.Members) == 0 && s.Gap == nil
+		if err != nil || singleSystem {
 			continue
 		}
-		f = append(f, judgeTopology(use.device, s)...)
+		f = append(f, checkTopology(use.device, s)...)
 		if len(s.SSI.Members) > 0 {
 			summaries = append(summaries, s.SSI.Summary())
 		}
@@ -150,8 +151,8 @@ func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.
 	return f, ctx.Err()
 }
 
-// judgeTopology returns what is wrong with the SSI cluster of a fence device.
-func judgeTopology(device string, s Topology) (f driver.Findings) {
+// checkTopology returns what is wrong with the SSI cluster of a fence device.
+func checkTopology(device string, s Topology) (f driver.Findings) {
 	unnamed := len(s.SSI.Members) > s.Addresses
 	fix := "see fence_zvmip(8), SSI clusters"
 	switch {

@@ -55,7 +55,7 @@ func TestExamineGuest(t *testing.T) {
 	}
 }
 
-func TestJudgeTopologyAndDirectory(t *testing.T) {
+func TestCheckTopologyAndDirectory(t *testing.T) {
 	t.Parallel()
 	oneDown := smapi.SSI{Members: []smapi.SSIMember{{State: "Joined"}, {State: "Down"}}}
 	for want, s := range map[string]Topology{
@@ -65,10 +65,10 @@ func TestJudgeTopologyAndDirectory(t *testing.T) {
 		`^problem fence device Z cannot fence .*: why -> see`: {Gap: errors.New("why")},
 		`^problem .* -> ` + regexp.QuoteMeta(DeclareAdvice):   {Gap: ErrUndeclared, Forbidden: true},
 	} {
-		expectFinding(t, judgeTopology("Z", s), want)
+		expectFinding(t, checkTopology("Z", s), want)
 	}
-	expectFinding(t, judgeDirectory(time.Second), `^ok `)
-	expectFinding(t, judgeDirectory(70*time.Second), `^warning .*took 70 s.* -> have DirMaint sleep 10 seconds`)
+	expectFinding(t, checkDirectoryDelay(time.Second), `^ok `)
+	expectFinding(t, checkDirectoryDelay(70*time.Second), `^warning .*took 70 s.* -> have DirMaint sleep 10 seconds`)
 }
 
 // TestFirstReachable: the questions about z/VM go to a member that is there.

@@ -17,6 +17,9 @@ type result struct {
 
 func (r result) is(ret, reason int) bool { return r.ret == ret && r.reason == reason }
 
+// inactive reports whether an answer to Image_Status_Query says that the guest is not active.
+func (r result) inactive() bool { return r.is(0, 12) || r.is(200, 12) }
+
 // standalone reports whether an answer to SSI_Query says that the system is not in an SSI cluster.
 // A z/VM that does not know the function has no such clusters.
 func (r result) standalone() bool { return r.is(4, 3008) || r.is(900, 12) }
@@ -57,8 +60,11 @@ type permanentError interface{ Permanent() bool }
 
 // permanent reports whether an error of the transport stays.
 func permanent(err error) bool {
+	if errors.Is(err, smapi.ErrRequest) {
+		return true
+	}
 	var h permanentError
-	return errors.As(err, &h) && h.Permanent() || errors.Is(err, smapi.ErrRequest)
+	return errors.As(err, &h) && h.Permanent()
 }
 
 // transportFault is what a caller of the agent is told about an exchange

@@ -151,13 +151,15 @@ func (l *Listener) Listen(ctx context.Context) {
 // restarts has no other subscriber.
 func (l *Listener) countEnd(err error) {
 	refusal, refused := errors.AsType[*smapi.ResultError](err)
-	refused = refused && refusal.Function == smapi.EventSubscribe && !Forbidden(err) && !WrongPassword(err)
+	refused = refused && refusal.Function == smapi.EventSubscribe && !needsAdministrator(err)
 	lost, closed := errors.AsType[*smapi.TransportError](err)
 	closed = closed && lost.Function == smapi.EventSubscribe && errors.Is(err, io.EOF)
-	switch worked := !l.aliveSince.IsZero(); {
+	worked := !l.aliveSince.IsZero()
+	useless := refused || errors.Is(err, ErrNoHeartbeat)
+	switch {
 	case worked && l.Env.Clock.Now().Sub(l.aliveSince) < steadyAfter, !worked && closed:
 		l.losses, l.duds = l.losses+1, 0
-	case !worked && (refused || errors.Is(err, ErrNoHeartbeat)):
+	case !worked && useless:
 		l.losses, l.duds = 0, l.duds+1
 	default:
 		l.losses, l.duds = 0, 0
@@ -165,7 +167,7 @@ func (l *Listener) countEnd(err error) {
 	l.aliveSince = time.Time{}
 }
 
-// clearWay ends the user's subscriptions if they may be in the way: z/VM may keep that of a node that has failed.
+// clearWay ends the user's subscriptions if they may block a new one: z/VM may keep that of a node that has failed.
 // IBM's client does so each time. We do it seldom, because it also ends those of the other nodes.
 func (l *Listener) clearWay(ctx context.Context, client *smapi.Client) {
 	now := l.Env.Clock.Now()
@@ -183,9 +185,16 @@ func isRefusal(err error, why smapi.Class) bool {
 
 // WrongPassword reports whether an error says that z/VM refuses the password.
 func WrongPassword(err error) bool {
+	if isRefusal(err, smapi.Credentials) || errors.Is(err, ErrWithheld) {
+		return true
+	}
 	fault, _ := errors.AsType[*agentproto.FaultError](err)
-	return isRefusal(err, smapi.Credentials) || errors.Is(err, ErrWithheld) ||
-		fault != nil && api.PasswordRefused(fault.Detail)
+	return fault != nil && api.PasswordRefused(fault.Detail)
+}
+
+// needsAdministrator reports whether z/VM has refused the password or the function, so that asking again is useless.
+func needsAdministrator(err error) bool {
+	return WrongPassword(err) || Forbidden(err)
 }
 
 // reach connects without a request. A server that is away must not keep other logins
@@ -255,7 +264,8 @@ func (l *Listener) report(e smapi.Event) {
 	}
 	events, err := smapi.DecodeGuestEvents(e)
 	for _, g := range events {
-		if g.Class <= 1 && (g.Kind == smapi.GuestLogoff || g.Kind == smapi.GuestFailure || movesGuest(g.Kind)) {
+		matters := g.Kind == smapi.GuestLogoff || g.Kind == smapi.GuestFailure || movesGuest(g.Kind)
+		if g.AboutGuest() && matters {
 			l.OnEvent(g)
 		}
 	}
@@ -274,7 +284,8 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 			resp, err := c.Do(ctx, smapi.Request{Function: smapi.ImageStatusQuery, Target: guest})
 			r := result{smapi.ImageStatusQuery, resp.Return, resp.Reason}
 			active = r.is(0, 0) || r.is(200, 16)
-			if err == nil && !active && !r.is(0, 12) && !r.is(200, 12) {
+			conclusive := active || r.inactive()
+			if err == nil && !conclusive {
 				return &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
 			}
 			return err
@@ -286,9 +297,9 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 	return err == nil, err
 }
 
-// checkMembers refuses a device that names only some running members of an SSI cluster. It
-// can fence a guest that runs, but not one that was forced off after an event
-// (docs/adr/0025). So it is with a device that may not ask, and lacks the option all_systems.
+// checkMembers refuses a device that names only some running members of an SSI cluster. It can fence a guest that
+// runs, but not one that was forced off after an event: "not active" proves nothing while the guest could be on a
+// member that was not asked. The same holds for a device that may not call SSI_Query, and lacks all_systems.
 func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
 	ssi, alone, err := querySSI(ctx, client)
 	if Forbidden(err) {

@@ -23,7 +23,7 @@ func (l *Listener) Members(ctx context.Context) (ssi smapi.SSI, err error) {
 				return err
 			})
 		}
-		if err == nil || WrongPassword(err) || Forbidden(err) {
+		if err == nil || needsAdministrator(err) {
 			break
 		}
 		l.Server = (l.Server + 1) % len(all)

@@ -22,7 +22,7 @@ const (
 	nobody = "NO$GUEST"
 )
 
-// monitor succeeds only if the device has what an "off" needs for a guest that is already off (docs/adr/0198). That
+// monitor succeeds only if the device has what an "off" needs for a guest that is already off. That
 // is the harder case: it takes an answer of every system that can run the guest, and a sign that the guest exists.
 // One error names all that is missing. The plan need not name a guest.
 func (d *device) monitor(ctx context.Context, p Plan) error {
@@ -41,7 +41,8 @@ func (d *device) monitor(ctx context.Context, p Plan) error {
 		return err
 	}
 	lacks := []string{gapAdvice(c), d.statusAdvice(ctx, member, p.Guest)}
-	if !p.MissingAsOff && p.Verify != VerifyNever && p.Verify != VerifyDevice && !d.findsGuests(ctx, member) {
+	mustProveExistence := !p.MissingAsOff && p.Verify.asksForExistence()
+	if mustProveExistence && !d.findsGuests(ctx, member) {
 		lacks = append(lacks, "z/VM does not say whether a guest exists: check the directory manager, and allow "+
 			"Image_Name_Query_DM or Image_Recycle in VSMWORK1 AUTHLIST, or check the names and set verify_plug=0")
 	}
@@ -85,7 +86,8 @@ func (d *device) findsGuests(ctx context.Context, member int) bool {
 		return true
 	}
 	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: nobody})
-	if r := (result{smapi.ImageStatusQuery, a.Return, a.Reason}); !r.is(0, 12) && !r.is(200, 12) && !r.is(200, 4) {
+	status := result{smapi.ImageStatusQuery, a.Return, a.Reason}
+	if !status.inactive() && !status.is(200, 4) {
 		return false
 	}
 	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageRecycle, Target: nobody})

@@ -44,9 +44,9 @@ type move struct {
 
 func (m move) underWay(now time.Time) bool { return m.ended.IsZero() && now.Sub(m.begun) < moveLimit }
 
-// take reports the start or the end of a relocation, once for both members. It reports an end also if the start was
+// record reports the start or the end of a relocation, once for both members. It reports an end also if the start was
 // missed.
-func (all *moves) take(now time.Time, e smapi.GuestEvent) {
+func (all *moves) record(now time.Time, e smapi.GuestEvent) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.last == nil {

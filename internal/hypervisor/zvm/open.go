@@ -12,7 +12,8 @@ import (
 
 // A request that z/VM has received cannot be taken back, and a busy worker may execute it after the agent has gone.
 // The core waits for the answer to a power request. Without one, it waits until the request has expired before it
-// does what that request would undo (docs/adr/0197).
+// does what that request would undo. Otherwise a late logoff could hit the guest's next boot, and a late logon could
+// revive a guest that was reported as off.
 
 // Ledger tells the core which power requests are open: its own, which the shell records with [Call.Record], and
 // those of other agents. [agentproto.Ledger] implements it.
@@ -47,7 +48,10 @@ func (c Call) staysOpen(a Answer) bool {
 		return !errors.Is(a.Err, smapi.ErrConnect) && !errors.Is(a.Err, smapi.ErrRequest)
 	}
 	// z/VM refuses an order for a guest that is logging off. So if it accepts two, a logoff uses up only one.
-	return a.Return == 0 && c.Repeats || smapi.Classify(c.Function, a.Return, a.Reason) == smapi.Started
+	if a.Return == 0 && c.Repeats {
+		return true
+	}
+	return smapi.Classify(c.Function, a.Return, a.Reason) == smapi.Started
 }
 
 // setAsideOverdue frees the members whose power request is slow, so that they can be asked for its effect.
@@ -55,7 +59,8 @@ func (c *Core) setAsideOverdue(now time.Time) {
 	for i := range c.members {
 		if m := &c.members[i]; m.pending.power() != "" && now.Sub(m.sentAt) >= resendAfter {
 			c.activated = c.activated || m.pending.Function == smapi.ImageActivate
-			m.overdue, m.pending, m.power = m.pending, Call{}, guestUnknown
+			m.overdue, m.pending = m.pending, Call{}
+			m.power = guestUnknown
 		}
 	}
 }
@@ -63,8 +68,10 @@ func (c *Core) setAsideOverdue(now time.Time) {
 // awaitsAnswer reports whether the end of the logoff waits for the answer to an order. With DeferOn, services are
 // waiting, and the ledger protects the logon.
 func (c *Core) awaitsAnswer(now time.Time) bool {
-	return !c.plan.DeferOn && now.Before(c.deadline) &&
-		slices.ContainsFunc(c.members, func(m member) bool { return m.overdue.ID != 0 })
+	if c.plan.DeferOn || !now.Before(c.deadline) {
+		return false
+	}
+	return slices.ContainsFunc(c.members, func(m member) bool { return m.overdue.ID != 0 })
 }
 
 // openLogoff returns for how long an earlier request may still log the guest off.
@@ -106,6 +113,7 @@ func (c *Core) hold(now time.Time, why string) {
 		c.deadline = now.Add(c.plan.PowerTimeout)
 	}
 	if !c.held {
-		c.held, c.notices = true, append(c.notices, why)
+		c.held = true
+		c.notices = append(c.notices, why)
 	}
 }

@@ -19,7 +19,7 @@ const (
 )
 
 // AllSystems is the option by which an administrator declares that a device names every z/VM system that can run
-// its guests. It takes the place of an answer to SSI_Query (docs/adr/0122).
+// its guests. It takes the place of an answer to SSI_Query, which many sites do not allow.
 const AllSystems = "all_systems"
 
 // DeclareAdvice says what to do about a device that cannot learn whether its z/VM is a member of an SSI cluster.
@@ -67,7 +67,9 @@ var (
 // portOrUser tells the two meanings of -u apart: the port of the Python
 // agents, the user id of the manual's table 7.
 func portOrUser(spelling, value string) string {
-	if n, err := strconv.Atoi(value); spelling == "-u" && (err != nil || n < 1 || n > 65535) {
+	n, err := strconv.Atoi(value)
+	isPort := err == nil && n >= 1 && n <= 65535
+	if spelling == "-u" && !isPort {
 		return "username"
 	}
 	return "ipport"

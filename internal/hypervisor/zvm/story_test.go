@@ -296,7 +296,7 @@ func TestStories_SilentMembers(t *testing.T) {
 	})
 }
 
-// TestStories_Reboot has what Image_Activate proves, and what it takes back (docs/adr/0025).
+// TestStories_Reboot has what Image_Activate proves, and what it takes back.
 func TestStories_Reboot(t *testing.T) {
 	const checked, runs = "0s SSI_Query, 0s Recycle, 0s Activate, ", " *power OFF: *it is running on another member*"
 	slow := func(w *world, _ *Plan) { w.logon = 8 * time.Second }
@@ -387,7 +387,7 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// TestStories_Undeclared has a user who may not call SSI_Query (docs/adr/0122).
+// TestStories_Undeclared has a user who may not call SSI_Query.
 func TestStories_Undeclared(t *testing.T) {
 	const no, doubt = "; SSI: 100/16...", " *it is not known whether*all_systems=1*"
 	declared := func(_ *world, p *Plan) { p.AllSystems, p.Verify = true, VerifyNever }

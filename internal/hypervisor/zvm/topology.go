@@ -18,7 +18,7 @@ type Unreachable int
 
 const (
 	// UnreachableDown lets the members that answer decide if z/VM says that the others are
-	// down, or if the guest was forced off on one of them (docs/adr/0060).
+	// down, or if the guest was forced off on one of them. A guest runs on only one member at a time.
 	UnreachableDown Unreachable = iota
 	// UnreachableFails needs an answer from every member.
 	UnreachableFails
@@ -29,7 +29,13 @@ const (
 
 // UnreachableOf returns the meaning of a value of the option ssi_unreachable.
 func UnreachableOf(value string) Unreachable {
-	return map[string]Unreachable{"fail": UnreachableFails, "ignore": UnreachableIgnored}[value]
+	switch value {
+	case "fail":
+		return UnreachableFails
+	case "ignore":
+		return UnreachableIgnored
+	}
+	return UnreachableDown
 }
 
 // hosts returns the members that need an address.
@@ -132,15 +138,17 @@ func (d *device) queryTopology(
 		}
 	}
 	a := d.do(ctx, 0, first, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
-	c.SSI, c.Forbidden = a.SSI, smapi.Classify(smapi.SSIQuery, a.Return, a.Reason) == smapi.Privilege
-	excused := d.unreachable == UnreachableIgnored ||
-		d.unreachable == UnreachableDown && restIsDown(c.SSI, c.Addresses-len(c.silent), len(c.silent))
+	c.SSI = a.SSI
+	c.Forbidden = smapi.Classify(smapi.SSIQuery, a.Return, a.Reason) == smapi.Privilege
+	down := d.unreachable == UnreachableDown && restIsDown(c.SSI, c.Addresses-len(c.silent), len(c.silent))
+	excused := down || d.unreachable == UnreachableIgnored
+	systemsKnown := c.Declared || len(c.SSI.Members) > 0 || result{smapi.SSIQuery, a.Return, a.Reason}.standalone()
 	switch {
 	case len(c.silent) > 0 && !excused:
 		c.Gap = &agentproto.FaultError{Fault: c.silent[0].Fault, Detail: c.silent[0].Detail + notDown(c.SSI)}
 	case len(d.unreachable.hosts(c.SSI)) > c.Addresses:
 		c.Gap = fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(c.SSI.Members))
-	case !c.Declared && len(c.SSI.Members) == 0 && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
+	case !systemsKnown:
 		c.Gap = ErrUndeclared
 	}
 	return c, nil

@@ -58,7 +58,8 @@ const (
 // askAhead sends SSI_Query beside the first questions of a status that services wait for, so that "off" takes one
 // round trip. Other runs ask it only if they need it: each call repeats a wrong password.
 func (c *Core) askAhead(now time.Time, acts *Actions) {
-	if c.plan.Action == agentproto.Status && (c.plan.Verify == VerifyAlways || c.plan.Verify == VerifyNever) {
+	servicesWait := c.plan.Verify == VerifyAlways || c.plan.Verify == VerifyNever
+	if c.plan.Action == agentproto.Status && servicesWait {
 		c.ahead = &queryAhead{call: c.newCall(now, 0, smapi.SSIQuery, "ALL", "")}
 		acts.Calls = append(acts.Calls, c.ahead.call)
 	}
@@ -121,7 +122,7 @@ func (c *Core) listExistenceQuestions(first int) {
 		c.failMissing()
 		return
 	}
-	if c.plan.Verify == VerifyNever || c.plan.Verify == VerifyDevice {
+	if !c.plan.Verify.asksForExistence() {
 		return
 	}
 	if c.plan.Action != agentproto.Status {
@@ -261,10 +262,11 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 			down++
 		}
 	}
+	askedAhead := c.ahead != nil && q.ID == c.ahead.call.ID
 	switch {
 	case res.standalone():
 		d.standalone++
-	case c.ahead != nil && q.ID == c.ahead.call.ID && len(a.SSI.Away()) > 0:
+	case askedAhead && len(a.SSI.Away()) > 0:
 		return // The member may have come back, and taken the guest, before the others said "off".
 	case res.ret == 0 && len(a.SSI.Members) > 0:
 		for _, m := range c.plan.Unreachable.hosts(a.SSI) {

@@ -120,7 +120,7 @@ func (w *watcher) start(ctx context.Context, dev *watchedDevice, subscribe bool)
 // A node that gives a device other addresses gets a watchedDevice of its own.
 func (w *watcher) addDevice(conf *config.Config, n config.Node, d config.Device) error {
 	fd := conf.FenceDevice(d.Name)
-	if fd == nil || path.Base(fd.Agent) != IP && path.Base(fd.Agent) != IUCV {
+	if fd == nil || !slices.Contains([]string{IP, IUCV}, path.Base(fd.Agent)) {
 		return nil
 	}
 	agent := &Agent{Name: path.Base(fd.Agent), Dial: Dial}
@@ -196,7 +196,7 @@ func (w *watcher) takeEvent(ctx context.Context, dev *watchedDevice, e smapi.Gue
 	now := w.host.Env().Clock.Now()
 	switch {
 	case movesGuest(e.Kind):
-		dev.moves.take(now, e)
+		dev.moves.record(now, e)
 	case e.Kind == smapi.GuestLogoff && dev.moves.recent(now, e.Guest):
 		dev.doubt(nil) // It may be logged on at another member.
 	case e.Kind == smapi.GuestLogoff:
@@ -347,7 +347,8 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	delete(w.broken, id)
 	delete(w.displaced, id)
 	w.unreachable[id] = errors.Is(err, smapi.ErrConnect)
-	if err == nil || Forbidden(err) || errors.Is(err, ErrUndeclared) {
+	noProblem := err == nil || Forbidden(err) || errors.Is(err, ErrUndeclared)
+	if noProblem {
 		return
 	}
 	if advice == RetryAdvice {
@@ -366,13 +367,19 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 
 // reachesNoServer reports whether no address of a device takes connections. The caller holds mu.
 func (w *watcher) reachesNoServer(device string) bool {
-	reached := false
+	known := false
 	for _, dev := range w.devices {
+		if dev.name != device {
+			continue
+		}
+		known = true
 		for _, address := range dev.addresses {
-			reached = reached || dev.name == device && !w.unreachable[subscriptionID{device, address}]
+			if !w.unreachable[subscriptionID{device, address}] {
+				return false
+			}
 		}
 	}
-	return !reached && slices.ContainsFunc(w.devices, func(dev *watchedDevice) bool { return dev.name == device })
+	return known
 }
 
 // Devices implements [guestwatch.Watcher].

@@ -97,7 +97,7 @@ func TestMoves_Limit(t *testing.T) {
 	t.Parallel()
 	reports, now := 0, time.Unix(1000, 0)
 	all := moves{report: func(api.VoteVerb, string, string) { reports++ }}
-	all.take(now, smapi.GuestEvent{Kind: smapi.GuestLeaves, Guest: "A"})
+	all.record(now, smapi.GuestEvent{Kind: smapi.GuestLeaves, Guest: "A"})
 	all.renew(now.Add(moveLimit))
 	all.forget()
 	all.renew(now.Add(moveRenewal))

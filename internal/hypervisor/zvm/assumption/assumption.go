@@ -131,11 +131,11 @@ func (r *run) ask(ctx context.Context, req smapi.Request, findings ...string) (a
 		r.err, call.Answer = err, "no answer"
 	} else {
 		r.slowest = max(r.slowest, a.took)
-		r.report.judge(wire, a.ResponseID == a.RequestID, "the ids of %s were %d and %d",
+		r.report.addEvidence(wire, a.ResponseID == a.RequestID, "the ids of %s were %d and %d",
 			req.Function, a.RequestID, a.ResponseID)
 		granted = r.admitted(a)
 		if a.class() == smapi.Privilege {
-			r.report.judge(refusal, len(a.Data) == 0, "%v came with %d bytes", a, len(a.Data))
+			r.report.addEvidence(refusal, len(a.Data) == 0, "%v came with %d bytes", a, len(a.Data))
 		}
 	}
 	r.report.Calls = append(r.report.Calls, call)
@@ -168,7 +168,7 @@ func (r *run) status(ctx context.Context, guest string, findings ...string) (ans
 func (r *run) login(ctx context.Context) {
 	a, _ := r.ask(ctx, smapi.Request{Function: smapi.CheckAuthentication})
 	if a.is(100, 16) {
-		r.report.judge(checkEntry, true, "it was refused with %v", a)
+		r.report.addEvidence(checkEntry, true, "it was refused with %v", a)
 	}
 }
 
@@ -188,21 +188,22 @@ func (r *run) timeStatus(ctx context.Context) {
 	var times []time.Duration
 	for range latencySamples {
 		a, granted := r.status(ctx, guest, latency)
-		if !granted || a.Return != 0 && !a.inactive() {
+		gaveStatus := a.Return == 0 || a.inactive()
+		if !granted || !gaveStatus {
 			return
 		}
 		times = append(times, a.took)
 	}
 	slices.Sort(times)
 	median := times[len(times)/2]
-	r.report.judge(latency, median < slowCall, "the median of %d was %.3f s (%.3f to %.3f)",
+	r.report.addEvidence(latency, median < slowCall, "the median of %d was %.3f s (%.3f to %.3f)",
 		len(times), seconds(median), seconds(times[0]), seconds(times[len(times)-1]))
 }
 
 func (r *run) askUnknownGuest(ctx context.Context) {
 	a, granted := r.status(ctx, noSuchGuest, unknownGuest)
 	if granted && a.class() != smapi.Transient {
-		r.report.judge(unknownGuest, a.inactive(), "the status of %s is %v", noSuchGuest, a)
+		r.report.addEvidence(unknownGuest, a.inactive(), "the status of %s is %v", noSuchGuest, a)
 	}
 }
 
@@ -212,15 +213,15 @@ func (r *run) askMembers(ctx context.Context) {
 		return
 	}
 	if a.Return != 0 {
-		r.report.judge(ssi, a.is(4, 3008), "it answers %v", a)
+		r.report.addEvidence(ssi, a.is(4, 3008), "it answers %v", a)
 		return
 	}
 	cluster, err := smapi.DecodeSSI(a.Data)
 	if err != nil {
-		r.report.judge(ssi, false, "%v, in %x", err, a.Data)
+		r.report.addEvidence(ssi, false, "%v, in %x", err, a.Data)
 		return
 	}
-	r.report.judge(ssi, true, "%s", cluster.Summary())
+	r.report.addEvidence(ssi, true, "%s", cluster.Summary())
 }
 
 // askDirectory comes last, because a directory manager that sleeps keeps one of SMAPI's workers. That is a finding,
@@ -233,9 +234,9 @@ func (r *run) askDirectory(ctx context.Context) {
 	switch {
 	case errors.Is(r.err, smapi.ErrTimeout):
 		r.err = nil
-		r.report.judge(directory, false, "there was no answer in %.0f s", a.took.Seconds())
+		r.report.addEvidence(directory, false, "there was no answer in %.0f s", a.took.Seconds())
 	case granted:
-		r.report.judge(directory, a.Return == 0, "it answers %v after %.3f s", a, seconds(a.took))
+		r.report.addEvidence(directory, a.Return == 0, "it answers %v after %.3f s", a, seconds(a.took))
 	}
 }
 

@@ -133,11 +133,11 @@ func (r *run) beat(ctx context.Context, finding, who string, all ...*subscriptio
 	case r.err != nil:
 		return false
 	case i < 0:
-		r.report.judge(finding, true, "it came from %s", who)
+		r.report.addEvidence(finding, true, "it came from %s", who)
 	case all[i].ended != nil:
-		r.report.judge(finding, false, "subscription %d of %d has ended: %v", i+1, len(all), all[i].ended)
+		r.report.addEvidence(finding, false, "subscription %d of %d has ended: %v", i+1, len(all), all[i].ended)
 	default:
-		r.report.judge(finding, false, "subscription %d of %d is open, and stays silent", i+1, len(all))
+		r.report.addEvidence(finding, false, "subscription %d of %d is open, and stays silent", i+1, len(all))
 	}
 	return true
 }
@@ -149,7 +149,7 @@ func (r *run) receive(ctx context.Context, limit time.Duration, done func() bool
 	for r.err == nil && !done() {
 		select {
 		case d := <-r.deliveries:
-			r.take(d)
+			r.recordDelivery(d)
 			r.followUp(ctx)
 		case <-over:
 			return
@@ -159,8 +159,8 @@ func (r *run) receive(ctx context.Context, limit time.Duration, done func() bool
 	}
 }
 
-// take records a delivery.
-func (r *run) take(d delivery) {
+// recordDelivery adds a delivery to the report.
+func (r *run) recordDelivery(d delivery) {
 	if d.err != nil {
 		d.from.ended = d.err
 		refused, is := errors.AsType[*smapi.ResultError](d.err)
@@ -181,7 +181,7 @@ func (r *run) take(d delivery) {
 	case bytes.HasSuffix(e.Data, r.beatData()):
 		d.from.heard = r.beats
 		m.Data, m.Meaning = hex.EncodeToString(e.Data), "added by this test"
-		r.report.judge(addedEvent, e.Type == 1 && bytes.HasPrefix(e.Data, smapi.AppendInt4(nil, beatID)),
+		r.report.addEvidence(addedEvent, e.Type == 1 && bytes.HasPrefix(e.Data, smapi.AppendInt4(nil, beatID)),
 			"it had the type %d, and %d bytes before its data", e.Type, len(e.Data)-len(r.beatData()))
 	}
 	if len(r.report.Messages) == maxMessages {
@@ -195,15 +195,16 @@ func (r *run) take(d delivery) {
 func (r *run) takeGuestEvents(e smapi.Event) string {
 	events, err := smapi.DecodeGuestEvents(e)
 	if err != nil {
-		r.report.judge(eventLengths, false, "%v, in %x", err, e.Data)
+		r.report.addEvidence(eventLengths, false, "%v, in %x", err, e.Data)
 	} else {
-		r.report.judge(eventLengths, true, "all received events could be read")
+		r.report.addEvidence(eventLengths, true, "all received events could be read")
 	}
 	var words []string
 	for _, g := range events {
 		words = append(words, strings.TrimSpace(fmt.Sprint(g.Guest, " ", g.String(), " ", g.System)))
 		named := slices.ContainsFunc(r.Guests, func(name string) bool { return strings.EqualFold(name, g.Guest) })
-		if g.Class <= 1 && (named || len(r.Guests) == 0) {
+		watched := named || len(r.Guests) == 0
+		if g.AboutGuest() && watched {
 			r.takeGuestEvent(g)
 		}
 	}
@@ -214,22 +215,22 @@ func (r *run) takeGuestEvent(g smapi.GuestEvent) {
 	switch g.Kind {
 	case smapi.GuestLogoff:
 		if r.moving[g.Guest] {
-			r.report.judge(relocation, false, "a logoff of %s followed the start of its relocation", g.Guest)
+			r.report.addEvidence(relocation, false, "a logoff of %s followed the start of its relocation", g.Guest)
 			return
 		}
 		r.toAsk = append(r.toAsk, g)
 	case smapi.GuestFailure:
-		r.report.judge(failure, true, "%s had one with the reason %x; was that a panic?", g.Guest, g.Extra)
+		r.report.addEvidence(failure, true, "%s had one with the reason %x; was that a panic?", g.Guest, g.Extra)
 	case smapi.GuestLeaves:
 		r.moving[g.Guest] = true
 	case smapi.GuestStays:
 		delete(r.moving, g.Guest)
 	case smapi.GuestHasLeft:
-		r.report.judge(relocation, true, "%s has moved to %s", g.Guest, g.System)
+		r.report.addEvidence(relocation, true, "%s has moved to %s", g.Guest, g.System)
 		r.toAsk = append(r.toAsk, g)
 	case smapi.GuestHasArrived:
 		delete(r.moving, g.Guest)
-		r.report.judge(relocation, true, "%s has come from %s", g.Guest, g.System)
+		r.report.addEvidence(relocation, true, "%s has come from %s", g.Guest, g.System)
 	}
 }
 
@@ -243,7 +244,7 @@ func (r *run) followUp(ctx context.Context) {
 		}
 		a, granted := r.status(ctx, g.Guest, finding)
 		if granted && a.class() != smapi.Transient {
-			r.report.judge(finding, a.inactive(), "after the event, the status of %s was %v", g.Guest, a)
+			r.report.addEvidence(finding, a.inactive(), "after the event, the status of %s was %v", g.Guest, a)
 		}
 	}
 	r.toAsk = nil

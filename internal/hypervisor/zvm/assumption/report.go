@@ -126,8 +126,8 @@ func (r *Report) find(name string) *Finding {
 	panic("assumption: there is no finding " + name)
 }
 
-// judge records evidence. One counterexample stands against any number of examples.
-func (r *Report) judge(name string, holds bool, format string, args ...any) {
+// addEvidence records evidence for or against an assumption. One counterexample outweighs any number of examples.
+func (r *Report) addEvidence(name string, holds bool, format string, args ...any) {
 	f := r.find(name)
 	if f.Verdict == Differs {
 		return

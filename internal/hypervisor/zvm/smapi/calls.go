@@ -80,8 +80,10 @@ func (c *Client) ImageStatus(ctx context.Context, target string) (Power, error) 
 		return PowerUnknown, malformed(ImageStatusQuery, target, err)
 	}
 	listed := slices.ContainsFunc(names, func(n string) bool { return trimName(n) == Upper(target) })
+	// A server may leave the list empty for an active image.
+	omitted := !listed && len(names) > 0
 	switch {
-	case resp.Reason == 0 && (listed || len(names) == 0):
+	case resp.Reason == 0 && !omitted:
 		return PowerOn, nil
 	case resp.Reason == 12 && !listed:
 		return PowerOff, nil

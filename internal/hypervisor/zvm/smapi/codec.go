@@ -271,13 +271,22 @@ func explainForeign(head []byte, err error) error {
 // version 3.x, length 2. It fits a request id too, but one that 352 million
 // requests went before.
 func looksLikeAlert(b []byte) bool {
-	return len(b) >= 4 && b[0] == 0x15 && b[1] == 3 && b[2] <= 4 && b[3] == 0
+	return len(b) >= 4 && startsTLSRecord(b, 0x15) && b[3] == 0
 }
 
 // looksLikeHello recognises the start of a TLS handshake record: type 0x16,
 // version 3.x.
 func looksLikeHello(b []byte) bool {
-	return len(b) >= 3 && b[0] == 0x16 && b[1] == 3 && b[2] <= 4
+	return startsTLSRecord(b, 0x16)
+}
+
+// startsTLSRecord reports whether b begins with a record's type, and then a version from 3.0 to 3.4.
+func startsTLSRecord(b []byte, recordType byte) bool {
+	if len(b) < 3 || b[0] != recordType {
+		return false
+	}
+	major, minor := b[1], b[2]
+	return major == 3 && minor <= 4
 }
 
 // looksLikeHTTPRequest recognises the start of an HTTP request line.

@@ -47,7 +47,7 @@ type GuestEvent struct {
 type GuestEventKind int
 
 // The kinds that this package gives a meaning. Each step of a relocation has two: the member that the guest
-// leaves sends the first, and the other member the second. The guest runs on (docs/adr/0122).
+// leaves sends the first, and the other member the second. The guest keeps running meanwhile.
 const (
 	GuestLogon        GuestEventKind = 0
 	GuestLogoff       GuestEventKind = 1
@@ -100,9 +100,9 @@ var eventLayouts = []eventLayout{
 
 // layout finds the form of an event; ok is false if it is not known.
 func (g *GuestEvent) layout() (l eventLayout, ok bool) {
+	within := func(n int, bounds [2]int) bool { return n >= bounds[0] && n <= bounds[1] }
 	for _, l := range eventLayouts {
-		if g.Class >= l.classes[0] && g.Class <= l.classes[1] && int(g.Kind) >= l.kinds[0] &&
-			int(g.Kind) <= l.kinds[1] {
+		if within(g.Class, l.classes) && within(int(g.Kind), l.kinds) {
 			return l, true
 		}
 	}
@@ -120,9 +120,12 @@ func (g GuestEvent) String() string {
 	return fmt.Sprintf("event %d of class %d", int(g.Kind), g.Class)
 }
 
+// AboutGuest reports whether the event is about a guest, and not about a member or a network.
+func (g GuestEvent) AboutGuest() bool { return g.Class <= 1 }
+
 // relocation reports whether the event names another system.
 func (g *GuestEvent) relocation() bool {
-	return g.Class <= 1 && g.Kind >= GuestLeaves && g.Kind <= GuestHasArrived
+	return g.AboutGuest() && g.Kind >= GuestLeaves && g.Kind <= GuestHasArrived
 }
 
 // EncodeGuestEvents makes one event of several guest events, as z/VM bundles
@@ -251,7 +254,8 @@ func (c *Client) Subscribe(ctx context.Context, key string, f func(Event) error)
 		}
 		d := decoder{b: body}
 		kind := d.int4()
-		if first && len(body) == minResponse && kind == x.id {
+		isResponse := first && len(body) == minResponse && kind == x.id
+		if isResponse {
 			// A refusal has the shape of any response.
 			ret, reason := int(int32(d.int4())), int(int32(d.int4()))
 			if ret == 0 {

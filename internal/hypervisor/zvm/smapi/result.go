@@ -21,7 +21,11 @@ func (e *ResultError) Error() string {
 // any function, else for that one.
 func (e *ResultError) Is(target error) bool {
 	t, ok := target.(*ResultError)
-	return ok && e.Return == t.Return && e.Reason == t.Reason && (t.Function == "" || t.Function == e.Function)
+	if !ok || e.Return != t.Return {
+		return false
+	}
+	sameFunction := t.Function == "" || t.Function == e.Function
+	return e.Reason == t.Reason && sameFunction
 }
 
 // Class says what a caller can do about an answer.
@@ -162,11 +166,20 @@ var codes = []code{
 	{900, anyReason, "", Permanent, "SRV_OTHER", "the server failed"},
 }
 
+// matches reports whether the row applies to an answer of a function.
+func (c code) matches(function string, ret, reason int) bool {
+	if c.ret != ret {
+		return false
+	}
+	coversReason := c.reason == reason || c.reason == anyReason
+	coversFunction := c.function == "" || c.function == function
+	return coversReason && coversFunction
+}
+
 // lookup returns the row for an answer, or makes one up if the table has none.
 func lookup(function string, ret, reason int) code {
 	for _, c := range codes {
-		if c.ret == ret && (c.reason == reason || c.reason == anyReason) &&
-			(c.function == "" || c.function == function) {
+		if c.matches(function, ret, reason) {
 			return c
 		}
 	}
@@ -367,12 +380,7 @@ func ValidUserID(name string) bool {
 	return name != "" && len(name) <= MaxUserLength && printable(name)
 }
 
+// inClass reports whether s has only capital letters, digits and the characters of extra.
 func inClass(s, extra string) bool {
-	for i := range len(s) {
-		c := s[i]
-		if (c < 'A' || c > 'Z') && (c < '0' || c > '9') && strings.IndexByte(extra, c) < 0 {
-			return false
-		}
-	}
-	return true
+	return strings.Trim(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"+extra) == ""
 }

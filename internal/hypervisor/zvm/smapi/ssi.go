@@ -12,7 +12,12 @@ func (m SSIMember) is(state string) bool { return strings.EqualFold(m.State, sta
 
 // free reports whether a line of SSI_Query is a slot without a system. IBM's client smcli
 // skips the state Available; Feilong's tests have no name and the state Down.
-func (m SSIMember) free() bool { return m.is("Available") || m.System == FreeSlot && m.is("Down") }
+func (m SSIMember) free() bool {
+	if m.is("Available") {
+		return true
+	}
+	return m.System == FreeSlot && m.is("Down")
+}
 
 // Away returns the members that are not joined.
 func (s SSI) Away() []SSIMember {
@@ -21,10 +26,11 @@ func (s SSI) Away() []SSIMember {
 
 // Hosts returns the members on which a guest may be running. A member that is Down is left
 // out only if the cluster agrees on that: its mode is Stable, and all others are joined.
-// Any other word, also one that we do not know, proves nothing (docs/adr/0060).
+// Any other word, also one that we do not know, proves nothing: a member that is cut off still runs its guests.
 func (s SSI) Hosts() []SSIMember {
 	hosts := slices.DeleteFunc(slices.Clone(s.Members), func(m SSIMember) bool { return m.is("Down") })
-	if !strings.EqualFold(s.Mode, "Stable") || len(hosts) == 0 || len(SSI{Members: hosts}.Away()) > 0 {
+	agreed := strings.EqualFold(s.Mode, "Stable") && len(hosts) > 0 && len(SSI{Members: hosts}.Away()) == 0
+	if !agreed {
 		return s.Members
 	}
 	return hosts

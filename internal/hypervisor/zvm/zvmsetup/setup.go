@@ -2,7 +2,7 @@
 // the virtual switch, who may fence, and the disks that the nodes share. It follows
 // chapters 4 and 9.1 of the manual of the High Availability Option.
 //
-//	files, err := setup.Files(conf, setup.DirMaint)
+//	files, err := zvmsetup.Files(conf, zvmsetup.DirMaint)
 //
 // A person gives the files to z/VM. Values that only that person knows appear in
 // angle brackets, passwords too: z/VM refuses <PASSWORD>, which is too long.
@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// The directory managers.
+// These are the directory managers.
 const (
 	DirMaint = "dirmaint"
 	VMSecure = "vmsecure"
@@ -81,18 +81,18 @@ func FilesForGuests(guests []string, user, directoryManager string) ([]File, err
 	s := &setup{}
 	for _, g := range guests {
 		guest := strings.ToUpper(strings.TrimSpace(g))
-		err := userID(guest, "a guest")
+		err := checkUserID(guest, "a guest")
 		if err != nil {
 			return nil, err
 		}
 		s.nodes = append(s.nodes, node{guest: guest})
 	}
 	user = strings.ToUpper(cmp.Or(user, fencer))
-	err := userID(user, "the fencing user")
+	err := checkUserID(user, "the fencing user")
 	if err != nil {
 		return nil, err
 	}
-	s.requester(user)
+	s.addRequester(user)
 	return s.files(directoryManager)
 }
 
@@ -103,7 +103,7 @@ func Files(c *config.Config, directoryManager string) ([]File, error) {
 	}
 	s := &setup{conf: c}
 	for _, n := range c.Nodes {
-		if err := s.node(n); err != nil {
+		if err := s.addNode(n); err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +123,7 @@ func (s *setup) files(directoryManager string) ([]File, error) {
 		return nil, fmt.Errorf("'%s' is unknown: %w", directoryManager, ErrManager)
 	}
 	s.dirMaint = directoryManager == DirMaint
-	s.authority()
+	s.settleAuthority()
 	files := []File{{"README", s.readme()}, {"CLUSTER.EXEC", s.exec()}, {owner + ".DIRECT", s.owner()},
 		{manager + ".DIRECT", s.guest(manager, nil)}}
 	for _, n := range s.nodes {
@@ -146,8 +146,8 @@ func (s *setup) files(directoryManager string) ([]File, error) {
 	return files, nil
 }
 
-// node finds the guest that a node is, and who fences it.
-func (s *setup) node(n config.Node) error {
+// addNode finds the guest that a node is, and who fences it.
+func (s *setup) addNode(n config.Node) error {
 	short, _, _ := strings.Cut(n.Name, ".")
 	guest := ""
 	for _, d := range n.Devices() {
@@ -155,15 +155,15 @@ func (s *setup) node(n config.Node) error {
 		switch s.conf.Agent(d) {
 		case "fence_zvm":
 			s.iucv = cmp.Or(get("ip"), server)
-			if err := userID(s.iucv, "the SMAPI server of fence device "+d.Name); err != nil {
+			if err := checkUserID(s.iucv, "the SMAPI server of fence device "+d.Name); err != nil {
 				return err
 			}
 		case "fence_zvmip":
 			login := cmp.Or(get("username"), fencer)
-			if err := userID(login, "the login of fence device "+d.Name); err != nil {
+			if err := checkUserID(login, "the login of fence device "+d.Name); err != nil {
 				return err
 			}
-			s.requester(login)
+			s.addRequester(login)
 		default:
 			continue
 		}
@@ -172,38 +172,39 @@ func (s *setup) node(n config.Node) error {
 	if guest == "" {
 		guest = strings.ToUpper(short)
 	}
-	if err := userID(guest, "node "+n.Name+" as a guest"); err != nil {
+	if err := checkUserID(guest, "node "+n.Name+" as a guest"); err != nil {
 		return fmt.Errorf("%w; add port with its user id to its fence device", err)
 	}
 	s.nodes = append(s.nodes, node{n.Name, guest})
 	return nil
 }
 
-// userID checks a name that ends up in files and commands of z/VM.
-func userID(name, what string) error {
-	if name == "" || len(name) > 8 || strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@#$_-") != "" {
+// checkUserID checks a name that ends up in files and commands of z/VM.
+func checkUserID(name, what string) error {
+	valid := name != "" && len(name) <= 8 && strings.Trim(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789@#$_-") == ""
+	if !valid {
 		return fmt.Errorf("%s: '%.20s' is not a valid z/VM user ID; use 1 to 8 letters, digits, @, #, $, _ or -",
 			what, name)
 	}
 	return nil
 }
 
-func (s *setup) requester(user string) {
+func (s *setup) addRequester(user string) {
 	if !slices.Contains(s.requesters, user) {
 		s.requesters = append(s.requesters, user)
 	}
 }
 
-// authority sorts out who may fence.
-func (s *setup) authority() {
+// settleAuthority sorts out who may fence.
+func (s *setup) settleAuthority() {
 	isGuest := func(user string) bool {
 		return user == manager || slices.ContainsFunc(s.nodes, func(n node) bool { return n.guest == user })
 	}
 	if s.requesters == nil && s.iucv == "" {
-		s.requester(fencer) // there is no z/VM fence device yet
+		s.addRequester(fencer) // there is no z/VM fence device yet
 	}
 	if slices.ContainsFunc(s.requesters, isGuest) {
-		s.requester(fencer) // the manual's advice: not the password of a guest
+		s.addRequester(fencer) // the manual's advice: not the password of a guest
 	}
 	for _, r := range s.requesters {
 		if !isGuest(r) {
@@ -212,7 +213,7 @@ func (s *setup) authority() {
 	}
 	if s.iucv != "" {
 		for _, n := range s.nodes {
-			s.requester(n.guest)
+			s.addRequester(n.guest)
 		}
 	}
 }
