@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// AdoptionEnd is until when a cluster is disarmed during an adoption, in Unix seconds: the year 2200. No Disarm
-// reaches that far, so this time tells the daemons that an adoption is open. Only arming ends it (docs/adr/0105).
+// AdoptionEnd is until when a cluster is in maintenance mode during an adoption, in Unix seconds: the year 2200. No
+// Maintenance reaches that far, so this time tells the daemons that an adoption is open. Only the end of maintenance
+// mode closes it.
 const AdoptionEnd int64 = 7258118400
 
 // ShiftEnd converts the end of maintenance mode to a clock that is ahead by some seconds. AdoptionEnd and the zero

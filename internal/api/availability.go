@@ -8,7 +8,7 @@ import (
 // Condition is what one node has seen of a service. The words are saved on disk, so a condition keeps its word.
 type Condition string
 
-// These are the conditions. Where two nodes disagree, the one that is listed later wins (docs/adr/0184).
+// These are the conditions. Where two nodes disagree, the one that is listed later wins.
 const (
 	// PresumedDown is the view of a node that may itself be cut off, or that has missed what came before.
 	PresumedDown Condition = "presumed-down"
@@ -18,7 +18,8 @@ const (
 	// SeenStopped means that an administrator wants the service to be stopped.
 	SeenStopped Condition = "stopped"
 	SeenDown    Condition = "down"
-	// UncheckedOnSuccessor and UpOnSuccessor are the view of a successor that has started the service before the others know it.
+	// UncheckedOnSuccessor and UpOnSuccessor are the view of a successor that has started the service before the
+	// others know it.
 	UncheckedOnSuccessor Condition = "unchecked-on-heir"
 	UpOnSuccessor        Condition = "up-on-heir"
 )

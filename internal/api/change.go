@@ -62,11 +62,11 @@ type Revision = confchange.Revision
 func (g *Service) Busy() string {
 	atRest := []ServiceState{ServiceStarted, ServiceStopped, ServiceDisabled, ServiceFailed}
 	passing := []Obstacle{WaitForAgent, WaitForConfig, WaitForResource, WaitForLease, WaitForService}
+	heldUp := g.Wait.For != "" && g.Wait.For != WaitForRefresh
 	switch {
 	case !slices.Contains(atRest, g.State):
 		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", g.State, g.OwnerName), " on ")
-	case slices.Contains(passing, g.Wait.For),
-		g.State == ServiceStarted && g.Wait.For != "" && g.Wait.For != WaitForRefresh:
+	case slices.Contains(passing, g.Wait.For), g.State == ServiceStarted && heldUp:
 		return "is busy: " + g.Wait.Text
 	}
 	return ""

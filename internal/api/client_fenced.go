@@ -58,7 +58,7 @@ func (c Client) AckFenced(ctx context.Context, node string) error {
 	return send(ctx, c, Fenced, "/v1/ack", Ack{Name: node})
 }
 
-// SetFencingMaintenance is fenced's half of Disarm. Only Unsaved is set in the Answer.
+// SetFencingMaintenance is fenced's half of maintenance mode. Only Unsaved is set in the Answer.
 func (c Client) SetFencingMaintenance(ctx context.Context, d Maintenance) (Answer, error) {
 	return post[Answer](ctx, c, Fenced, "/v1/disarm", d)
 }

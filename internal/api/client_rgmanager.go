@@ -43,7 +43,7 @@ func (c Client) Standby(ctx context.Context, s Standby) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/standby"), s)
 }
 
-// SetServicesMaintenance is rgmanager's half of Disarm.
+// SetServicesMaintenance is rgmanager's half of maintenance mode.
 func (c Client) SetServicesMaintenance(ctx context.Context, d Maintenance) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, "/v1/disarm", d)
 }

@@ -8,5 +8,5 @@
 // [ServiceState] and [FenceOp]; therefore it imports no leaf of platform.
 //
 // All keys are in snake_case. Numbers that the original suite shows, such as those of states and
-// results, are the original's. See docs/adr/0079.
+// results, are the original's.
 package api

@@ -70,7 +70,7 @@ const (
 	// EventAdmitted says that this node became a full member of the fence domain, and so may run services.
 	EventAdmitted EventKind = "admitted"
 	// EventDropped says that this node is no longer in the fence domain and may join it again, although no EventLeft
-	// was recorded. That happens to a node that was cut off while fencing was disarmed.
+	// was recorded. That happens to a node that was cut off during maintenance mode.
 	EventDropped EventKind = "dropped"
 	// EventUnreachable says that a node stopped answering, and the fence domain recorded no EventLost for it.
 	EventUnreachable EventKind = "unreachable"
@@ -91,7 +91,7 @@ const (
 )
 
 // Event is something that has happened to a node, a service or the cluster. The daemon that finds it publishes it
-// once. The history, the timeline, alerts and metrics are all made of these events (docs/adr/0083).
+// once. The history, the timeline, alerts and metrics are all made of these events, so that they agree.
 type Event struct {
 	// Time is when it happened, by the clock of the node that found it. It is in UTC if the history keeps the event.
 	Time time.Time `json:"time"`
@@ -186,16 +186,20 @@ func (op FenceOp) Event(conf *config.Config) Event {
 		e.By = NodeName(conf, op.Master)
 	}
 	n := conf.NodeByID(int(op.Node))
-	if n == nil || op.Method < 0 || op.Method >= len(n.Methods) || op.Device < 0 ||
-		op.Device >= len(n.Methods[op.Method].Devices) {
+	if n == nil || !hasIndex(n.Methods, op.Method) {
 		return e
 	}
 	m := n.Methods[op.Method]
+	if !hasIndex(m.Devices, op.Device) {
+		return e
+	}
 	if d := conf.FenceDevice(m.Devices[op.Device].Name); d != nil && path.Base(d.Agent) == path.Base(op.Agent) {
 		e.Method, e.Device = m.Name, d.Name
 	}
 	return e
 }
+
+func hasIndex[T any](list []T, i int) bool { return i >= 0 && i < len(list) }
 
 // Event returns the event for the decision. at is its replicated time, in Unix seconds.
 func (d Decision) Event(at int64) Event {

@@ -15,7 +15,7 @@ const RequestLifetime = 40 * time.Second
 //
 // The Fence Agent API gives an agent only an exit status and its output, and the nodes replicate that output as a
 // text. So a cause travels as a fixed token inside that text. The tokens are protocol: other releases write and read
-// them too. An agent builds its message from the constant, and may change all the words around it (docs/adr/0136).
+// them too. An agent builds its message from the constant, and may change all the words around it.
 type FenceCause string
 
 // The causes that are SMAPI's names for its return codes.
@@ -61,7 +61,8 @@ func (c FenceCause) In(message string) bool { return strings.Contains(message, s
 
 // PasswordRefused reports whether the message of an agent says that z/VM or the HMC has refused its login.
 func PasswordRefused(message string) bool {
-	return CauseBadPassword.In(message) || CausePasswordExpired.In(message) || CauseLogonRefused.In(message)
+	byZVM := CauseBadPassword.In(message) || CausePasswordExpired.In(message)
+	return byZVM || CauseLogonRefused.In(message)
 }
 
 // lastingCauses are those that do not pass by themselves.

@@ -214,12 +214,12 @@ type FenceDomain struct {
 	// Racing says that this node has lost the other one of a pair, and has not begun to fence it. The other node may
 	// be running, and fence this one first.
 	Racing bool `json:"racing,omitempty"`
-	// MaintenanceUntil is when fencing begins again. It is zero while the cluster is armed.
+	// MaintenanceUntil is when fencing begins again. It is zero outside maintenance mode.
 	MaintenanceUntil time.Time `json:"disarmed_until,omitzero"`
 	// ClockOffset is by how many seconds the clock of the answering node, and so MaintenanceUntil, is ahead of the
-	// cluster time. It is 0 while the cluster is armed.
+	// cluster time. It is 0 outside maintenance mode.
 	ClockOffset int64 `json:"clock_offset,omitempty"`
-	// MaintenanceBy says who has disarmed the cluster, and why.
+	// MaintenanceBy says who has turned maintenance mode on, and why.
 	MaintenanceBy string `json:"disarmed,omitempty"`
 	// Nodes are all nodes, for "fence_tool ls -n".
 	Nodes []DomainNode `json:"nodes"`
@@ -273,12 +273,13 @@ type VoteRequest struct {
 
 // Check returns what is wrong with a request, in words for its sender.
 func (r VoteRequest) Check() error {
+	validVoter := r.Voter != "" && len(r.Voter) <= maxVoter && !strings.ContainsFunc(r.Voter, unicode.IsControl)
 	switch {
 	case !slices.Contains([]VoteVerb{VoteWatch, VoteFailed, VoteOff, VoteMoving, VoteArrived}, r.Verb):
 		return fmt.Errorf("unknown verb %.32q: use watch, failed, off, moving or arrived", r.Verb)
 	case r.Verb != VoteWatch && r.Name == "":
 		return fmt.Errorf("%q needs the name of a node", r.Verb)
-	case r.Voter == "" || len(r.Voter) > maxVoter || strings.ContainsFunc(r.Voter, unicode.IsControl):
+	case !validVoter:
 		return errors.New("the voter needs a name of 1 to 64 printable characters")
 	}
 	return nil

@@ -24,7 +24,7 @@ func (a PortAccess) Below(b PortAccess) bool {
 	return a != PortUnknown && slices.Index(order, a) < slices.Index(order, b)
 }
 
-// Firewall is what a node's firewalld does with the ports of the services that the node may run (docs/adr/0149).
+// Firewall is what a node's firewalld does with the ports of the services that the node may run.
 type Firewall struct {
 	// Running says that firewalld is running, or may be.
 	Running bool `json:"running,omitempty" cbor:"1,keyasint,omitempty"`
@@ -36,7 +36,7 @@ type Firewall struct {
 
 // FirewallPort is a TCP port of a service in a node's firewalld.
 type FirewallPort struct {
-	// Service is the full name of the service. For a clone it is that of all copies.
+	// Service is the full name of the service. For a clone it stands for all instances.
 	Service string     `json:"service" cbor:"1,keyasint,omitempty"`
 	Port    uint16     `json:"port" cbor:"2,keyasint,omitempty"`
 	Zone    string     `json:"zone" cbor:"3,keyasint,omitempty"`

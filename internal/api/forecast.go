@@ -8,7 +8,7 @@ import (
 
 // ForecastRequest is the body of POST /v1/forecast.
 type ForecastRequest struct {
-	// Departures are played one by one, each from the present state.
+	// Departures are simulated one by one, each from the present state.
 	Departures []whatif.Departure `json:"departures"`
 }
 
@@ -44,7 +44,7 @@ type ChangeEffect struct {
 	Uncertain bool `json:"uncertain,omitempty"`
 }
 
-// ForecastChange has rgmanager play a change on a copy of its state. It changes nothing.
+// ForecastChange has rgmanager simulate a change on a copy of its state. It changes nothing.
 func (c Client) ForecastChange(ctx context.Context, r ChangeForecastRequest) (ChangeForecast, error) {
 	return post[ChangeForecast](ctx, c, RGManager, "/v1/forecast/change", r)
 }

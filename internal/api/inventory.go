@@ -10,7 +10,7 @@ import (
 // VerdictInventory marks a Finding that has nothing but an Inventory. It exists only between the nodes of a preflight.
 const VerdictInventory severity.Level = "inventory"
 
-// Inventories is what a node tells the others about its applications, so that they can be compared (docs/adr/0190).
+// Inventories is what a node tells the others about its applications, so that they can be compared.
 // A value is never changed, only replaced.
 type Inventories struct {
 	// Digest changes whenever Services do. It is "" if there are none.

@@ -11,20 +11,20 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// Maintenance is the body of POST /v1/disarm, of both rgmanager and fenced. While the cluster is
-// disarmed, nothing is done about failures.
+// Maintenance is the body of POST /v1/disarm, of both rgmanager and fenced. In maintenance mode, nothing is done
+// about failures.
 type Maintenance struct {
-	// Seconds is how long the cluster stays disarmed. 0 arms it.
+	// Seconds is how long the cluster stays in maintenance mode. 0 ends it.
 	Seconds int `json:"seconds"`
 	// By says who wants it, and why.
 	By string `json:"by"`
 }
 
 const (
-	// MaxMaintenance is the longest time of a Disarm. Our choice: what is forgotten for a week should
-	// end by itself.
+	// MaxMaintenance is the longest time in maintenance mode. Our choice: what is forgotten for a week should end by
+	// itself.
 	MaxMaintenance = 7 * 24 * time.Hour
-	// maxBy bounds Disarm.By to what the messages between fence daemons can hold, in bytes.
+	// maxBy bounds Maintenance.By to what the messages between fence daemons can hold, in bytes.
 	maxBy = 250
 )
 
@@ -40,9 +40,9 @@ func (d Maintenance) Check() error {
 	return nil
 }
 
-// SetMaintenance disarms or arms both rgmanager and fenced. Fencing is disarmed last and armed first, so
-// that no service waits for a node that nobody fences. If fenced cannot be disarmed, rgmanager is
-// armed again.
+// SetMaintenance begins or ends maintenance mode in both rgmanager and fenced. Fencing stops last and resumes first,
+// so that no service waits for a node that nobody fences. If fenced cannot enter maintenance mode, rgmanager leaves
+// it again.
 //
 // unsaved has the Answer.Unsaved of each daemon that has taken the decision but could not save it.
 // err has one line for each step that has failed.

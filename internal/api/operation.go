@@ -163,7 +163,8 @@ const KeyOperation = "key"
 func CheckKeys(files platform.FS, cluster string) error {
 	all, _ := ReadOperations(files, cluster) // Whoever cannot read the record cannot reload corosync either.
 	for _, o := range all {
-		if o.Kind == KeyOperation && o.Committed && o.Unfinished() {
+		pastNoReturn := o.Committed && o.Unfinished()
+		if o.Kind == KeyOperation && pastNoReturn {
 			return fmt.Errorf("the nodes may have different keys, because %s; %s", o.Describe(), o.Remedy())
 		}
 	}

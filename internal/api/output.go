@@ -1,6 +1,5 @@
 // This file has what an application has written: its last log lines, and its answer to a health check. That may hold
-// secrets and personal data, so it has fields of its own, and is a part of another text only through WithAnswer
-// (docs/adr/0147).
+// secrets and personal data, so it has fields of its own, and is a part of another text only through WithAnswer.
 
 package api
 
@@ -60,9 +59,9 @@ const failureLag = 15 * time.Second
 // Explains reports whether the error belongs to the latest failure of its service, and not to an earlier one.
 func (e LastError) Explains(g *Service) bool {
 	notBefore := func(t time.Time) bool { return t.Sub(e.Time) < failureLag }
-	return g.Failures.Count > 0 && notBefore(g.Failures.Last) ||
-		g.Health.State == HealthFailing && g.OwnerName == e.Node && notBefore(g.Health.Since) ||
-		g.Reason == e.Node+": "+e.Reason
+	explainsFailure := g.Failures.Count > 0 && notBefore(g.Failures.Last)
+	explainsHealth := g.Health.State == HealthFailing && g.OwnerName == e.Node && notBefore(g.Health.Since)
+	return explainsFailure || explainsHealth || g.Reason == e.Node+": "+e.Reason
 }
 
 // LastErrors has at most one error for each service.

@@ -129,7 +129,13 @@ type ProofStatus struct {
 
 // Proven reports whether the node can be fenced, as far as a proof shows it.
 func (s ProofStatus) Proven() bool {
-	return s.HasMethods && s.Proof != nil && s.Proof.Works() && !s.ConfigChanged && !s.Expired && !s.SelfChecked
+	if !s.HasMethods || s.Proof == nil {
+		return false
+	}
+	if s.ConfigChanged || s.Expired {
+		return false
+	}
+	return s.Proof.Works() && !s.SelfChecked
 }
 
 // ProofRequest is the body of POST /v1/proofs on fenced's control socket.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Shortfall is something that a node lacks in order to start a service (docs/adr/0118).
+// Shortfall is something that a node lacks in order to start a service.
 type Shortfall struct {
 	// Service is the full name of the service. It is "" if all services are affected, as by a full disk.
 	Service string `json:"service,omitempty" cbor:"1,keyasint,omitempty"`

@@ -1,4 +1,4 @@
-// This file carries the name of whoever asks from a command to the history (docs/adr/0183).
+// This file carries the name of whoever asks from a command to the history.
 
 package api
 

@@ -8,7 +8,7 @@ import (
 
 // Replication is the state of the data below a service with <promote>.
 type Replication struct {
-	// Instances are the full names of the services whose copies it promotes.
+	// Instances are the full names of the clones whose instances it promotes.
 	Instances []string `json:"copies"`
 	// Eligible are the nodes besides the owner that could be promoted now.
 	Eligible []string `json:"eligible"`
@@ -26,11 +26,11 @@ type Replication struct {
 	// LastKnown is a position that the primary has reached with its synchronous standby, or "". It is a few
 	// seconds old.
 	LastKnown string `json:"last_known,omitempty"`
-	// Data has an entry for each copy.
+	// Data has an entry for each instance.
 	Data []InstanceData `json:"data,omitempty"`
 }
 
-// InstanceData is what is known of one copy of a synchronous resource.
+// InstanceData is what is known of one instance of a synchronous resource.
 type InstanceData struct {
 	Node string `json:"node"`
 	// Remote says that it is never the synchronous standby, and that only a person promotes it.
@@ -68,7 +68,7 @@ type Promote struct {
 	Service string `json:"service"`
 	Node    string `json:"node"`
 	// AcceptLoss allows that for a node that may lack acknowledged commits. Without it, a synchronous resource is
-	// promoted only where it is CopyData.Complete.
+	// promoted only where it is InstanceData.Complete.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// By names the person, for the logs.
 	By string `json:"by"`

@@ -123,8 +123,8 @@ func listening(answer func(route) string) api.Client {
 	}}
 }
 
-// TestClient_DisarmInAdoption checks that fenced stays disarmed if rgmanager does not end an adoption.
-func TestClient_DisarmInAdoption(t *testing.T) {
+// TestClient_MaintenanceInAdoption checks that fenced stays in maintenance mode if rgmanager does not end an adoption.
+func TestClient_MaintenanceInAdoption(t *testing.T) {
 	t.Parallel()
 	for code, want := range map[api.Result][]api.Daemon{api.ResultOK: {api.RGManager, api.Fenced},
 		api.ResultAgain: {api.RGManager}} {
@@ -145,8 +145,8 @@ func TestClient_DisarmInAdoption(t *testing.T) {
 	}
 }
 
-// TestClient_DisarmOrder checks that services are never recovered while fencing is disarmed.
-func TestClient_DisarmOrder(t *testing.T) {
+// TestClient_MaintenanceOrder checks that services are never recovered while fenced is in maintenance mode.
+func TestClient_MaintenanceOrder(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name    string
@@ -154,12 +154,12 @@ func TestClient_DisarmOrder(t *testing.T) {
 		silent  api.Daemon
 		want    []api.Daemon
 	}{
-		{"disarm", 60, "", []api.Daemon{api.RGManager, api.Fenced}},
-		{"arm", 0, "", []api.Daemon{api.Fenced, api.RGManager}},
-		{"without rgmanager, fenced stays armed", 60, api.RGManager, []api.Daemon{api.RGManager}},
-		{"without fenced, rgmanager is armed again", 60, api.Fenced,
+		{"on", 60, "", []api.Daemon{api.RGManager, api.Fenced}},
+		{"off", 0, "", []api.Daemon{api.Fenced, api.RGManager}},
+		{"without rgmanager, fenced does not begin", 60, api.RGManager, []api.Daemon{api.RGManager}},
+		{"without fenced, rgmanager ends it again", 60, api.Fenced,
 			[]api.Daemon{api.RGManager, api.Fenced, api.RGManager}},
-		{"without fenced, rgmanager is still armed", 0, api.Fenced, []api.Daemon{api.Fenced, api.RGManager}},
+		{"without fenced, rgmanager still ends it", 0, api.Fenced, []api.Daemon{api.Fenced, api.RGManager}},
 	} {
 		var got []api.Daemon
 		_, err := listening(func(r route) string {

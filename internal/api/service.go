@@ -64,11 +64,11 @@ type Service struct {
 	Successor string `json:"heir,omitempty"`
 	// Wait is what the service waits for.
 	Wait Wait `json:"wait,omitzero"`
-	// InstanceOf is the full name of the service in cluster.conf if this is one of its copies, and otherwise "". Name is
-	// then as resource.InstanceName makes it, and InstanceOn is the one node that can run it.
+	// InstanceOf is the full name of the clone in cluster.conf if this is one of its instances, and otherwise "". Name
+	// is then as resource.InstanceName makes it, and InstanceOn is the one node that can run it.
 	InstanceOf string `json:"copy_of,omitempty"`
 	InstanceOn string `json:"copy_on,omitempty"`
-	// Role is RolePromoted or RoleUnpromoted for a started copy that a <promote> names, and otherwise "".
+	// Role is RolePromoted or RoleUnpromoted for a started instance that a <promote> names, and otherwise "".
 	Role string `json:"role,omitempty"`
 	// Replication is set for a service with <promote>.
 	Replication *Replication `json:"replication,omitempty"`
@@ -253,17 +253,17 @@ const (
 	WaitForCondition Obstacle = "condition"
 	// WaitForCapacity has no On.
 	WaitForCapacity Obstacle = "capacity"
-	// WaitForInstance has in On a node whose copy is not started.
+	// WaitForInstance has in On a node whose instance is not started.
 	WaitForInstance Obstacle = "copy"
-	// WaitForPromotable says that no started copy is known to have all data. On is the node that has it or knows who
-	// does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox service promote"
-	// ends it.
+	// WaitForPromotable says that no started instance is known to have all data. On is the node that has it or knows
+	// who does. It is empty before the first promotion, and if an OCF agent has given no score. "haobox service
+	// promote" ends it.
 	WaitForPromotable Obstacle = "eligible"
-	// WaitForDecision says that the data of the copies and the record of their last primary disagree. On is that
-	// node. Replication.Data says what each copy holds. A repair of the data ends it, and so does "haobox service
+	// WaitForDecision says that the data of the instances and the record of their last primary disagree. On is that
+	// node. Replication.Data says what each instance holds. A repair of the data ends it, and so does "haobox service
 	// promote".
 	WaitForDecision Obstacle = "decision"
-	// WaitForVacancy is a spare copy: enough others run. That is no problem, and has no On.
+	// WaitForVacancy is a spare instance: enough others run. That is no problem, and has no On.
 	WaitForVacancy Obstacle = "vacancy"
 	// WaitForService has in On a service that must start or stop first.
 	WaitForService Obstacle = "service"

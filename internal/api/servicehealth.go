@@ -19,7 +19,7 @@ const (
 )
 
 // ServiceHealth is the result of a service's health check. For a service without one, it is what its listening sockets
-// show. Every command, page and alert that asks whether a service serves reads it (docs/adr/0146).
+// show. Every command, page and alert that asks whether a service serves reads it.
 type ServiceHealth struct {
 	// Check describes the configured check without secrets, such as "http://:8080/ready". It is "" if there is none.
 	Check string `json:"check,omitempty"`

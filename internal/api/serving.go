@@ -46,21 +46,39 @@ func (g *Service) Unhealthy() string {
 // too old for that field reports no health, and so never gets it.
 func (r Request) Verified(st *Status) Request {
 	s := st.Summary(st.FullName(r.Service))
-	r.Verify = s != nil && (s.Health.Check != "" || len(s.Health.Ports) > 0) &&
-		slices.Contains([]string{"enable", "restart", "relocate", "migrate", "convalesce"}, r.Action)
+	healthKnown := s != nil && s.Health.knowable()
+	starts := slices.Contains([]string{"enable", "restart", "relocate", "migrate", "convalesce"}, r.Action)
+	r.Verify = healthKnown && starts
 	return r
 }
 
-// worstHealth returns the health that stands for all copies of a service. Its Text names the copy's node.
-func worstHealth(copies []Service) ServiceHealth {
-	rank := func(g Service) int {
-		h := g.Health
-		return slices.Index([]bool{
-			h.State == HealthFailing, h.Recovering, h.State == HealthPending, h.Peer == HealthFailing,
-			h.Peer == HealthPending, h.State == HealthPassing, len(h.Ports) > 0, true,
-		}, true)
+// knowable reports whether there is a check or a listening socket to judge the service by.
+func (h ServiceHealth) knowable() bool { return h.Check != "" || len(h.Ports) > 0 }
+
+// rank orders the kinds of health. The worst has the lowest number.
+func (h ServiceHealth) rank() int {
+	switch {
+	case h.State == HealthFailing:
+		return 0
+	case h.Recovering:
+		return 1
+	case h.State == HealthPending:
+		return 2
+	case h.Peer == HealthFailing:
+		return 3
+	case h.Peer == HealthPending:
+		return 4
+	case h.State == HealthPassing:
+		return 5
+	case len(h.Ports) > 0:
+		return 6
 	}
-	worst := slices.MinFunc(copies, func(a, b Service) int { return rank(a) - rank(b) })
+	return 7
+}
+
+// worstHealth returns the health that stands for all instances of a clone. Its Text names the instance's node.
+func worstHealth(instances []Service) ServiceHealth {
+	worst := slices.MinFunc(instances, func(a, b Service) int { return a.Health.rank() - b.Health.rank() })
 	if worst.Health.Text != "" {
 		worst.Health.Text += " (on " + worst.InstanceOn + ")"
 	}

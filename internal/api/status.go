@@ -29,9 +29,9 @@ type Status struct {
 	GroupMember bool `json:"group_member"`
 	// Locked says that no service is started (clusvcadm -l).
 	Locked bool `json:"locked,omitempty"`
-	// MaintenanceUntil is when rgmanager acts on failures again. It is zero while the cluster is armed.
+	// MaintenanceUntil is when rgmanager acts on failures again. It is zero outside maintenance mode.
 	MaintenanceUntil time.Time `json:"disarmed_until,omitzero"`
-	// MaintenanceBy says who has disarmed the cluster, and why.
+	// MaintenanceBy says who has turned maintenance mode on, and why.
 	MaintenanceBy string `json:"disarmed,omitempty"`
 	// ConfigVersion is the config_version that the services are managed by, or 0 without rgmanager.
 	ConfigVersion int `json:"config_version,omitempty"`
@@ -179,7 +179,7 @@ func (s *Status) Closest(name string) []string {
 	var out []string
 	for _, n := range s.Nodes {
 		l := 0
-		for l < len(name) && l < len(n.Name) && name[l] == n.Name[l] {
+		for l < min(len(name), len(n.Name)) && name[l] == n.Name[l] {
 			l++
 		}
 		if l > best {

@@ -202,7 +202,8 @@ func (w *Why) lastError() LastError {
 	if w.Error != "" && len(w.Decisions) > 0 { // The state is not known.
 		d = w.Decisions[len(w.Decisions)-1]
 	}
-	if e.Explains(&w.Service) || w.Service.Failures.Count == 0 && d.Time.Sub(e.Time).Abs() < failureLag {
+	ledToState := w.Service.Failures.Count == 0 && d.Time.Sub(e.Time).Abs() < failureLag
+	if e.Explains(&w.Service) || ledToState {
 		return e
 	}
 	return LastError{}
@@ -231,8 +232,10 @@ func (w *Why) writeHistory(b *strings.Builder, zone *time.Location) {
 // writeSince writes since when the service has had its state, and how many restarts came before.
 func (g *Service) writeSince(b *strings.Builder, zone *time.Location) {
 	// What a lack of quorum or a lost owner does to a service is no transition: the time is that of the state before.
-	before := g.Wait.For == WaitForQuorum && g.State != ServiceStarted || g.State == ServiceRecovering && g.Owner != 0
-	if !g.Transition.IsZero() && !before {
+	lacksQuorum := g.Wait.For == WaitForQuorum && g.State != ServiceStarted
+	lostOwner := g.State == ServiceRecovering && g.Owner != 0
+	ofStateBefore := lacksQuorum || lostOwner
+	if !g.Transition.IsZero() && !ofStateBefore {
 		fmt.Fprintf(b, "It has been in this state since %s.\n", g.Transition.In(zone).Format(time.DateTime))
 	}
 	if g.Restarts == 1 {

@@ -52,7 +52,7 @@ It was restarted 2 times in a row.
 	}
 	w.Service.Successor = "CNODE1"
 	if got := w.Text(time.UTC); !strings.Contains(got, ".\nIf its node fails, the successor CNODE1 ") {
-		t.Errorf("with an heir: %s", got)
+		t.Errorf("with a successor: %s", got)
 	}
 	w = api.Why{Service: api.Service{Name: "service:x", State: api.ServiceStopped,
 		Transition: time.Unix(1270000001, 0)}}

@@ -1,4 +1,4 @@
-// This file makes the sentence with which "haobox why SERVICE" begins (docs/adr/0183).
+// This file makes the sentence with which "haobox why SERVICE" begins.
 
 package api
 
@@ -63,7 +63,18 @@ func (d Decision) InCommandVerbs() Decision {
 
 // places reports whether the decision gives the service to a node.
 func (d Decision) places() bool {
-	return d.From != d.To && d.Node != "" && (d.To == ServiceStarting.String() || d.To == ServiceStarted.String())
+	if d.From == d.To || d.Node == "" {
+		return false
+	}
+	return d.To == ServiceStarting.String() || d.To == ServiceStarted.String()
+}
+
+// leadsTo reports whether the service is in the state that the decision has given it.
+func (d Decision) leadsTo(g *Service) bool {
+	if g.State.Running() {
+		return d.places() && d.Node == g.OwnerName
+	}
+	return d.To == g.State.String()
 }
 
 // decisive returns the decision that has led to the present state, and the last start before it. It returns zero
@@ -74,8 +85,7 @@ func (w *Why) decisive() (d, before Decision) {
 		return d, before
 	}
 	d = changes[len(changes)-1]
-	running := w.Service.State == ServiceStarted || w.Service.State == ServiceStarting
-	if running && (!d.places() || d.Node != w.Service.OwnerName) || !running && d.To != w.Service.State.String() {
+	if !d.leadsTo(&w.Service) {
 		return Decision{}, before
 	}
 	for _, x := range changes[:len(changes)-1] {
@@ -117,18 +127,22 @@ func (w *Why) Summary() string {
 func (d Decision) reason(from string) string {
 	action, by := d.Request()
 	stopped := d.To == ServiceStopped.String() || d.To == ServiceDisabled.String()
+	moved := d.places() && d.Node != from
+	askedToMove := action == "relocate" || action == "migrate"
+	askedToStart := action == "enable" || action == "start"
+	askedToStop := action == "disable" || action == "user stop"
 	switch {
 	case d.To == ServiceFailed.String():
 		return withSubject(d.Why)
 	case action == "":
 		return strings.ReplaceAll(d.event(from), "service:", "")
-	case d.places() && d.Node != from && (action == "relocate" || action == "migrate"):
+	case moved && askedToMove:
 		return "it was moved there by " + by
-	case d.places() && (action == "enable" || action == "start"):
+	case d.places() && askedToStart:
 		return "it was started by " + by
 	case d.places() && action == "restart":
 		return "it was restarted by " + by
-	case stopped && (action == "disable" || action == "user stop"):
+	case stopped && askedToStop:
 		return "it was stopped by " + by
 	}
 	return "of the " + d.InCommandVerbs().Cause
@@ -185,15 +199,16 @@ func (w *Why) FindTrigger(events []Event) {
 		// The time of a decision may be cut to a second.
 		shortlyBefore := e.Time.After(before.Time) && e.Time.Before(d.Time.Add(time.Second)) &&
 			d.Time.Sub(e.Time) < RequestReach
+		configuredByPerson := e.Kind == EventConfigured && e.By != ""
+		concernsService := e.Node == before.Node && cmp.Or(e.Service, d.Service) == d.Service
+		requestedForIt := e.Kind == EventRequested && concernsService
 		switch {
-		case e.Kind == EventConfigured && e.By != "" &&
-			strings.HasPrefix(d.Cause, fmt.Sprintf(ConfigCause, e.Version)):
+		case configuredByPerson && strings.HasPrefix(d.Cause, fmt.Sprintf(ConfigCause, e.Version)):
 			w.Trigger = strings.TrimSuffix(e.By+" on "+e.Node, " on ") + " changed the configuration"
 			if e.Detail != "" {
 				w.Trigger += " (" + e.Detail + ")"
 			}
-		case e.Kind == EventRequested && e.Node == before.Node && shortlyBefore &&
-			cmp.Or(e.Service, d.Service) == d.Service:
+		case requestedForIt && shortlyBefore:
 			w.Trigger = e.RequestText(e.Node)
 		}
 	}
@@ -207,11 +222,15 @@ const (
 
 // sentence says why the node was chosen, or why not. Without a failover domain, all candidates have the best score.
 func (c Candidate) sentence(all []Candidate) string {
-	best := "suitable"
-	if slices.ContainsFunc(all, func(x Candidate) bool { return x.Score > 0 && x.Score < c.Score }) {
-		best = "preferred"
+	merits := "suitable"
+	switch {
+	case c.Score == 1:
+		merits = "outside the failover domain"
+	case c.Score == 2:
+		merits = "in the failover domain"
+	case slices.ContainsFunc(all, func(x Candidate) bool { return x.Score > 0 && x.Score < c.Score }):
+		merits = "preferred"
 	}
-	merits := cmp.Or(map[int]string{1: "outside the failover domain", 2: "in the failover domain"}[c.Score], best)
 	if c.Running == 0 {
 		merits += ", and idle"
 	} else {
