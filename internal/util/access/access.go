@@ -77,15 +77,22 @@ type Grants struct {
 
 // Allow reports whether the grants include p for a cluster. cluster is "" for a permission that concerns none.
 func (g Grants) Allow(p Permission, cluster string) bool {
-	if p == Root {
+	switch {
+	case p == Root:
 		return false
-	}
-	if p == LoggedIn || slices.Contains(g.Global, Administer) || slices.Contains(g.Global, p) {
+	case p == LoggedIn, slices.Contains(g.Global, Administer), slices.Contains(g.Global, p):
 		return true
 	}
 	has := append(OfRole(g.Role), g.Clusters[cluster]...)
-	return slices.Contains(has, p) || p == View && len(has) > 0 ||
-		p == RunSomeService && slices.ContainsFunc(has, Permission.runsServices)
+	switch {
+	case slices.Contains(has, p):
+		return true
+	case p == View:
+		return len(has) > 0
+	case p == RunSomeService:
+		return slices.ContainsFunc(has, Permission.runsServices)
+	}
+	return false
 }
 
 // With returns a set of permissions with p, or without it if on is false. It may change the array of has.

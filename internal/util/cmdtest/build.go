@@ -17,9 +17,9 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// Build returns a path of the test's own to haobox, built as it ships, but with the GOFLAGS of the test run
-// (docs/adr/0135). It needs make and the go command. The path is usually a hard link, so a test may move or replace
-// the file, but must not change it.
+// Build returns a path of the test's own to haobox, built as it ships, but with the GOFLAGS of the test run. It needs
+// make and the go command. The path is usually a hard link, so a test may move or replace the file, but must not
+// change it.
 func Build(t testing.TB) string {
 	t.Helper()
 	return BuildFor(t, runtime.GOARCH)

@@ -95,8 +95,8 @@ func (n *Node) Must(args ...string) string {
 func (n *Node) Await(text string, args ...string) {
 	n.t.Helper()
 	Eventually(n.t, func() error {
-		if out, err := n.Command(args...).
-			CombinedOutput(); !strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) {
+		out, err := n.Command(args...).CombinedOutput()
+		if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), text) {
 			return fmt.Errorf("%s: %v does not print %q (%v):\n%s", n.Name, args, text, err, out)
 		}
 		return nil

@@ -82,7 +82,8 @@ func (f *Folder[T]) release(may func(*account[T]) bool) (due []Held[T], more boo
 	defer f.mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(f.by)) {
 		if a := f.by[key]; a.held.N > 0 && may(a) {
-			due, a.held = append(due, a.held), Held[T]{}
+			due = append(due, a.held)
+			a.held = Held[T]{}
 		} else {
 			more = more || a.held.N > 0
 		}

@@ -2,6 +2,7 @@ package fold
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 )
@@ -42,13 +43,25 @@ func TestFolder(t *testing.T) {
 func TestFolder_KeepsKeysApart(t *testing.T) {
 	t.Parallel()
 	f, now := Folder[string]{Burst: 1, Every: time.Minute}, time.Unix(1e9, 0)
-	got := fmt.Sprint(f.Pass("a", "1", now), f.Pass("a", "2", now), f.Pass("a", "3", now), f.Pass("b", "4", now))
-	if got != "true false false true" {
-		t.Errorf("passed: %s", got)
+	for _, c := range []struct {
+		key, entry string
+		passes     bool
+	}{{"a", "1", true}, {"a", "2", false}, {"a", "3", false}, {"b", "4", true}} {
+		if got := f.Pass(c.key, c.entry, now); got != c.passes {
+			t.Errorf("entry %s passes: %t, want %t", c.entry, got, c.passes)
+		}
 	}
-	for wait, want := range []string{"[] true", "[{2 3}] false", "[] false"} {
-		if got := fmt.Sprint(f.Due(now.Add(time.Duration(wait) * time.Minute))); got != want {
-			t.Errorf("after %d minutes: %s, want %s", wait, got, want)
+	for _, c := range []struct {
+		after time.Duration
+		due   []Held[string]
+		more  bool
+	}{
+		{after: 0, more: true},
+		{after: time.Minute, due: []Held[string]{{N: 2, Last: "3"}}},
+		{after: 2 * time.Minute},
+	} {
+		if due, more := f.Due(now.Add(c.after)); !slices.Equal(due, c.due) || more != c.more {
+			t.Errorf("after %v: %v and more %t, want %v and %t", c.after, due, more, c.due, c.more)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Package gate protects a server against clients that have not logged in: it keeps them from using up its connections,
 // and from guessing passwords. A Room limits connections, Guesses limits failed logins, and Proxies finds the client
-// behind a reverse proxy. Nothing here reads a clock. The design is in docs/adr/0073.
+// behind a reverse proxy. Nothing here reads a clock. See docs/rules/security.md.
 package gate
 
 import (
@@ -257,10 +257,11 @@ func (c *Conn) count(read, written int) {
 			return nil
 		}
 		c.read, c.written = c.read+read, c.written+written
+		hasTalked := c.read > silentRead || c.written > 0
 		switch {
 		case c.read > talkingRead || c.written > talkingWritten:
 			return c.room.place(c, heavy, c.crowd)
-		case c.stage == silent && (c.read > silentRead || c.written > 0):
+		case c.stage == silent && hasTalked:
 			return c.room.place(c, talking, c.crowd)
 		}
 		return nil

@@ -45,8 +45,9 @@ func (r Rules) Rearrange(root Command, args []string) (words []string, faults []
 	l.enter(root)
 	for len(args) > 0 {
 		word, used := args[0], 1
+		looksLikeOption := len(word) >= 2 && word[0] == '-'
 		switch {
-		case l.optionsEnded || len(word) < 2 || word[0] != '-' || r.Syntax == Go && l.isNegativeNumber(word):
+		case l.optionsEnded, !looksLikeOption, r.Syntax == Go && l.isNegativeNumber(word):
 			l.addOperand(word)
 		case word == "--":
 			l.optionsEnded = true
@@ -62,7 +63,8 @@ func (r Rules) Rearrange(root Command, args []string) (words []string, faults []
 			for _, f := range w.faults {
 				f.Subcommands = slices.Clone(l.path)
 			}
-			l.settings, faults = append(l.settings, w.settings...), append(faults, w.faults...)
+			l.settings = append(l.settings, w.settings...)
+			faults = append(faults, w.faults...)
 		}
 		args = args[used:]
 	}
@@ -144,7 +146,8 @@ func (l *line) words() (out []string) {
 			out = append(out, l.path[depth-1])
 		}
 		for _, s := range l.settings {
-			if s.depth == depth || s.depth == innermost && depth == len(l.path) {
+			goesLast := s.depth == innermost && depth == len(l.path)
+			if s.depth == depth || goesLast {
 				out = append(out, s.word)
 			}
 		}

@@ -91,7 +91,7 @@ func (r *reader) read(word string) {
 	spelling, _, _ := strings.Cut(word, "=")
 	twoDashes := strings.HasPrefix(word, "--")
 	switch {
-	case twoDashes && (r.syntax != POSIX || r.isLongName(word[2:])):
+	case twoDashes && r.syntax != POSIX, twoDashes && r.isLongName(word[2:]):
 		r.readLong(word)
 	case r.syntax == Go && r.isLongName(spelling[1:]):
 		r.readLong("-" + word)
@@ -175,11 +175,15 @@ func (r *reader) findLong(prefix string) (*visibleOption, *SyntaxError) {
 	for i := range r.options {
 		o := &r.options[i]
 		for _, name := range o.Names {
-			if prefix != "" && len(name) > 1 && strings.HasPrefix(name, prefix) {
-				candidates = append(candidates, name)
-				ambiguous = ambiguous || found != nil && found != o
-				found = o
+			abbreviated := prefix != "" && len(name) > 1 && strings.HasPrefix(name, prefix)
+			if !abbreviated {
+				continue
 			}
+			candidates = append(candidates, name)
+			if found != nil && found != o {
+				ambiguous = true
+			}
+			found = o
 		}
 	}
 	switch {

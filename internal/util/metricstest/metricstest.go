@@ -4,7 +4,6 @@ package metricstest
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -36,15 +35,15 @@ func Parse(text string) (families map[string]*Family, faults []string) {
 		if rest, ok := strings.CutPrefix(line, "# HELP "); ok {
 			n, help, _ := strings.Cut(rest, " ")
 			helped = n
-			if !name.MatchString(n) || help == "" || families[n] != nil {
+			wellFormed := name.MatchString(n) && help != ""
+			if !wellFormed || families[n] != nil {
 				bad(line, "a name, a help, once")
 			}
 			continue
 		}
 		if rest, ok := strings.CutPrefix(line, "# TYPE "); ok {
 			n, kind, _ := strings.Cut(rest, " ")
-			if n != helped || !slices.Contains([]string{"gauge", "counter", "histogram"}, kind) ||
-				(kind == "counter") != strings.HasSuffix(n, "_total") {
+			if n != helped || !fitsName(kind, n) {
 				bad(line, "after its help, of a kind that fits the name")
 			}
 			current, currentName = &Family{kind, map[string]bool{}}, n
@@ -92,4 +91,12 @@ func Parse(text string) (families map[string]*Family, faults []string) {
 		}
 	}
 	return families, faults
+}
+
+// fitsName reports whether a metric may be of a kind. Only the names of counters end in _total.
+func fitsName(kind, name string) bool {
+	if strings.HasSuffix(name, "_total") {
+		return kind == "counter"
+	}
+	return kind == "gauge" || kind == "histogram"
 }

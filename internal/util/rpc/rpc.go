@@ -1,5 +1,5 @@
 // Package rpc is the mechanism of the node API: typed operations, a table of their handlers, and one wire format. It
-// knows nothing of clusters. The operations themselves are listed in package admin/nodeapi. See docs/adr/0156.
+// knows nothing of clusters. The operations themselves are listed in package admin/nodeapi.
 //
 //	var Standby = rpc.Operation[StandbyRequest, StandbyResult]{Name: "node.standby", Permission: access.RunNodes}
 //
@@ -162,8 +162,11 @@ func (d Dialog) converse(ctx context.Context, to Endpoint, r Request, limit time
 			}
 		})
 		cancel()
-		if err != nil || reply.Error == nil || d.Ask == nil {
+		if err != nil {
 			return reply, err
+		}
+		if reply.Error == nil || d.Ask == nil {
+			return reply, nil
 		}
 		q := reply.Error.Question
 		if q == nil || slices.Contains(r.Confirmed, q.ID) {

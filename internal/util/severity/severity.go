@@ -1,5 +1,5 @@
 // Package severity grades the findings of all checks: those of cluster.conf, of "haobox doctor", of the hypervisors'
-// drivers and of the preflight (docs/adr/0136).
+// drivers and of the preflight.
 package severity
 
 // Level says how serious a finding is. Its values appear in JSON and in messages between nodes, so they never change.

@@ -16,7 +16,8 @@ func Closest(word string, choices []string) string {
 	for _, choice := range choices {
 		other := strings.ToLower(choice)
 		distance := smetrics.WagnerFischer(word, other, 1, 1, 1)
-		if swapped(word, other) || len(word) >= 3 && strings.HasPrefix(other, word) {
+		abbreviates := len(word) >= 3 && strings.HasPrefix(other, word)
+		if abbreviates || swapped(word, other) {
 			distance = min(distance, 1)
 		}
 		if distance < least && distance < len(word) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Metrics is a page in the text format 0.0.4 of Prometheus (docs/adr/0016).
+// Metrics is a page in the text format 0.0.4 of Prometheus.
 type Metrics struct {
 	bytes.Buffer
 	family string

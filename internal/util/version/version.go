@@ -4,6 +4,7 @@ package version
 import (
 	_ "embed" // For the file VERSION.
 	"runtime/debug"
+	"slices"
 	"strings"
 )
 
@@ -30,7 +31,7 @@ func String() string {
 
 // withRevision adds to release what the version of the module says of the commit.
 func withRevision(release, module string) string {
-	if module == "" || module == "(devel)" || module == "v"+release {
+	if slices.Contains([]string{"", "(devel)", "v" + release}, module) {
 		return release
 	}
 	// A pseudo-version ends with a dash and the revision, and perhaps with "+dirty".

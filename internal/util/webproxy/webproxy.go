@@ -1,5 +1,5 @@
-// Package webproxy is the only way to an HTTP proxy (docs/adr/0208). Webhooks and single sign-on import it. Fencing,
-// health checks and the calls between nodes must not: a proxy that is down would take them along.
+// Package webproxy is the only way to an HTTP proxy. Webhooks and single sign-on import it. Fencing, health checks and
+// the calls between nodes must not: a proxy that is down would take them along.
 package webproxy
 
 import (

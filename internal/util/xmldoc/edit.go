@@ -96,7 +96,7 @@ func (e *Element) Append(c *Element) *Element {
 	c.adopt(e.doc)
 	indent := e.childIndent()
 	at := len(e.Nodes)
-	if at > 0 && e.Nodes[at-1].blank() && strings.Contains(e.Nodes[at-1].Raw, "\n") {
+	if at > 0 && e.Nodes[at-1].breaksLine() {
 		at-- // before the line break that precedes the end tag
 	} else {
 		e.Nodes = append(e.Nodes, text(e.indent()))
@@ -149,11 +149,14 @@ func text(s string) Node { return Node{Kind: KindText, Raw: s, Text: s} }
 
 func (n Node) blank() bool { return n.Kind == KindText && strings.TrimSpace(n.Raw) == "" }
 
+// breaksLine reports whether the node is white space with a line break.
+func (n Node) breaksLine() bool { return n.blank() && strings.Contains(n.Raw, "\n") }
+
 // childIndent is the white space before a child of e: that of the last child
 // on a line of its own, else one step more than e's.
 func (e *Element) childIndent() string {
 	for i := len(e.Nodes) - 1; i > 0; i-- {
-		if e.Nodes[i].Kind == KindElement && e.Nodes[i-1].blank() && strings.Contains(e.Nodes[i-1].Raw, "\n") {
+		if e.Nodes[i].Kind == KindElement && e.Nodes[i-1].breaksLine() {
 			ws := e.Nodes[i-1].Raw
 			return ws[strings.LastIndexByte(ws, '\n'):]
 		}
@@ -171,11 +174,10 @@ func (e *Element) indent() string {
 		return "\n"
 	}
 	nodes := e.Parent.Nodes
-	for i := range nodes {
-		if nodes[i].Element == e && i > 0 && nodes[i-1].blank() {
-			if at := strings.LastIndexByte(nodes[i-1].Raw, '\n'); at >= 0 {
-				return nodes[i-1].Raw[at:]
-			}
+	for i := 1; i < len(nodes); i++ {
+		if nodes[i].Element == e && nodes[i-1].breaksLine() {
+			ws := nodes[i-1].Raw
+			return ws[strings.LastIndexByte(ws, '\n'):]
 		}
 	}
 	depth := 0

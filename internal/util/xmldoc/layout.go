@@ -51,7 +51,8 @@ func (l Layout) startTag(b *strings.Builder, e *Element, indent string) {
 	column := len(head)
 	for i, a := range e.Attrs {
 		attr := " " + a.text()
-		if l.Width > 0 && i > 0 && column+len(attr) > l.Width-len("/>") {
+		overflows := l.Width > 0 && column+len(attr) > l.Width-len("/>")
+		if overflows && i > 0 {
 			b.WriteString("\n" + strings.Repeat(" ", len(head)))
 			column = len(head)
 		}

@@ -41,8 +41,7 @@ type parser struct {
 // source sets the document's text in UTF-8 and its line starts.
 func (p *parser) source(text []byte) error {
 	s := string(text)
-	if strings.HasPrefix(s, "\xfe\xff") || strings.HasPrefix(s, "\xff\xfe") || strings.HasPrefix(s, "<\x00") ||
-		strings.HasPrefix(s, "\x00<") {
+	if isUTF16(s) {
 		return p.fail(-1, ErrEncoding, "found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1")
 	}
 	s, p.doc.bom = strings.CutPrefix(s, byteOrderMark)
@@ -65,6 +64,13 @@ func (p *parser) source(text []byte) error {
 	return nil
 }
 
+// isUTF16 reports whether a text begins with a byte order mark or a "<" in UTF-16, of either byte order.
+func isUTF16(s string) bool {
+	return len(s) >= 2 && slices.Contains([]string{"\xfe\xff", "\xff\xfe", "<\x00", "\x00<"}, s[:2])
+}
+
+func isQuote(c byte) bool { return c == '"' || c == '\'' }
+
 // declaredEncoding returns the encoding in an XML declaration, "" without one.
 func declaredEncoding(s string) string {
 	if !strings.HasPrefix(s, "<?xml") {
@@ -73,7 +79,7 @@ func declaredEncoding(s string) string {
 	decl, _, _ := strings.Cut(s, "?>")
 	_, rest, _ := strings.Cut(decl, "encoding")
 	rest = strings.TrimLeft(rest, " \t\r\n=")
-	if rest == "" || rest[0] != '"' && rest[0] != '\'' {
+	if rest == "" || !isQuote(rest[0]) {
 		return ""
 	}
 	value, _, _ := strings.Cut(rest[1:], rest[:1])
@@ -228,7 +234,7 @@ func (p *parser) attrs(e *Element, values []xml.Attr, start, end int) error {
 		name := rawName(v.Name)
 		i = skipSpace(src, i+len(name), end)
 		i = skipSpace(src, i+1, end) // "="
-		if i >= end || src[i] != '"' && src[i] != '\'' {
+		if i >= end || !isQuote(src[i]) {
 			return p.fail(at, ErrSyntax, "attribute "+name+" without a quoted value")
 		}
 		close := strings.IndexByte(src[i+1:end], src[i])
@@ -253,7 +259,7 @@ func (p *parser) attrs(e *Element, values []xml.Attr, start, end int) error {
 }
 
 func skipSpace(s string, i, end int) int {
-	for i < end && (s[i] == ' ' || s[i] == '\t' || s[i] == '\r' || s[i] == '\n') {
+	for i < end && strings.IndexByte(" \t\r\n", s[i]) >= 0 {
 		i++
 	}
 	return i
