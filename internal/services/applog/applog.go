@@ -1,5 +1,5 @@
-// Package applog reads the last lines that an application has written before it failed (docs/adr/0147). It runs beside
-// the recovery, so the application may be running again by then.
+// Package applog reads the last lines that an application has written before it failed. It runs beside the recovery,
+// which must not wait for it, so the application may be running again by then.
 package applog
 
 import (
@@ -50,7 +50,8 @@ func Journal(ctx context.Context, run platform.Runner, units []string, started, 
 	res, err := run.Run(ctx, platform.Cmd{Path: args[0], Args: args, Stdout: out, Limit: journalLimit})
 	text := []byte(out.String())
 	lines := selectLines(text, started, failed)
-	if lines == nil && (err != nil || !res.OK()) {
+	unreadable := err != nil || !res.OK()
+	if lines == nil && unreadable {
 		lines = []string{`(The journal could not be read; try "journalctl -u ` + units[0] + `" on that node.)`}
 	}
 	return Output{Lines: lines, finding: searchJournal(selectEntries(text, started, failed), failed)}
@@ -102,12 +103,13 @@ func selectEntries(output []byte, started, failed time.Time) (entries []entry) {
 		if json.Unmarshal(text, &e) != nil || e.About != "" {
 			continue
 		}
+		ofEarlierRun := e.Run != "" && earlier[e.Run]
 		switch at := e.time(); {
 		case at.Before(started):
 			continue
 		case !at.After(failed):
 			earlier[cmp.Or(e.AboutRun, e.Run)] = true
-		case e.Run != "" && earlier[e.Run] && late < lateLines:
+		case ofEarlierRun && late < lateLines:
 			late++
 		default:
 			continue
@@ -120,7 +122,10 @@ func selectEntries(output []byte, started, failed time.Time) (entries []entry) {
 // File returns the last whole lines of a file, or nil if it was not written after a time.
 func File(files platform.FS, name string, started time.Time) []string {
 	info, err := files.Lstat(name)
-	if err != nil || !info.Mode().IsRegular() || info.ModTime().Before(started.Truncate(time.Second)) {
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	if info.ModTime().Before(started.Truncate(time.Second)) {
 		return nil
 	}
 	f, err := files.Open(name)

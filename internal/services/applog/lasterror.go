@@ -85,8 +85,9 @@ var patterns = sync.OnceValue(func() (p struct{ harmless, system, plain, bare, s
 func rankOf(line string) rank {
 	p, line := patterns(), strings.ToLower(line)
 	harmless, plain := p.harmless.FindStringIndex(line), p.plain.FindStringIndex(line)
+	// The level of a line comes before its text.
 	switch {
-	case harmless != nil && (plain == nil || harmless[0] <= plain[0]): // The level of a line comes before its text.
+	case harmless != nil && plain == nil, harmless != nil && harmless[0] <= plain[0]:
 		return noError
 	case p.system.MatchString(line):
 		return systemError
@@ -119,8 +120,11 @@ func search(all []string) (best finding) {
 		}
 	}
 	// Redis writes "Permission denied" in a line of its own, and Apache puts the place before the error.
+	if at == 0 {
+		return best
+	}
 	alone := patterns().system.FindString(strings.ToLower(best.text))
-	if at > 0 && (strings.HasSuffix(lines[at-1], ":") || strings.EqualFold(alone, best.text)) {
+	if strings.HasSuffix(lines[at-1], ":") || strings.EqualFold(alone, best.text) {
 		best.text = strings.Trim(lines[at-1], ">: ") + ": " + best.text
 	}
 	return best

@@ -74,7 +74,9 @@ func Logs(files platform.FS, units []string, before Sizes, started, failed time.
 			return
 		}
 		var begin int64
-		if was := before[name]; was != nil && os.SameFile(was, info) && was.Size() <= info.Size() {
+		was := before[name]
+		appended := was != nil && os.SameFile(was, info) && was.Size() <= info.Size()
+		if appended {
 			begin = was.Size()
 		}
 		lines := tail(f, begin, info.Size())

@@ -104,7 +104,7 @@ func TestStories(t *testing.T) {
 		{"the loser of a fence race", "up 100 | up 50, lost1 20, fencing 5, off 45", "100%"},
 		{"a minority", "up 100 | up 50, lost1 20, inquorate 30, up 20", "100%"},
 		{"nobody has quorum", "up 30, off 70 | up 50, lost1 20, inquorate 50", "30% down 30-100"},
-		{"the heir is ahead", "up 50, lost1 1, fencing 21, up2 29 | up 50, lost1 1, up-on-heir 20, up2 30",
+		{"the successor is ahead", "up 50, lost1 1, fencing 21, up2 29 | up 50, lost1 1, up-on-heir 20, up2 30",
 			"99% down 49-50"},
 		{"a power loss", "up 40, off 30, up 30 | up 45, off 35, up 20", "100% unknown 45-70"},
 		{"a quick restart", "up 40, off 2, up 30", "100% unknown 40-42"},

@@ -1,6 +1,6 @@
 // Package availability works out for how long each service has served its clients. On every node, a Recorder keeps
 // what that node has seen. Combine makes one Report from the observations of all nodes. No decision of the cluster
-// depends on either (docs/adr/0184).
+// depends on either.
 package availability
 
 import (
@@ -190,7 +190,8 @@ func (r *Recorder) Observe(o Observation) {
 	}
 	if open := t.open(r.now); open != nil {
 		open.To = r.now
-		if t.last.Nodes == nil && (open.Condition == api.UpOnSuccessor || open.Condition == api.UncheckedOnSuccessor) {
+		onSuccessor := open.Condition == api.UpOnSuccessor || open.Condition == api.UncheckedOnSuccessor
+		if t.last.Nodes == nil && onSuccessor {
 			t.successorUntil = r.age + 2*clockTolerance.Milliseconds()
 		}
 	}
@@ -215,7 +216,8 @@ func (r *Recorder) backdate(t *timeline, o Observation) {
 	if len(needed) == 0 || o.Condition == api.SeenUnchecked {
 		return
 	}
-	if o.Condition == api.SeenDown && t.failedAt != 0 && r.age-t.failedAt <= MaxGap.Milliseconds() {
+	checkJustFailed := t.failedAt != 0 && r.age-t.failedAt <= MaxGap.Milliseconds()
+	if o.Condition == api.SeenDown && checkJustFailed {
 		t.failedAt = 0
 		r.beginOutage(t, t.failingSince, api.SeenDown, fold.Short(o.Cause, maxCause))
 		return
@@ -259,7 +261,8 @@ func (t *timeline) record(o Observation, now int64) (changed bool) {
 	var before api.Condition
 	if open := t.open(now); open != nil {
 		// A node that sees the recovery go on is not the one that was cut off.
-		if open.Condition == api.PresumedDown && t.last.Awaits != 0 && o.recoversFrom(t.last.Awaits) {
+		awaitedFencing := open.Condition == api.PresumedDown && t.last.Awaits != 0
+		if awaitedFencing && o.recoversFrom(t.last.Awaits) {
 			open.Condition, changed = api.SeenDown, true
 		}
 		before = open.Condition
@@ -280,7 +283,8 @@ func (o Observation) recoversFrom(lost cluster.NodeID) bool {
 
 // resolve returns the condition to record. before is "" if the node was not watching.
 func resolve(before, seen api.Condition) api.Condition {
-	wasUp, wasUnknown := stateOf(before) == Up, before == "" || before == api.SeenUnchecked
+	wasUp := stateOf(before) == Up
+	wasUnknown := before == "" || before == api.SeenUnchecked
 	switch {
 	case seen != Starting && seen != Rechecking:
 		return seen
@@ -359,6 +363,7 @@ func (r *Recorder) Load(saved Saved) {
 			r.services[name] = new(timeline)
 		}
 		t := r.services[name]
-		t.earlier, t.ranHere = o, t.ranHere || !o.NeverRan
+		t.earlier = o
+		t.ranHere = t.ranHere || !o.NeverRan
 	}
 }

@@ -25,7 +25,8 @@ const (
 
 // precedence lists the conditions, the weakest first.
 var precedence = []api.Condition{
-	api.PresumedDown, api.SeenUnchecked, api.SeenUp, api.SeenStopped, api.SeenDown, api.UncheckedOnSuccessor, api.UpOnSuccessor,
+	api.PresumedDown, api.SeenUnchecked, api.SeenUp, api.SeenStopped, api.SeenDown,
+	api.UncheckedOnSuccessor, api.UpOnSuccessor,
 }
 
 func stateOf(c api.Condition) State {
@@ -91,7 +92,8 @@ func Combine(asked, answered time.Time, nodes []api.Observations) Report {
 		if o.AddedAt <= o.Now {
 			from = max(from, o.AddedAt)
 		}
-		spans, latest = append(spans, o.Spans...), max(latest, o.Now)
+		spans = append(spans, o.Spans...)
+		latest = max(latest, o.Now)
 	}
 	if latest != 0 {
 		to = min(to, latest)
@@ -144,7 +146,9 @@ func (r *Report) add(s api.Span) {
 	}
 	if n := len(r.Periods); n > 0 {
 		last := &r.Periods[n-1]
-		if last.To.Equal(p.From) && last.State == p.State && (p.State != Unknown || last.Cause == p.Cause) {
+		continues := last.To.Equal(p.From) && last.State == p.State
+		newCause := p.State == Unknown && last.Cause != p.Cause
+		if continues && !newCause {
 			last.To, last.Ongoing = p.To, p.Ongoing
 			return
 		}

@@ -1,5 +1,5 @@
-// This file looks at a node before the cluster takes charge of a resource (docs/adr/0087), and from then on while the
-// resource runs elsewhere (docs/adr/0118). It changes nothing.
+// This file examines a node before the cluster takes charge of a resource, and from then on while the resource runs
+// elsewhere, so that a failover does not meet a node that cannot start it. It changes nothing.
 
 package catalog
 
@@ -35,7 +35,12 @@ func Examine(
 ) (uuid string, err error) {
 	i := slices.IndexFunc(kinds, func(k agents.Kind) bool { return k.Type == n.Type })
 	hasDisk := resource.TraitsOf(n.Type).SharedDisk
-	if i < 0 || n.Type == "service" || n.LateDisks && hasDisk || n.LateNetworks && n.Type == "ip" {
+	if i < 0 || n.Type == "service" {
+		return "", nil
+	}
+	diskComesLater := n.LateDisks && hasDisk
+	networkComesLater := n.LateNetworks && n.Type == "ip"
+	if diskComesLater || networkComesLater {
 		return "", nil
 	}
 	c, err := kinds[i].New(m).NewCallFor(env, "validate-all", 0, n.Name, n.Params)

@@ -80,7 +80,8 @@ func KillTargets(m agents.Machine, t api.KillTargets) error {
 	for _, pids := range t.Processes {
 		for _, pid := range pids {
 			err := m.Kill(pid, agents.SIGKILL) // It may have ended with its parent.
-			killed, failures = killed || err == nil, append(failures, err)
+			killed = killed || err == nil
+			failures = append(failures, err)
 		}
 	}
 	if killed {

@@ -1,5 +1,5 @@
 // Package drain empties a node, and moves back the services that do not serve on their new one. Every command that
-// takes services off a node uses it, and package verify gives the verdicts (docs/adr/0186).
+// takes services off a node uses it, and package verify gives the verdicts.
 package drain
 
 import (
@@ -70,8 +70,9 @@ func (d Drainer) SetStandby(ctx context.Context, n *api.Node, s api.Standby) (un
 	s.Node = n.ID
 	a, err := d.Daemons.Standby(ctx, s)
 	refusal, refused := errors.AsType[*unixhttp.Error](err)
+	badRequest := refused && refusal.Status == http.StatusBadRequest
 	switch {
-	case s.Temporary && refused && refusal.Status == http.StatusBadRequest:
+	case s.Temporary && badRequest:
 		return "", ErrOldRelease
 	case err != nil:
 		return "", fmt.Errorf("tell rgmanager: %w", err)
@@ -145,7 +146,9 @@ type retreat struct {
 
 // endStandby reports whether the node is off standby.
 func (b *retreat) endStandby() bool {
-	if r := b.result; r.Standby && !b.node.Standby && b.stuck == nil {
+	r := b.result
+	ownStandby := r.Standby && !b.node.Standby // One that was in force before the drain is somebody else's.
+	if ownStandby && b.stuck == nil {
 		r.Unsaved, b.stuck = b.SetStandby(b.ctx, b.node, api.Standby{})
 		r.Standby, r.Canceled = b.stuck != nil, b.stuck == nil
 	}
@@ -240,6 +243,7 @@ func (d Drainer) await(
 			d.sayf("Waiting: %s.", waits)
 		}
 	}
+	undecided := waits != "" || last == nil
 	switch {
 	case failed != nil:
 		var texts []string
@@ -247,7 +251,7 @@ func (d Drainer) await(
 			texts = append(texts, v.String())
 		}
 		return last, fmt.Errorf(`%s; "haobox why %s" has details`, phrase.Clauses(texts), failed[0].Name)
-	case ctx.Err() != nil && (waits != "" || last == nil):
+	case ctx.Err() != nil && undecided:
 		return last, fmt.Errorf("the wait for the services was interrupted: %w", ctx.Err())
 	case waits != "":
 		return last, fmt.Errorf(`after %v, %s; see "haobox status"`, phrase.Duration(d.Limit), waits)
@@ -285,22 +289,31 @@ func (d Drainer) MoveBack(ctx context.Context, r Return) error {
 		}
 		v := watch.Judge(d.Clock.Now(), st, verify.Subject{Service: s, Terms: r.Terms})[0]
 		what = v.Text
-		switch back := slices.Contains(r.Nodes, s.OwnerName); {
-		case v.State == verify.Busy, v.Pending() && (back || !s.Up()):
+		back := slices.Contains(r.Nodes, s.OwnerName)
+		upElsewhere := s.Up() && !back
+		upAgain := s.Up() && back
+		switch {
+		case v.State == verify.Busy, v.Pending() && !upElsewhere:
 			continue
-		case back && s.Up() && v.State == verify.Passed:
+		case upAgain && v.State == verify.Passed:
 			return nil
-		case back || !s.Up():
+		case !upElsewhere:
 			return errors.New("it " + cmp.Or(v.Text, "is "+s.State.String()))
 		case len(untried) == 0:
-			return cmp.Or(refusal, errors.New("it is running on "+s.OwnerName+" again"))
+			if refusal != nil {
+				return refusal
+			}
+			return errors.New("it is running on " + s.OwnerName + " again")
 		}
-		refusal = d.send(ctx, st, s, untried[0], r.NoMigration)
+		refusal = d.requestMove(ctx, st, s, untried[0], r.NoMigration)
 		if !errors.Is(refusal, errBusy) {
 			untried = untried[1:]
 		}
 	}
-	return cmp.Or(ctx.Err(), fmt.Errorf("after %v, it %s", phrase.Duration(d.Limit), cmp.Or(what, "has not moved")))
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return fmt.Errorf("after %v, it %s", phrase.Duration(d.Limit), cmp.Or(what, "has not moved"))
 }
 
 // Outcome puts the result of MoveBack into a clause.
@@ -314,17 +327,25 @@ func Outcome(err error) string {
 // errBusy is the refusal of a request that may be repeated.
 var errBusy = errors.New("the service is busy with another request")
 
-// send requests the move of a service to a node, or else that of one which it has to run with. It asks for no move
-// that rgmanager predicts to fail.
-func (d Drainer) send(ctx context.Context, st *api.Status, s *api.Service, node string, noMigration bool) error {
+// requestMove requests the move of a service to a node, or else that of one which it has to run with. It asks for no
+// move that rgmanager predicts to fail.
+func (d Drainer) requestMove(
+	ctx context.Context, st *api.Status, s *api.Service, node string, noMigration bool,
+) error {
 	target := st.Node(node)
 	refusal := errors.New(node + " cannot take it")
+	if target == nil {
+		return refusal
+	}
 	for i, x := range append([]api.Service{*s}, st.Services...) {
-		if target == nil || x.Owner != s.Owner || x.InstanceOf != "" || i > 0 && x.Name == s.Name {
+		movesWithIt := x.Owner == s.Owner && x.InstanceOf == ""
+		triedFirst := i > 0 && x.Name == s.Name
+		if !movesWithIt || triedFirst {
 			continue
 		}
 		r := api.Request{Service: x.Name, Action: "relocate", Target: target.ID}
-		if strings.HasPrefix(x.Name, "vm:") && x.State == api.ServiceStarted && !noMigration {
+		runningVM := strings.HasPrefix(x.Name, "vm:") && x.State == api.ServiceStarted
+		if runningVM && !noMigration {
 			r.Action = "migrate"
 		}
 		plan, err := d.Daemons.Plan(ctx, r.Action+" "+x.Name+" "+node)

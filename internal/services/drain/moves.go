@@ -12,7 +12,7 @@ import (
 // These are our choice.
 const (
 	// downLimit is how long a service may be down while nothing moves. rgmanager tries a start again after 10 s, and
-	// the copies of a database may need as long to say where their data end.
+	// the instances of a database may need as long to say where their data end.
 	downLimit = 30 * time.Second
 	// stayLimit is how long a service may stay on a node on standby while nothing moves. rgmanager decides at once,
 	// but the checks of a node that has just come back take some seconds.
@@ -33,7 +33,7 @@ type Moves struct {
 // move is one service of Moves.
 type move struct {
 	before api.Service
-	// stops says that it only has to leave the node: it is a copy, was down already, or is to stop.
+	// stops says that it only has to leave the node: it is an instance of a clone, was down already, or is to stop.
 	stops bool
 	// stays says that it may stay on the node.
 	stays bool
@@ -72,7 +72,7 @@ func byName(services []api.Service) map[string]*api.Service {
 	return all
 }
 
-// Look takes a status. A service that a person has stopped or removed meanwhile passes.
+// Look judges the moves by a new status. A service that a person has stopped or removed meanwhile passes.
 func (m *Moves) Look(now time.Time, st *api.Status) {
 	var subjects []verify.Subject
 	var judged []*move
@@ -82,12 +82,18 @@ func (m *Moves) Look(now time.Time, st *api.Status) {
 	}
 	for _, x := range m.moves {
 		x.verdict = verify.Verdict{}
-		if s := services[x.before.Name]; s != nil && (s.State != api.ServiceDisabled || s.Failures.Disabled) {
-			subjects, judged = append(subjects, verify.Subject{Service: s, Terms: x.terms(s)}), append(judged, x)
+		s := services[x.before.Name]
+		if s == nil {
+			continue
+		}
+		stoppedByPerson := s.State == api.ServiceDisabled && !s.Failures.Disabled
+		if !stoppedByPerson {
+			subjects = append(subjects, verify.Subject{Service: s, Terms: x.terms(s)})
+			judged = append(judged, x)
 		}
 	}
 	for i, v := range m.watch.Judge(now, st, subjects...) {
-		judged[i].verdict = m.place(now, judged[i], subjects[i], v)
+		judged[i].verdict = m.checkPlace(now, judged[i], subjects[i], v)
 	}
 }
 
@@ -112,18 +118,23 @@ func (x *move) terms(now *api.Service) verify.Terms {
 	return t
 }
 
-// place adds to a verdict whether the service is where it should be.
-func (m *Moves) place(now time.Time, x *move, subject verify.Subject, v verify.Verdict) verify.Verdict {
+// checkPlace adds to a verdict whether the service is where it should be.
+func (m *Moves) checkPlace(now time.Time, x *move, subject verify.Subject, v verify.Verdict) verify.Verdict {
 	s := subject.Service
 	here := s.OwnerName == m.from
-	x.left = x.left || s.Owner != 0 && !here
-	restarted := s.Up() && (x.left || !s.ChangedAt().Equal(x.before.ChangedAt()))
+	if s.Owner != 0 && !here {
+		x.left = true
+	}
+	changed := x.left || !s.ChangedAt().Equal(x.before.ChangedAt())
+	restarted := s.Up() && changed
+	newHere := restarted || x.before.OwnerName != m.from
+	broughtBack := restarted && subject.HasFailed(s) && s.LastOwner != s.Owner // This is rgmanager's recovery.
 	switch {
 	case x.stops && !here:
 		return verify.Verdict{}
-	case !here, x.stays, m.gone && (restarted || x.before.OwnerName != m.from):
+	case !here, x.stays, m.gone && newHere:
 		return v
-	case restarted && subject.HasFailed(s) && s.LastOwner != s.Owner: // rgmanager has brought it back.
+	case broughtBack:
 		v.State, v.Text = verify.Faulted, cmp.Or(v.Elsewhere,
 			"failed on "+s.LastOwnerName+` ("haobox why `+v.Name+`" has details)`)
 		if subject.Unhealthy {
@@ -144,24 +155,33 @@ type wayBack struct {
 	why verify.Verdict
 }
 
+// movable reports whether the service has a node to go back to, and the cluster can still move it.
+func (x *move) movable(st *api.Status) bool {
+	s := st.Service(x.before.Name)
+	if s == nil || x.before.Owner == 0 {
+		return false
+	}
+	if s.StopFailed() || s.State == api.ServiceDisabled {
+		return false
+	}
+	neverLeft := s.Up() && s.Owner == x.before.Owner && !x.left
+	return x.verdict.State != verify.Down || !neverLeft
+}
+
 // takeReturns removes the services that have failed at the last look, and that the cluster can still move, and returns
 // their ways back. If one was not on the node, it has lost something that was, so all that were go back too.
 func (m *Moves) takeReturns(st *api.Status) (all []wayBack) {
-	movable := func(x *move) bool {
-		s := st.Service(x.before.Name)
-		return s != nil && x.before.Owner != 0 && !s.StopFailed() && s.State != api.ServiceDisabled &&
-			(x.verdict.State != verify.Down || s.Owner != x.before.Owner || x.left || !s.Up())
-	}
-	broke := func(x *move) bool { return x.verdict.Failed() && movable(x) }
+	broke := func(x *move) bool { return x.verdict.Failed() && x.movable(st) }
 	indirect := slices.ContainsFunc(m.moves, func(x *move) bool { return broke(x) && x.before.OwnerName != m.from })
 	m.moves = slices.DeleteFunc(m.moves, func(x *move) bool {
 		back := wayBack{Return: Return{
 			Service: x.before.Name, Nodes: []string{x.before.OwnerName}, Terms: verify.Since(&x.before),
 		}}
+		followsOthers := indirect && !x.stops && x.before.OwnerName == m.from
 		switch {
 		case broke(x):
 			back.why = x.verdict
-		case !indirect || x.stops || x.before.OwnerName != m.from || !movable(x):
+		case !followsOthers || !x.movable(st):
 			return false
 		}
 		all = append(all, back)

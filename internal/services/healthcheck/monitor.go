@@ -94,7 +94,8 @@ func (m *Monitor) now() time.Time {
 func (m *Monitor) Watch(t Target, report func(Report)) {
 	w := &watch{m: m, Target: t, beganAt: m.now(), deliver: report}
 	w.report = Report{Ports: t.Ports, Page: t.Page, PageOK: t.PageOK}
-	w.delivered, m.watches[t.Service] = w.report, w
+	w.delivered = w.report
+	m.watches[t.Service] = w
 	switch {
 	case t.Peer:
 		w.Check.Grace, w.Check.Interval = 0, max(t.Check.Interval, WatchInterval) // The owner has seen it serve.
@@ -176,7 +177,8 @@ func (w *watch) count(a attempt, res Result) {
 	r := &w.report
 	w.m.Tick()
 	if res.Outcome == Passed || w.paused != w.m.paused {
-		w.failures, w.faults, w.answered, w.paused = 0, 0, 0, w.m.paused
+		w.failures, w.faults, w.answered = 0, 0, 0
+		w.paused = w.m.paused
 	}
 	if res.Outcome == Passed {
 		*r = Report{State: api.HealthPassing, Ports: r.Ports, Page: r.Page, PageOK: r.PageOK}
@@ -198,9 +200,11 @@ func (w *watch) count(a attempt, res Result) {
 		w.answered = w.Check.Threshold
 	}
 	age := a.at.Sub(w.beganAt)
+	graceOver := w.decided() || age >= w.Check.Grace
 	switch {
-	case w.failures >= w.Check.Threshold && (w.decided() || age >= w.Check.Grace):
-		r.State, r.Inconclusive = api.HealthFailing, w.faults < w.Check.Threshold
+	case w.failures >= w.Check.Threshold && graceOver:
+		r.State = api.HealthFailing
+		r.Inconclusive = w.faults < w.Check.Threshold
 		r.FailingFor = w.m.now().Sub(w.firstFaultAt)
 	case w.decided(), age < longestPause: // Most servers need a moment, which is not worth a message.
 		return
@@ -223,7 +227,8 @@ func (w *watch) publish() {
 func (w *watch) check(done func(Result)) {
 	withFrontPage := w.askFrontPage()
 	w.m.world.Check(w.Check, func(res Result) {
-		if res.Outcome == Passed && w.sockets.stuck && strings.HasPrefix(w.Check.URL, "tcp:") {
+		onlyKernelAnswers := w.sockets.stuck && strings.HasPrefix(w.Check.URL, "tcp:")
+		if res.Outcome == Passed && onlyKernelAnswers {
 			res = notAccepting(w.Check.Port())
 		}
 		w.unanswered = res.Outcome == Silent
@@ -235,10 +240,13 @@ func (w *watch) check(done func(Result)) {
 // waiting for a database. It returns a function that turns Silent into Rejected if the front page answers.
 func (w *watch) askFrontPage() func(Result, func(Result)) {
 	front, isOther := w.Check.FrontPage()
-	waiting, answers, then := w.unanswered && isOther && !w.Check.Liveness, false, func() {}
+	waiting := w.unanswered && isOther && !w.Check.Liveness
+	answers := false
+	then := func() {}
 	if waiting {
 		w.m.world.Check(front, func(res Result) {
-			waiting, answers = false, res.Outcome == Passed || res.Outcome == Rejected
+			waiting = false
+			answers = res.Outcome == Passed || res.Outcome == Rejected
 			then()
 		})
 	}

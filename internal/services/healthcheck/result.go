@@ -1,5 +1,5 @@
 // Package healthcheck finds out whether the services serve. It decides when to ask and what the answers mean, and does
-// no I/O: package prober asks. docs/adr/0146 has the reasons.
+// no I/O: package prober asks. See docs/rules/services.md.
 package healthcheck
 
 import (
@@ -69,6 +69,8 @@ type Report struct {
 
 // Same reports whether two reports differ in nothing but Output and FailingFor, which may be new each time.
 func (r Report) Same(o Report) bool {
-	return r.State == o.State && r.Text == o.Text && r.Rejected == o.Rejected && r.Inconclusive == o.Inconclusive &&
-		slices.Equal(r.Ports, o.Ports) && r.Page == o.Page && r.PageOK == o.PageOK
+	sameVerdict := r.State == o.State && r.Text == o.Text
+	sameKind := r.Rejected == o.Rejected && r.Inconclusive == o.Inconclusive
+	sameTargets := slices.Equal(r.Ports, o.Ports) && r.Page == o.Page && r.PageOK == o.PageOK
+	return sameVerdict && sameKind && sameTargets
 }

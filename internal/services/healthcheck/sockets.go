@@ -59,7 +59,8 @@ type socketState struct {
 
 // scanBy makes sure that a scan begins at a time or soon after, which lets services that start together share it.
 func (s *scanner) scanBy(at time.Time) {
-	if s.busy || !s.next.IsZero() && !at.Before(s.next) {
+	plannedInTime := !s.next.IsZero() && !at.Before(s.next)
+	if s.busy || plannedInTime {
 		return
 	}
 	s.next = at
@@ -71,7 +72,9 @@ func (s *scanner) scanBy(at time.Time) {
 }
 
 func (s *scanner) scan() {
-	a, due, trees := s.begin(), map[string]*watch{}, map[string][]*resource.Node{}
+	a := s.begin()
+	due := map[string]*watch{}
+	trees := map[string][]*resource.Node{}
 	for name, w := range s.watches {
 		if w.Peer {
 			continue
@@ -90,7 +93,10 @@ func (s *scanner) scan() {
 		s.busy, s.rest = false, min(scanRest*s.now().Sub(a.at), longestPause)
 		var first *watch
 		for _, w := range s.watches {
-			if !w.Peer && (first == nil || w.sockets.dueAt.Before(first.sockets.dueAt)) {
+			if w.Peer {
+				continue
+			}
+			if first == nil || w.sockets.dueAt.Before(first.sockets.dueAt) {
 				first = w
 			}
 		}
@@ -116,7 +122,7 @@ func (w *watch) planScan(last time.Time) {
 	w.sockets.dueAt = last.Add(every - last.Sub(w.m.scanner.epoch)%every)
 }
 
-// takeScan takes the listening sockets of a service.
+// takeScan judges a service by the listening sockets that a scan has found.
 func (w *watch) takeScan(a attempt, all []Listener, err error) {
 	if w.ended() {
 		return
@@ -129,13 +135,16 @@ func (w *watch) takeScan(a attempt, all []Listener, err error) {
 	})
 	r, age := &w.report, a.at.Sub(w.beganAt)
 	stuck := slices.IndexFunc(all, func(l Listener) bool { return l.Waiting })
+	notListeningAtAll := err == nil && len(all) == 0
+	givenUpOnPurpose := w.Relearn && age >= relearnLimit
+	judgedBySockets := !w.Check.Configured() && w.Check.Sockets && len(r.Ports) > 0
 	switch {
-	case err == nil && len(all) == 0 && w.Relearn && age >= relearnLimit:
+	case notListeningAtAll && givenUpOnPurpose:
 		r.Ports, r.Page, r.PageOK = nil, "", false
 		if !w.Check.Configured() {
 			*r = Report{}
 		}
-	case w.Check.Configured() || !w.Check.Sockets || w.sockets.asking || len(r.Ports) == 0:
+	case !judgedBySockets || w.sockets.asking:
 		return
 	case err != nil:
 		w.count(a, Result{Outcome: Unknown, Text: "cannot list its sockets: " + err.Error()})
@@ -166,7 +175,11 @@ func (w *watch) forClients(all []Listener) []Listener {
 	all = slices.DeleteFunc(slices.Clone(all), func(l Listener) bool {
 		at := l.At.Addr().Unmap()
 		return len(own) > 0 && !slices.ContainsFunc(own, func(a netip.Addr) bool {
-			return at == a || at.IsUnspecified() && (at.Is6() || a.Is4())
+			if at == a {
+				return true
+			}
+			coversFamily := at.Is6() || a.Is4() // The wildcard of IPv6 takes IPv4 too.
+			return at.IsUnspecified() && coversFamily
 		})
 	})
 	slices.SortStableFunc(all, func(a, b Listener) int { return int(a.At.Port()) - int(b.At.Port()) })
@@ -181,7 +194,8 @@ func (w *watch) notePorts(all []Listener, age time.Duration) {
 		w.sockets.closedAtAge = age
 	}
 	closed := w.sockets.closedAtAge
-	if len(w.report.Ports) == 0 && closed >= relearnLimit && age-closed < settleLimit && !w.Check.Configured() {
+	mayBeJob := len(w.report.Ports) == 0 && closed >= relearnLimit && !w.Check.Configured()
+	if mayBeJob && age-closed < settleLimit {
 		return
 	}
 	var seen, steady []uint16
@@ -192,7 +206,8 @@ func (w *watch) notePorts(all []Listener, age time.Duration) {
 			steady = append(steady, port)
 		}
 	}
-	w.sockets.seen, steady = seen, slices.Compact(steady)
+	w.sockets.seen = seen
+	steady = slices.Compact(steady)
 	if len(steady) > 0 {
 		w.report.Ports = steady[:min(len(steady), MaxPorts)]
 	}
@@ -235,7 +250,9 @@ func (w *watch) askPage(a attempt, all []Listener) {
 		if refused && w.PageOK {
 			res.Text += ", but it had no error before"
 		} else if good || refused {
-			r.Page, r.PageOK, w.PageOK, res = page.URL, good, false, Result{Outcome: Passed}
+			r.Page, r.PageOK = page.URL, good
+			w.PageOK = false
+			res = Result{Outcome: Passed}
 		}
 		if r.Page != "" {
 			res.Text = r.Page + ": " + res.Text

@@ -140,7 +140,8 @@ func (s *survey) scanData(ctx context.Context, u *usage) {
 	}
 	if s.err == nil {
 		u.owners, u.private = owners, private
-		u.empty, u.scanned = entries <= len(s.Points), s.node.Env.Clock.Now()
+		u.empty = entries <= len(s.Points)
+		u.scanned = s.node.Env.Clock.Now()
 	}
 }
 
@@ -155,7 +156,7 @@ type dataOwner struct {
 func (s *survey) listOwners(ctx context.Context) (found []dataOwner, entries int) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
-	out := &lineWriter{take: func(line string) {
+	out := &lineWriter{onLine: func(line string) {
 		var o dataOwner
 		var mode string
 		_, _ = fmt.Sscan(line, &o.uid, &o.gid, &mode) // The format is ours.

@@ -129,7 +129,8 @@ func (f *files) begin(key []byte, points []string) {
 	if !bytes.Equal(key, f.key) {
 		f.hashes = nil
 	}
-	f.key, f.earlier, f.hashes = key, f.hashes, map[string]string{}
+	f.key = key
+	f.earlier, f.hashes = f.hashes, map[string]string{}
 	f.trees, f.foreign = map[string][]file{}, map[string]bool{}
 	for _, folder := range slices.Concat(volatileFolders, points) {
 		f.foreign[folder] = true
@@ -172,7 +173,8 @@ func (f *files) resolve(name string) (target string, local bool) {
 		if path.IsAbs(link) {
 			target = "/"
 		}
-		name, links = link+"/"+rest, links+1
+		name = link + "/" + rest
+		links++
 	}
 	return target, true
 }
@@ -304,7 +306,8 @@ func (w *walk) addLink(name, at string) error {
 	}
 	info := w.stat(at)
 	regular := info != nil && info.Mode().IsRegular()
-	if compared := isBelow(target, "/etc") && !w.exclude.Match(target); regular && compared {
+	compared := isBelow(target, "/etc") && !w.exclude.Match(target)
+	if regular && compared {
 		return w.add(name, target, info)
 	}
 	w.found = append(w.found, file{name: name, hash: w.hash(target), revision: target})

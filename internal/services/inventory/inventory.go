@@ -1,6 +1,6 @@
 // Package inventory examines what the application of a service consists of on this node: its units, accounts, packages
 // and configuration files. It also finds what this node lacks to start it. It changes nothing, and no content of a
-// file leaves it. Package inventorydiff finds the differences between the nodes (docs/adr/0190).
+// file leaves it. Package inventorydiff finds the differences between the nodes.
 //
 //	inventory.go  the Collector, and one survey of one application
 //	units.go      what the units name, and what they cannot start without

@@ -80,7 +80,7 @@ func (p *Packages) load(ctx context.Context, env platform.Env) (*packageIndex, e
 func (m packageManager) list(ctx context.Context, runner platform.Runner) (*packageIndex, error) {
 	x := &packageIndex{map[string]*installedPackage{}, map[string][]string{}, map[string][]string{}}
 	current := new(installedPackage)
-	out := &lineWriter{take: func(line string) {
+	out := &lineWriter{onLine: func(line string) {
 		if file, isFile := strings.CutPrefix(line, " "); isFile {
 			x.add(current, file)
 		} else if words := strings.Fields(line); len(words) == 3 {
@@ -154,8 +154,8 @@ func (s *survey) addPackageOf(ctx context.Context, file string) bool {
 
 // lineWriter passes on each complete line, without its end. The output of a program need not fit into memory.
 type lineWriter struct {
-	take func(line string)
-	rest []byte
+	onLine func(line string)
+	rest   []byte
 }
 
 func (w *lineWriter) Write(p []byte) (int, error) {
@@ -165,7 +165,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 		if !complete {
 			return len(p), nil
 		}
-		w.take(string(line))
+		w.onLine(string(line))
 		w.rest = rest
 	}
 }

@@ -37,7 +37,8 @@ func (s *survey) addUnits(ctx context.Context) {
 				s.checkUnit(ctx, unit.Resource, u)
 			}
 			if u.Up() {
-				s.running, s.processes = append(s.running, u.Name), append(s.processes, u.Processes...)
+				s.running = append(s.running, u.Name)
+				s.processes = append(s.processes, u.Processes...)
 			}
 		}
 	}

@@ -88,22 +88,26 @@ func (w *Watch) run(ctx context.Context, r Round) (out Outcome) {
 		if !slices.Contains(a.Nodes, c.node.Name) {
 			continue
 		}
-		s, err := w.take(ctx, a, r.View, earlier[a.Service])
+		s, err := w.examine(ctx, a, r.View, earlier[a.Service])
 		if err != nil {
 			out.Fault = a.Service + ": " + err.Error()
 		}
-		w.services[a.Service], out.Lacks = s, append(out.Lacks, s.Lacks...)
+		w.services[a.Service] = s
+		out.Lacks = append(out.Lacks, s.Lacks...)
 		if s.Inventory.Service != "" {
 			all = append(all, s.Inventory)
 		}
 	}
-	maps.DeleteFunc(c.usage, func(service string, _ *usage) bool { _, stays := w.services[service]; return !stays })
+	maps.DeleteFunc(c.usage, func(service string, _ *usage) bool {
+		_, stays := w.services[service]
+		return !stays
+	})
 	out.Report = inventorydiff.Report(all, r.Others)
 	return out
 }
 
-// take examines one application. With an error, the earlier result stays.
-func (w *Watch) take(ctx context.Context, a Application, view inventorydiff.View, s watched) (watched, error) {
+// examine takes the inventory of one application. With an error, the earlier result stays.
+func (w *Watch) examine(ctx context.Context, a Application, view inventorydiff.View, s watched) (watched, error) {
 	others := view.Others.Of(a.Service)
 	r := Request{Application: a, Uses: others.Uses()}
 	if view.Started[a.Service] {
@@ -113,7 +117,8 @@ func (w *Watch) take(ctx context.Context, a Application, view inventorydiff.View
 	}
 	var err error
 	s.Result, err = w.renew(ctx, r, s.Result)
-	s.reference, s.Inventory.Running = r.Reference, view.Started[a.Service]
+	s.reference = r.Reference
+	s.Inventory.Running = view.Started[a.Service]
 	return s, err
 }
 

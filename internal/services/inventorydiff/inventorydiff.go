@@ -1,5 +1,5 @@
-// Package inventorydiff finds the differences between the inventories that the nodes have taken of an application, and puts
-// them into words (docs/adr/0190). Package inventory takes them. The preflight and the status both ask this package.
+// Package inventorydiff finds the differences between the inventories that the nodes have taken of an application,
+// and puts them into words. Package inventory takes them. The preflight and the status both ask this package.
 //
 // The items of an inventory are divided into buckets by their names. A node reports one hash for each bucket, and
 // lists the items only of those buckets whose hashes differ on another node.
@@ -145,7 +145,8 @@ func Report(own []api.Inventory, others Reports) (r api.Inventories) {
 		} else {
 			room -= size
 		}
-		r.Services, r.Digest = append(r.Services, x), Fingerprint(r.Digest, x)
+		r.Services = append(r.Services, x)
+		r.Digest = Fingerprint(r.Digest, x)
 	}
 	return r
 }

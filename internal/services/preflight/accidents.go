@@ -7,8 +7,9 @@ import (
 	"github.com/haobox/haobox/internal/services/rivals"
 )
 
-// TakeOverAgain repeats the steps of a takeover that a package or a trigger has undone (docs/adr/0188), and describes
-// them. mayStop is asked right before the stop.
+// TakeOverAgain repeats the steps of a takeover that a package or a trigger has undone, and describes them. An update
+// of a package may enable and start its unit on a node that does not own the service. mayStop is asked right before
+// the stop, because the cluster may have started the unit here meanwhile.
 func (n Node) TakeOverAgain(
 	ctx context.Context, c rivals.Claim, a rivals.Activity, mayStop func() bool,
 ) (steps []string, err error) {

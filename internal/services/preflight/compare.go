@@ -1,4 +1,4 @@
-// This file compares the nodes of a service before it is added, and when its differences are accepted (docs/adr/0190).
+// This file compares the nodes of a service before it is added, and when its differences are accepted.
 
 package preflight
 

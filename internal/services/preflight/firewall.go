@@ -1,5 +1,5 @@
 // This file brings firewalld into line with the open_ports of the services, and finds out whether clients would reach
-// them on this node (docs/adr/0149).
+// them on this node.
 
 package preflight
 

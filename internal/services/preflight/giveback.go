@@ -1,4 +1,5 @@
-// This file undoes a takeover whose configuration has not stayed in force (docs/adr/0128).
+// This file undoes a takeover whose configuration has not stayed in force, so that an application is not left stopped
+// by a change that was refused or rolled back.
 
 package preflight
 
@@ -51,7 +52,8 @@ func (n Node) readTakeover(version int) (t takeover, err error) {
 	if err == nil {
 		err = json.Unmarshal(text, &t)
 	}
-	if errors.Is(err, fs.ErrNotExist) || err == nil && t.Version != version {
+	ofOtherVersion := err == nil && t.Version != version
+	if errors.Is(err, fs.ErrNotExist) || ofOtherVersion {
 		return takeover{Version: version}, nil
 	}
 	return t, err
@@ -132,7 +134,7 @@ func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rival
 	if failure != nil {
 		why = strings.ReplaceAll(failure.Error(), "\n", "; ")
 	}
-	judge := func(verb, past string, units, done []string) {
+	report := func(verb, past string, units, done []string) {
 		for _, unit := range units {
 			f := api.Finding{Verdict: step, Text: fmt.Sprintf("%s %s on %s again", past, unit, n.Name)}
 			if !slices.Contains(done, unit) {
@@ -145,8 +147,8 @@ func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rival
 			found = append(found, f)
 		}
 	}
-	judge("enable", "enabled", toEnable, enabled)
-	judge("start", "started", toStart, running)
+	report("enable", "enabled", toEnable, enabled)
+	report("start", "started", toStart, running)
 	return found
 }
 

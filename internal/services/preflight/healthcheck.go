@@ -94,7 +94,10 @@ func (c Change) trials(old, now *resource.Set) (all []trial) {
 		changed := was == nil || asksMore(was.HealthCheck(), t.Check)
 		t.Live = changed && was != nil && sameResources(was, top)
 		for _, n := range c.Old.Nodes {
-			if now.Allows(top, n.Name) && (changed || !old.Allows(was, n.Name)) && prober.File(t.Check) != "" {
+			if !now.Allows(top, n.Name) || prober.File(t.Check) == "" {
+				continue
+			}
+			if changed || !old.Allows(was, n.Name) {
 				t.Nodes = append(t.Nodes, n.Name)
 			}
 		}
@@ -111,7 +114,9 @@ func (c Change) checksOfOneNode(old, now *resource.Set) (found []api.Finding) {
 	for _, top := range now.Tree {
 		text, was := top.HealthCheck().URL, old.ByID(top.ID())
 		u, err := resource.ParseHealthURL(text)
-		if err != nil || c.New.Node(u.Hostname()) == nil || was != nil && was.HealthCheck().URL == text {
+		namesNode := err == nil && c.New.Node(u.Hostname()) != nil
+		unchanged := was != nil && was.HealthCheck().URL == text
+		if !namesNode || unchanged {
 			continue
 		}
 		for _, n := range c.New.Nodes {
@@ -131,8 +136,13 @@ func (c Change) checksOfOneNode(old, now *resource.Set) (found []api.Finding) {
 // asksMore reports whether an attempt might fail that passed before. Anything else, such as a longer timeout, can be
 // changed while the service is failing.
 func asksMore(old, now resource.HealthCheck) bool {
-	return old.URL != now.URL || old.Command != now.Command || old.Status != now.Status || old.Text != now.Text ||
-		old.Host != now.Host || old.CA != now.CA || old.Timeout > now.Timeout
+	switch {
+	case old.URL != now.URL, old.Command != now.Command, old.Host != now.Host: // It asks another question.
+		return true
+	case old.Status != now.Status, old.Text != now.Text, old.CA != now.CA: // It expects another answer.
+		return true
+	}
+	return old.Timeout > now.Timeout
 }
 
 // sameResources ignores the attributes of a <service>, which say where and when it runs.
@@ -235,7 +245,8 @@ func (n Node) missingFile(t trial) string {
 	if file == "" || isBelow(file, t.Mounts...) {
 		return ""
 	}
-	if t.MayMount && path.IsAbs(file) && !isBelow(file, "/usr", "/etc") {
+	mayAppear := t.MayMount && path.IsAbs(file) && !isBelow(file, "/usr", "/etc")
+	if mayAppear {
 		if entries, _ := n.Env.FS.ReadDir(path.Dir(file)); len(entries) == 0 {
 			return ""
 		}

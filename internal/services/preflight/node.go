@@ -81,7 +81,7 @@ type Node struct {
 	Authentic bool
 	// Mask returns an application's answer without the known secrets.
 	Mask func(answer string) string
-	// Started has the full names of the services that are started on this node. A copy has that of its clone.
+	// Started has the full names of the services that are started on this node. An instance has that of its clone.
 	Started map[string]bool
 }
 
@@ -155,7 +155,7 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	var all sync.WaitGroup
 	for i, c := range candidates {
 		c.prepare(held, nil)
-		all.Go(func() { results[i] = n.try(ctx, c) })
+		all.Go(func() { results[i] = n.checkNewResources(ctx, c) })
 	}
 	all.Wait()
 	if ctx.Err() != nil {
@@ -195,8 +195,8 @@ func (n Node) held(services []string) (held []string) {
 	return held
 }
 
-// try checks the new resources of a service.
-func (n Node) try(ctx context.Context, c candidate) (found []api.Finding) {
+// checkNewResources checks the new resources of a service.
+func (n Node) checkNewResources(ctx context.Context, c candidate) (found []api.Finding) {
 	for _, x := range n.examine(ctx, c, func(_ check, run func() string) string { return run() }) {
 		f := api.Finding{Verdict: api.VerdictFileSystem, Text: x.resource.Resource.Value("device"), UUID: x.uuid}
 		if x.why != "" {
@@ -225,7 +225,8 @@ type outcome struct {
 func (n Node) examine(ctx context.Context, c candidate, recall func(check, func() string) string) (found []outcome) {
 	wanted := func(x *resource.Node) bool {
 		refused := slices.ContainsFunc(found, func(o outcome) bool { return o.resource.ID() == x.ID() && o.why != "" })
-		return (c.active || c.fresh[x.ID()]) && !refused && !slices.Contains(c.Masked, x.ID())
+		concerned := c.active || c.fresh[x.ID()]
+		return concerned && !refused && !slices.Contains(c.Masked, x.ID())
 	}
 	refuse := func(x *resource.Node, why string) {
 		// The finding names the resource, so the reason need not.
@@ -255,7 +256,11 @@ func (n Node) examine(ctx context.Context, c candidate, recall func(check, func(
 		why := recall(check{x.node, false}, func() string {
 			var err error
 			uuid, err = catalog.Examine(ctx, x.PreflightResource, n.Env, n.Machine)
-			if err == nil || c.active && (platform.Unknown(err) || ctx.Err() != nil) {
+			if err == nil {
+				return ""
+			}
+			inconclusive := platform.Unknown(err) || ctx.Err() != nil
+			if c.active && inconclusive {
 				return ""
 			}
 			return err.Error()
@@ -279,7 +284,9 @@ func (n Node) missingAgent(x *resource.Node) string {
 	switch info, err := n.Env.FS.Stat(file); {
 	case errors.Is(err, fs.ErrNotExist):
 		return "the agent " + file + " is not installed"
-	case err == nil && (!info.Mode().IsRegular() || info.Mode()&0o111 == 0):
+	case err != nil:
+		return ""
+	case !info.Mode().IsRegular() || info.Mode()&0o111 == 0:
 		return "the agent " + file + " is not executable"
 	}
 	return ""
@@ -292,8 +299,9 @@ func (c *candidate) prepare(held, borrowed []string) {
 	for i := range c.validations {
 		c.validations[i].UnmountedDirs = append(c.validations[i].UnmountedDirs, borrowed...)
 	}
-	next := agents.PreflightResource{Held: held, Nodes: c.Nodes, Active: c.active, LateDisks: c.active &&
-		borrowed != nil}
+	next := agents.PreflightResource{
+		Held: held, Nodes: c.Nodes, Active: c.active, LateDisks: c.active && borrowed != nil,
+	}
 	c.top.All(func(x *resource.Node) { next.OnVolume = next.OnVolume || x.Resource.Rule.Type == "lvm" })
 	resource.OperateNode(resource.Validate, c.top, resource.Shell{Run: func(call resource.Call) int {
 		x := call.Node

@@ -20,10 +20,13 @@ func (w *Watch) Occupied(ports []executor.ServicePort, sockets []netip.AddrPort)
 	}
 	for _, p := range ports {
 		clashes := func(s netip.AddrPort) bool {
-			return s.Port() == p.Port &&
-				(s.Addr().IsUnspecified() || slices.Contains(w.tops[p.Service].Addresses(), s.Addr().Unmap()))
+			if s.Port() != p.Port {
+				return false
+			}
+			return s.Addr().IsUnspecified() || slices.Contains(w.tops[p.Service].Addresses(), s.Addr().Unmap())
 		}
-		if p.Listens && users[p.Port] == 1 && w.services[p.Service] != nil && slices.ContainsFunc(sockets, clashes) {
+		soleUser := p.Listens && users[p.Port] == 1 && w.services[p.Service] != nil
+		if soleUser && slices.ContainsFunc(sockets, clashes) {
 			found = append(found, api.Shortfall{Service: p.Service, Resource: fmt.Sprint("listen:", p.Port),
 				Text: fmt.Sprintf(`port %d is already in use; "ss -ltnp" shows which program is using it`, p.Port)})
 		}

@@ -1,8 +1,8 @@
 // Package preflight checks on all nodes the resources that a new cluster.conf adds or changes, before it is in force.
-// It also takes their units over: it stops them, and disables them at boot (docs/adr/0087).
+// It also takes their units over: it stops them, and disables them at boot, so that nothing runs twice.
 //
 // One rgmanager calls Run. It sends each Question to all members, whose Node answers it. Afterwards a Watch on each
-// node repeats the same checks, for as long as the services are configured (docs/adr/0118).
+// node repeats the same checks, for as long as the services are configured. See docs/rules/changes.md.
 package preflight
 
 import (
@@ -118,7 +118,7 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 	if !t.TakeOver || len(result.Steps) == 0 {
 		return result, nil
 	}
-	// A unit that runs on would be a second copy, so Force does not cover a failure here.
+	// A unit that runs on would be a second instance, so Force does not cover a failure here.
 	var done report
 	for _, q := range takeOvers {
 		answers, err := ask(ctx, q)
@@ -232,7 +232,8 @@ func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) 
 	first := map[string]api.Finding{} // by file system
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
 		for _, f := range answers[node] {
-			f.Node, steps = node, steps || f.Verdict == step
+			f.Node = node
+			steps = steps || f.Verdict == step
 			other, seen := first[f.Text]
 			switch {
 			case f.Verdict != api.VerdictFileSystem:

@@ -28,8 +28,8 @@ const (
 	keepValidation = 10 * time.Minute
 )
 
-// Watch repeats the checks of a preflight for services that are active, to find out whether this node could start them
-// (docs/adr/0118). It is for one configuration, and for one goroutine at a time.
+// Watch repeats the checks of a preflight for services that are active, to find out before a failover whether this
+// node could start them. It is for one configuration, and for one goroutine at a time.
 type Watch struct {
 	node Node
 	// services has those that were checked in the last round.

@@ -1,4 +1,5 @@
-// This file lets resources outlast a pause of a server, its disk or its network (docs/adr/0130, 0155).
+// This file lets resources outlast a pause of a server, its disk or its network. A recovery would take longer than
+// most pauses, and would meet the same pause on the next node.
 
 package resourceexec
 
@@ -30,7 +31,8 @@ func (j *Job) ToleratePauses(conf *config.Config) {
 // server that hangs from one that is paused, and each agent has its own timeouts. A check that fails at once, as for a
 // process that has ended, counts at once.
 func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
-	if j.Action != "status" || j.ExpectFailure && !j.Adopting {
+	shouldBeRunning := !j.ExpectFailure || j.Adopting
+	if j.Action != "status" || !shouldBeRunning {
 		return r.dispatch(ctx, j)
 	}
 	watch := platform.StartStopwatch(r.Env.Clock, j.Tolerance)
@@ -39,7 +41,10 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 		began := r.Env.Clock.Now()
 		res := r.dispatch(ctx, j)
 		left := j.Tolerance - watch.Elapsed()
-		if !j.mayBePaused(res) || r.Env.Clock.Now().Sub(began) < slowFailure || left <= 0 {
+		if !j.mayBePaused(res) || left <= 0 {
+			return res
+		}
+		if r.Env.Clock.Now().Sub(began) < slowFailure {
 			return res
 		}
 		if first {
@@ -54,9 +59,16 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 // the core deals with that. Only a paused disk explains "not running", and only max_pause extends a timeout.
 func (j Job) mayBePaused(res Result) bool {
 	promoted := j.OfInstance && res.Exit == resource.ExitPromoted
-	failed := res.Exit != agents.OK && !promoted && !res.Unknown && !res.Canceled
+	switch {
+	case res.Exit == agents.OK, promoted: // The check has passed.
+		return false
+	case res.Unknown, res.Canceled: // It says nothing about the resource.
+		return false
+	case res.Report.Fault != resource.Lasting:
+		return false
+	}
 	definite := res.Exit == agents.NotRunning || res.TimedOut
-	return failed && res.Report.Fault == resource.Lasting && (!definite || j.MaxPause > 0)
+	return !definite || j.MaxPause > 0
 }
 
 // enforcedLimit is the timeout of the job. What changes a resource cannot be repeated, so it gets the pause on top.

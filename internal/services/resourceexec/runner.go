@@ -4,8 +4,8 @@
 // run ends within a limit, its output becomes lines of the log, and its result
 // is one exit status:
 //
-//	r := runner.Runner{Env: env, Dir: resource.AgentDir, Native: registry, Log: log}
-//	shell.Run = func(c resource.Call) int { return r.Run(ctx, runner.FromCall(c, r.Dir)).Exit }
+//	r := resourceexec.Runner{Env: env, Dir: resource.AgentDir, Native: registry, Log: log}
+//	shell.Run = func(c resource.Call) int { return r.Run(ctx, resourceexec.FromCall(c, r.Dir)).Exit }
 //
 // It does not decide what is run when; that is package resource. AgentMachine gives the agents
 // their access to the operating system.
@@ -79,7 +79,7 @@ type Job struct {
 	// Unmounted are folders of file systems that are not mounted yet. A failure that they
 	// may be the reason of is Unknown, and nobody else has to hear of it.
 	Unmounted []string
-	// OfInstance says that the resource belongs to a service with copies, so that a check may find it promoted.
+	// OfInstance says that the resource belongs to an instance of a clone, so that a check may find it promoted.
 	OfInstance bool
 	// OnProgress is called after agents.Call.NoteProgress. It may be nil.
 	OnProgress func()
@@ -276,8 +276,9 @@ type Runner struct {
 func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 	text := j.redact(fmt.Sprintf(format, args...))
 	j.failure.record(level, text)
-	// The start of a copy's ping is repeated every few seconds while its hosts are silent.
-	if len(j.Unmounted) > 0 || j.OfInstance && j.Type == "ping" && j.Action == "start" {
+	// The start of an instance's ping is repeated every few seconds while its hosts are silent.
+	repeatedStart := j.OfInstance && j.Type == "ping" && j.Action == "start"
+	if len(j.Unmounted) > 0 || repeatedStart {
 		level = slog.LevelDebug
 	}
 	r.Log(j, level, text)
@@ -292,11 +293,13 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 	j.failure = &failureReason{}
 	res := r.dispatchPatiently(ctx, j)
 	res.Elapsed = r.Env.Clock.Now().Sub(start)
-	if j.OfInstance && j.Action == "status" && res.Exit == resource.ExitPromoted && !res.Canceled {
+	foundPromoted := j.OfInstance && j.Action == "status" && res.Exit == resource.ExitPromoted
+	if foundPromoted && !res.Canceled {
 		return res
 	}
 	if res.Exit != agents.OK {
-		res.Reason, res.Lines = cmp.Or(j.reason(), j.exitText(res.Exit)), j.lastLines()
+		res.Reason = cmp.Or(j.reason(), j.exitText(res.Exit))
+		res.Lines = j.lastLines()
 		if res.TimedOut {
 			res.Reason = j.timeoutText()
 		}
@@ -335,7 +338,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		r.log(j, slog.LevelError, "%s of %s:%s: %v", j.Action, j.Type, j.Name, err)
 		return Result{Exit: agents.Generic}
 	}
-	if resource.IsOptional(j.Action) || ours.InProcess != nil && ours.InProcess(c) {
+	if runsInProcess(ours, c, j) {
 		return r.runInProcess(ctx, ours, c, j)
 	}
 	env := append(append([]string{}, j.Environ...), agents.LogVariable+"=parent",
@@ -347,6 +350,14 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 	}
 	return r.runChild(ctx, j,
 		platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.arguments(ours.Program(), j), Env: env}, true)
+}
+
+// runsInProcess reports whether a call of one of our agents needs no child process.
+func runsInProcess(a *agents.Agent, c *agents.Call, j Job) bool {
+	if resource.IsOptional(j.Action) {
+		return true
+	}
+	return a.InProcess != nil && a.InProcess(c)
 }
 
 // runForeign runs an agent of the agent directory that is not ours.
@@ -467,7 +478,8 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 	select {
 	case out.Exit = <-done:
 		out.Canceled = out.Exit != agents.OK && ctx.Err() != nil // it noticed the cancellation first
-		out.Unknown, out.Report = out.Exit == agents.Unknown, c.Report
+		out.Unknown = out.Exit == agents.Unknown
+		out.Report = c.Report
 		return out
 	case <-expired:
 		r.log(j, slog.LevelError, "%s", j.timeoutText())
@@ -531,7 +543,8 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 		short = short || agents.IsShortage(line)
 		r.logLine(j, line, native)
 	}, Dropped: func(line string) { j.recordLine(line, native) }}
-	cmd.Stdout, cmd.Stderr, cmd.Contained, cmd.Unprotected = out, out, true, true
+	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Contained, cmd.Unprotected = true, true
 	cmd.LateOutput = agents.LateOutput(r.Env.FS, j.Type, j.Name)
 	if !j.isReadOnly() {
 		// What it leaves running is watched, and found by this.
@@ -569,7 +582,8 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 		if result.Exit == agents.OK {
 			return result
 		}
-		result.Unknown = short || native && result.Exit == agents.Unknown || platform.Unknown(e.err)
+		saysUnknown := native && result.Exit == agents.Unknown
+		result.Unknown = short || saysUnknown || platform.Unknown(e.err)
 		if !result.Unknown && e.res.Signal == agents.SIGKILL {
 			result.Unknown = agents.OOMKillOccurred(r.Env)
 		}
@@ -645,7 +659,8 @@ func (j Job) recordLine(line string, native bool) (level slog.Level, text string
 func cutLevel(line string) (slog.Level, string, bool) {
 	rest, opened := strings.CutPrefix(line, "<")
 	word, text, closed := strings.Cut(rest, ">")
-	if l, known := platform.ParseLevel(word); opened && closed && known {
+	tagged := opened && closed
+	if l, known := platform.ParseLevel(word); tagged && known {
 		return l, strings.TrimSpace(text), true
 	}
 	return slog.LevelInfo, line, false

@@ -32,6 +32,11 @@ func (n Node) Accidents(ctx context.Context, c Claim, a Activity) ([]Remedy, err
 	}
 	byPackage := a.Transaction != ""
 	unintended := byPackage || slices.ContainsFunc(group.Triggers, (*platform.Unit).Up)
-	wanted := map[string]bool{"disable": byPackage, "stop": unintended && slices.ContainsFunc(a.Started, group.Has)}
-	return slices.DeleteFunc(remedies, func(r Remedy) bool { return !wanted[r.Verb] }), nil
+	stop := unintended && slices.ContainsFunc(a.Started, group.Has)
+	return slices.DeleteFunc(remedies, func(r Remedy) bool {
+		if r.Verb == "stop" {
+			return !stop
+		}
+		return !byPackage
+	}), nil
 }

@@ -54,7 +54,9 @@ func (s *inspection) checkMounts(claims []Claim) error {
 		}
 	}
 	for _, m := range mounts {
-		if c := find(m.Source, m.Point); c != nil && c.Device != "" && m.Type != "autofs" {
+		c := find(m.Source, m.Point)
+		exclusive := c != nil && c.Device != ""
+		if exclusive && m.Type != "autofs" {
 			s.add(severity.Problem, c.Services, "umount "+m.Point,
 				"%s is mounted at %s on %s outside the cluster, which manages it as %s",
 				m.Source, m.Point, s.Name, c.Resource)
@@ -106,7 +108,9 @@ func (s *inspection) canonicalDevice(name string) string {
 		name = target
 	}
 	// A logical volume that is not active here has no links.
-	if parts := strings.Split(name, "/"); len(parts) == 4 && parts[1] == "dev" && parts[2] != "mapper" {
+	parts := strings.Split(name, "/")
+	isVolume := len(parts) == 4 && parts[1] == "dev" && parts[2] != "mapper"
+	if isVolume {
 		return "/dev/mapper/" + strings.ReplaceAll(parts[2], "-", "--") + "-" + strings.ReplaceAll(parts[3], "-", "--")
 	}
 	return name

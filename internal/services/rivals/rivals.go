@@ -1,7 +1,7 @@
 // Package rivals finds everything on a node that would start a resource of the cluster outside the cluster's control,
 // and so could make it run twice. Such rivals are enabled units, their sockets and timers, the distribution's units of
-// servers that have an agent, and lines in fstab. It also finds second copies that run, and units that are missing. It
-// changes nothing.
+// servers that have an agent, and lines in fstab. It also finds second instances that run, and units that are missing.
+// It changes nothing.
 //
 //	claims := rivals.Claims(set, "n1")
 //	findings := rivals.Node{Name: "n1", Env: env, Units: units, Running: running}.Inspect(ctx, claims)
@@ -76,7 +76,8 @@ func Claims(set *resource.Set, node string) (out []Claim) {
 				return
 			}
 			if _, known := index[c.Resource]; !known {
-				index[c.Resource], out = len(out), append(out, c)
+				index[c.Resource] = len(out)
+				out = append(out, c)
 			}
 			all := &out[index[c.Resource]].Services
 			*all = append(*all, top.ID())

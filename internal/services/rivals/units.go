@@ -158,7 +158,7 @@ func (s *inspection) checkAlias(c *Claim, u *platform.Unit) {
 	}
 }
 
-// checkRunning reports second copies, and the triggers that wait to start one.
+// checkRunning reports second instances, and the triggers that wait to start one.
 func (s *inspection) checkRunning(c *Claim, f *initsys.UnitGroup, owners map[string][]string) {
 	for _, u := range f.Members() {
 		if u.Alive() && !initsys.IsUmbrella(u) {
@@ -186,7 +186,8 @@ func (s *inspection) checkEnabled(
 	ctx context.Context, describe initsys.Describe, c *Claim, f *initsys.UnitGroup,
 ) error {
 	for _, u := range f.All() {
-		if u.Load != "loaded" || !c.Own && initsys.IsUmbrella(u) { // without parts, an umbrella starts nothing
+		startsNothing := !c.Own && initsys.IsUmbrella(u) // An umbrella does nothing without its parts.
+		if u.Load != "loaded" || startsNothing {
 			continue
 		}
 		causes, err := bootCauses(ctx, describe, u)
@@ -194,12 +195,14 @@ func (s *inspection) checkEnabled(
 			return err
 		}
 		for _, cause := range causes {
-			if s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service" {
+			endedByAgent := s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service"
+			if endedByAgent {
 				continue
 			}
 			fix, byHand := autostartFix(cause)
 			level := severity.Warning
-			if byHand && s.beforeStart && c.Own && f.Has(cause.Name) {
+			takesOver := s.beforeStart && c.Own && f.Has(cause.Name)
+			if byHand && takesOver {
 				level = severity.Problem
 			}
 			if !f.Has(cause.Name) {
@@ -208,7 +211,8 @@ func (s *inspection) checkEnabled(
 			s.add(level, nil, fix,
 				"%s is enabled on %s: after a boot it can start a second instance of %s",
 				cause.Name, s.Name, c.Resource)
-			if f.Has(cause.Name) && !byHand && cause.File != "static" {
+			canDisable := !byHand && cause.File != "static"
+			if f.Has(cause.Name) && canDisable {
 				s.remedyWith("disable", cause.Name)
 			}
 		}
@@ -219,10 +223,13 @@ func (s *inspection) checkEnabled(
 // autostartFix says how to keep a boot from starting a unit. byHand means that "systemctl disable" would succeed and
 // change nothing, as it does for every generated unit except that of an init script.
 func autostartFix(u platform.Unit) (fix string, byHand bool) {
-	switch ext := path.Ext(u.Name); {
-	case u.File == "generated" && (ext == ".mount" || ext == ".automount"):
+	generated := u.File == "generated"
+	isMount := slices.Contains([]string{".mount", ".automount"}, path.Ext(u.Name))
+	hasOwnSource := u.Source != "" && path.Base(path.Dir(u.Source)) != "init.d"
+	switch {
+	case generated && isMount:
 		return fstabFix, true
-	case u.File == "generated" && u.Source != "" && path.Base(path.Dir(u.Source)) != "init.d":
+	case generated && hasOwnSource:
 		return "remove the [Install] section from " + shell.Word(u.Source) + ", then run systemctl daemon-reload", true
 	}
 	return "systemctl disable " + shell.Word(u.Name), false
@@ -237,14 +244,16 @@ func bootCauses(ctx context.Context, describe initsys.Describe, u *platform.Unit
 	for queue := []platform.Unit{*u}; len(queue) > 0; queue = queue[1:] {
 		u := queue[0]
 		// Until systemd reloads, the file's state is newer than the dependencies.
-		if u.File != "disabled" && slices.ContainsFunc(u.WantedBy, atBoot) ||
-			u.File == "enabled" && len(u.WantedBy) == 0 {
+		wantedAtBoot := u.File != "disabled" && slices.ContainsFunc(u.WantedBy, atBoot)
+		justEnabled := u.File == "enabled" && len(u.WantedBy) == 0
+		if wantedAtBoot || justEnabled {
 			causes = append(causes, u)
 		}
 		var names []string
 		for _, name := range u.WantedBy {
 			if !seen[name] && !atBoot(name) {
-				seen[name], names = true, append(names, name)
+				seen[name] = true
+				names = append(names, name)
 			}
 		}
 		next, err := describe(ctx, names...)

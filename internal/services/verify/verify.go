@@ -1,5 +1,5 @@
 // Package verify decides whether a service has come through a start, a move or a change. No other code does, so that
-// all commands agree (docs/adr/0186). It reads no clock and does no I/O: the caller passes one status after the other.
+// all commands agree. It reads no clock and does no I/O: the caller passes one status after the other.
 //
 //	var w verify.Watch
 //	terms := verify.Since(before)
@@ -128,7 +128,7 @@ func (v Verdict) Err() error {
 
 // Subject is a service to be judged.
 type Subject struct {
-	// Service is its present status, or the summary of its copies. It must not be nil.
+	// Service is its present status, or the summary of a clone's instances. It must not be nil.
 	Service *api.Service
 	Terms
 }
@@ -156,7 +156,7 @@ func CheckOn(t Terms, s *api.Service) Verdict {
 	return new(Watch).Judge(time.Unix(0, 0), new(api.Status), Subject{s, t})[0]
 }
 
-// AllServe returns the error of the first service or copy that is started or starting, and has not passed.
+// AllServe returns the error of the first service or instance that is started or starting, and has not passed.
 func AllServe(st *api.Status) error {
 	for _, s := range st.Services {
 		if v := CheckOn(Terms{Partial: true}, &s); s.State.Running() && v.State != Passed {
@@ -178,16 +178,18 @@ func (w *Watch) Forget(service string) { delete(w.seen, service) }
 
 // Judge returns a verdict for each subject. st is the status that they are taken from.
 func (w *Watch) Judge(now time.Time, st *api.Status, subjects ...Subject) []Verdict {
-	l := look{now: now}
+	l := moment{now: now}
 	l.anyBusy = slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Busy() != "" })
 	for _, x := range subjects {
 		l.working = l.working || l.busy(x.Service) != ""
-		l.starting = l.starting || x.Patience == 0 && x.Service.Health.State == api.HealthPending
+		if x.Patience == 0 && x.Service.Health.State == api.HealthPending {
+			l.starting = true
+		}
 	}
 	all := make([]Verdict, len(subjects))
 	for i, x := range subjects {
 		h := w.historyOf(x.Service)
-		all[i] = l.judge(x.Terms, *x.Service, h)
+		all[i] = l.verdict(x.Terms, *x.Service, h)
 		all[i].Name, all[i].Elsewhere = strings.TrimPrefix(x.Service.Name, "service:"), h.elsewhere
 	}
 	return all
@@ -203,19 +205,20 @@ func (w *Watch) historyOf(s *api.Service) *history {
 	if h.owner != s.OwnerName {
 		*h = history{owner: s.OwnerName, failing: h.failing, elsewhere: cmp.Or(h.trouble, h.elsewhere)}
 	}
+	failed := !s.Up() && s.Reason != ""
 	switch {
 	case s.Unhealthy() != "":
 		h.trouble = s.Unhealthy()
 	case s.Up() && s.Health.Text != "":
 		h.trouble = "did not pass its health check on " + s.OwnerName + ": " + s.Health.Text
-	case !s.Up() && s.Reason != "" && h.trouble == "":
+	case failed && h.trouble == "":
 		h.elsewhere = "failed: " + s.Reason // The reason names its node.
 	}
 	return h
 }
 
-// look is what is true of all subjects at one moment.
-type look struct {
+// moment is what is true of all subjects at one time.
+type moment struct {
 	now time.Time
 	// anyBusy says that the cluster is working on any service, and working that it is on a subject.
 	anyBusy, working bool
@@ -224,7 +227,7 @@ type look struct {
 }
 
 // lasted returns for how long something has been true. since keeps the beginning.
-func (l look) lasted(since *time.Time, holds bool) time.Duration {
+func (l moment) lasted(since *time.Time, holds bool) time.Duration {
 	if !holds {
 		*since = time.Time{}
 		return 0
@@ -234,19 +237,20 @@ func (l look) lasted(since *time.Time, holds bool) time.Duration {
 }
 
 // busy says what the cluster is doing for a service, apart from checking its health, or returns "".
-func (l look) busy(s *api.Service) string {
+func (l moment) busy(s *api.Service) string {
 	needsOthers := []api.Obstacle{api.WaitForDependency, api.WaitForCondition, api.WaitForInstance}
+	waitsForBusyOne := l.anyBusy && slices.Contains(needsOthers, s.Wait.For)
 	switch {
 	case s.Wait.For == api.WaitForHealth:
 		return ""
-	case s.Busy() == "" && l.anyBusy && slices.Contains(needsOthers, s.Wait.For):
+	case s.Busy() == "" && waitsForBusyOne:
 		return "is stopped: " + s.Wait.Text
 	}
 	return s.Busy()
 }
 
-// judge is the decision. s is a copy, from which it removes what the terms excuse.
-func (l look) judge(t Terms, s api.Service, h *history) Verdict {
+// verdict decides about one service. s is passed by value, because what the terms excuse is removed from it.
+func (l moment) verdict(t Terms, s api.Service, h *history) Verdict {
 	if t.Unreached {
 		s.Health.Peer = api.HealthUnknown
 	}
@@ -256,20 +260,26 @@ func (l look) judge(t Terms, s api.Service, h *history) Verdict {
 			s.State, s.Wait = api.ServiceStarted, api.Wait{}
 		}
 	}
-	busy, whole := l.busy(&s), s.Up() && (t.Partial || s.Flags&api.FlagPartial == 0)
+	busy := l.busy(&s)
+	hasNeededParts := t.Partial || s.Flags&api.FlagPartial == 0
+	whole := s.Up() && hasNeededParts
 	unhealthy := l.unhealthy(t, &s, h)
 	downFor := l.lasted(&h.down, !whole && !l.working)
-	serves := whole && busy == "" && s.Unproven()+s.Unhealthy() == ""
+	healthy := s.Unproven() == "" && s.Unhealthy() == ""
+	serves := whole && busy == "" && healthy
 	servedFor := l.lasted(&h.healthySince, serves)
 	if t.Doubted && serves {
 		h.healthySince, servedFor = l.now, 0
 	}
-	h.held = serves && (h.held || servedFor >= t.Hold)
+	longEnough := h.held || servedFor >= t.Hold
+	h.held = serves && longEnough
+	keepsFailing := t.Steady && s.Failures.Repeating && !serves
+	failureCounts := t.Strict || keepsFailing
 
 	switch {
 	case unhealthy != "" && busy == "":
 		return Verdict{State: Unhealthy, Text: unhealthy, Cause: "it " + unhealthy}
-	case t.HasFailed(&s) && (t.Strict || t.Steady && s.Failures.Repeating && !serves):
+	case t.HasFailed(&s) && failureCounts:
 		text := cmp.Or(h.elsewhere, h.trouble, "has failed in the meantime")
 		if s.Reason != "" {
 			return Verdict{State: Faulted, Text: "has failed: " + s.Reason, Cause: s.Reason}
@@ -290,22 +300,25 @@ func (l look) judge(t Terms, s api.Service, h *history) Verdict {
 }
 
 // unhealthy says how a service has failed to serve for longer than it may, or returns "".
-func (l look) unhealthy(t Terms, s *api.Service, h *history) string {
+func (l moment) unhealthy(t Terms, s *api.Service, h *history) string {
 	pending := s.Health.State == api.HealthPending
-	waits := t.Patience > 0 && (l.working || l.starting)
-	failing := s.Unhealthy() != "" || pending && s.Health.Recovering
+	backendsStarting := l.working || l.starting
+	waits := t.Patience > 0 && backendsStarting
+	recovering := pending && s.Health.Recovering
+	failing := s.Unhealthy() != "" || recovering
 	failingFor := l.lasted(&h.failing, failing && !waits)
 	if series := api.ClusterTime(s.Health.Since, s.ClockOffset); !h.series.Equal(series) {
 		h.series, h.rejected = series, time.Time{}
 	}
 	rejectedFor := l.lasted(&h.rejected, pending && s.Health.Rejected)
+	graceOver := t.Grace > 0 && failingFor >= t.Grace
 	switch {
 	case t.ErrorLimit > 0 && rejectedFor > t.ErrorLimit:
 		return fmt.Sprintf(`has returned errors on %s for %v (%s; if it needs longer to start, run "haobox service `+
 			`set %s --health-grace TIME")`, s.OwnerName, phrase.Duration(t.ErrorLimit), s.Health.Text, configured(s))
 	case !failing || failingFor < t.Patience:
 		return ""
-	case pending && t.Grace > 0 && failingFor >= t.Grace:
+	case pending && graceOver:
 		return strings.TrimSuffix("has not passed its health check again: "+s.Health.Text, ": ")
 	}
 	return s.Unhealthy()

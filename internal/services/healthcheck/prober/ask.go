@@ -134,7 +134,10 @@ func dial(ctx context.Context, u *url.URL, addresses []netip.Addr) (_ *net.TCPCo
 		}
 		first = cmp.Or(first, err)
 	}
-	return nil, cmp.Or(first, error(syscall.EHOSTUNREACH))
+	if first == nil { // There was no address.
+		return nil, syscall.EHOSTUNREACH
+	}
+	return nil, first
 }
 
 // get asks for a page and judges it. It does without http.Transport, which costs two goroutines for each connection,
@@ -182,9 +185,12 @@ func readAnswer(conn net.Conn) (*http.Response, error) {
 		if limited.N == 0 {
 			return nil, errors.New("the headers are too long")
 		}
-		if err != nil || answer.StatusCode >= http.StatusOK || answer.StatusCode == http.StatusSwitchingProtocols {
+		if err != nil {
+			return nil, err
+		}
+		if answer.StatusCode >= http.StatusOK || answer.StatusCode == http.StatusSwitchingProtocols {
 			limited.N = 8 * maxBody // A chunk of one byte takes six.
-			return answer, err
+			return answer, nil
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"path"
 	"slices"
@@ -34,7 +35,7 @@ func (c *caFiles) load(files platform.FS, name string) (*x509.CertPool, error) {
 	}
 	var text []byte
 	info, err := files.Stat(name)
-	if err == nil && info.Mode().IsRegular() && info.Size() > 0 && info.Size() <= maxCAFile {
+	if err == nil && mayBeCAFile(info) {
 		text, err = files.ReadFile(name)
 	}
 	if err != nil {
@@ -49,6 +50,11 @@ func (c *caFiles) load(files platform.FS, name string) (*x509.CertPool, error) {
 	}
 	c.byName.Store(name, caFile{text, roots})
 	return roots, nil
+}
+
+// mayBeCAFile reports whether a file is worth reading. A pipe or a device might never end.
+func mayBeCAFile(info fs.FileInfo) bool {
+	return info.Mode().IsRegular() && info.Size() > 0 && info.Size() <= maxCAFile
 }
 
 // commandPath is the PATH of a check's command. Unlike that of the agents, it has the administrator's own programs.

@@ -54,6 +54,9 @@ type ownership struct {
 	seen, retry time.Time
 }
 
+// ownerHasStopped reports whether the socket belonged to a resource that no longer runs.
+func (own *ownership) ownerHasStopped() bool { return own.owner != nil && len(own.owner.services) == 0 }
+
 // of returns the owner of a socket that find has seen, or nil.
 func (o *owners) of(s socket) *watched { return o.byInode[s.inode].owner }
 
@@ -96,10 +99,11 @@ func (o *owners) marksOf(ctx context.Context, r Resource) (marks []mark, err err
 	ctx, cancel := context.WithTimeout(ctx, agents.UnitQueryLimit)
 	defer cancel()
 	group, err := initsys.UnitGroupOf(ctx, o.units.Describe, initsys.UnitName(r.Unit))
-	if err != nil && (platform.Unknown(err) || ctx.Err() != nil) {
-		return nil, err
-	}
-	if err != nil { // One unit that systemd rejects must not hide the sockets of all others.
+	if err != nil {
+		if platform.Unknown(err) || ctx.Err() != nil {
+			return nil, err
+		}
+		// One unit that systemd rejects must not hide the sockets of all others.
 		return append(marks, mark{unit: initsys.UnitName(r.Unit)}), nil
 	}
 	for _, u := range group.All() {
@@ -120,12 +124,13 @@ func (o *owners) find(ctx context.Context, sockets []socket) error {
 	var unowned []socket
 	for _, s := range sockets {
 		own := o.byInode[s.inode]
-		if own == nil || own.owner != nil && len(own.owner.services) == 0 {
+		if own == nil || own.ownerHasStopped() {
 			own = &ownership{seen: now}
 		}
 		byInode[s.inode] = own
 		if own.owner == nil {
-			unowned, due = append(unowned, s), due || !now.Before(own.retry)
+			unowned = append(unowned, s)
+			due = due || !now.Before(own.retry)
 		}
 	}
 	o.byInode = byInode
@@ -213,22 +218,29 @@ func unitOf(cgroup string) string {
 	return ""
 }
 
-// mark returns what ties the process to a resource. Any user can forge an environment (safety rule 15). So that counts
-// only in the unit of this daemon, and if the daemon is not a system service, only for its own user.
+// mark returns what ties the process to a resource.
 func (p identity) mark(self identity) mark {
 	cgroup := p.cgroup()
 	if name := agents.CgroupResource(cgroup); name != "" {
 		return mark{group: name}
 	}
 	unit := unitOf(cgroup)
-	adopted := unit == "pacemaker.service"
-	isService := strings.HasSuffix(unit, ".service")
-	if (adopted || unit == unitOf(self.cgroup())) && (isService || p.uids() == self.uids()) {
+	if p.hasTrustedEnviron(unit, self) {
 		if name, root, found := agents.EnvironResource(p("environ")); found {
 			return mark{group: platform.GroupName(name, root)}
 		}
 	}
 	return mark{unit: unit}
+}
+
+// hasTrustedEnviron reports whether the environment of a process in a unit may name its resource. Any user can forge
+// an environment (safety rule 15). So it counts only in the unit of this daemon or of an adopted Pacemaker, and if
+// that is not a system service, only for the daemon's own user.
+func (p identity) hasTrustedEnviron(unit string, self identity) bool {
+	if unit != "pacemaker.service" && unit != unitOf(self.cgroup()) {
+		return false
+	}
+	return strings.HasSuffix(unit, ".service") || p.uids() == self.uids()
 }
 
 // procReader reads the real /proc, whatever HAOBOX_ROOT says. A process that has gone, or that this one may not look

@@ -127,6 +127,7 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 		_ = process.Signal(syscall.SIGKILL) // It may have ended meanwhile.
 		time.Sleep(pause)
 	}
+	killedByOthers := end.Signal == agents.SIGKILL && !end.TimedOut
 	switch {
 	case err != nil:
 		return unusable(platform.NoAnswer(err))
@@ -134,7 +135,7 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 		return passed
 	case ctx.Err() == context.Canceled:
 		return interrupted
-	case end.Signal == agents.SIGKILL && !end.TimedOut && agents.OOMKillOccurred(p.env):
+	case killedByOthers && agents.OOMKillOccurred(p.env):
 		return healthcheck.Result{Outcome: healthcheck.Unknown, Text: "the command was killed for lack of memory"}
 	}
 	return commandFailure(h, end, strings.TrimSpace(string(out.Bytes())))
@@ -164,16 +165,19 @@ func commandFailure(h resource.HealthCheck, end platform.Result, output string) 
 }
 
 // groupLives reports whether the process group of a program has more than zombies, which are for init to reap.
-func groupLives(leader platform.Process) (lives bool) {
+func groupLives(leader platform.Process) bool {
 	if leader.Signal(syscall.Signal(0)) != nil {
 		return false
 	}
 	var proc procReader
 	for _, pid := range proc.pids() {
 		f := platform.StatFields(proc.text(pid, "stat"))
-		lives = lives || len(f) > 2 && f[0] != "Z" && f[2] == strconv.Itoa(leader.PID())
+		living := len(f) > 2 && f[0] != "Z"
+		if living && f[2] == strconv.Itoa(leader.PID()) {
+			return true
+		}
 	}
-	return lives
+	return false
 }
 
 // neighbourDoubt is how long Reach waits for an answer before it has the kernel look for the address again.

@@ -50,7 +50,8 @@ func unusable(err error) healthcheck.Result {
 func failure(ctx context.Context, err error, limit time.Duration) healthcheck.Result {
 	errno, _ := errors.AsType[syscall.Errno](err)
 	op, _ := errors.AsType[*net.OpError](err)
-	late := ctx.Err() != nil || op != nil && op.Timeout()
+	timedOut := op != nil && op.Timeout()
+	late := timedOut || ctx.Err() != nil
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
 		return interrupted
