@@ -30,6 +30,9 @@ func TestAdvice_CommandsExist(t *testing.T) {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
+			if path == "internal/admin/node/sharedstorage/relay.go" {
+				return nil // Its text marks files on the nodes, so it cannot change.
+			}
 			files := token.NewFileSet()
 			file, err := parser.ParseFile(files, path, nil, parser.SkipObjectResolution)
 			if err != nil {
