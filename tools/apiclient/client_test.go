@@ -129,7 +129,7 @@ func TestGeneratedClient(t *testing.T) {
 	db := `<service name="db"><script name="db" file="/etc/init.d/db"/></service></rm>`
 	for i, changes := range []bool{true, false} {
 		applied, err := c.ConfigApplyWithResponse(ctx, "c", nil,
-			OperateApplication{Xml: strings.Replace(file.Xml, "</rm>", db, 1), Base: new(file.Version + i)})
+			ConfigApplyJSONRequestBody{Xml: strings.Replace(file.Xml, "</rm>", db, 1), Base: new(file.Version + i)})
 		check(t, err)
 		if got := same(t, applied.JSON200, applied.Body); got.Changed != changes || got.Version != 2 {
 			t.Errorf("attempt %d: %s", i, applied.Body)
