@@ -15,7 +15,7 @@ export CGO_ENABLED ?= 0
 
 # A newcomer waits for these targets, and mostly for the compiler. They leave out debug information and, but for the
 # standard library, inlining. Each compiler has one thread, because many of them run at once. The targets share
-# Go's cache with each other (docs/adr/0135).
+# Go's cache with each other.
 demo test test-integration: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcflags=std=-dwarf=false -c=1'
 
 # The compiler needs a tenth less time if it collects its garbage less often. Its output is the same.
@@ -225,7 +225,7 @@ test-system: tools ## as root: the tests with real daemons, on this machine's ke
 		'list=$$(tools/select-tests concurrent) && make test-race RACE_TAGS=integration PACKAGES="$$list"' \
 		'$(GATE) report -partial bin/test/*.json'
 
-# The second tier of CI (docs/adr/0137). Here the race detector sees all tests, and the report checks that each test that
+# The second tier of CI. Here the race detector sees all tests, and the report checks that each test that
 # one kernel skips has passed on the other.
 nightly: export LAB_SLACK ?= 4
 nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the API client, the packages, govulncheck

@@ -134,27 +134,18 @@ func TestADR_References(t *testing.T) {
 	}
 }
 
-// TestADR_Rules checks that the pages of rules cite each decision that still holds, and no other.
-func TestADR_Rules(t *testing.T) {
+// TestADR_OnlyDocumentsCite checks that no code, script or unit sends its reader to the archive of decisions.
+func TestADR_OnlyDocumentsCite(t *testing.T) {
 	atTop(t)
-	const index = "docs/adr/README.md"
-	citation, citedBy := regexp.MustCompile(`\(ADR\s[\d,\s]+\)`), map[int]string{}
-	for name, text := range readPages(t, "docs/rules/*.md") {
-		for _, n := range numbersIn(strings.Join(citation.FindAllString(text, -1), " ")) {
-			citedBy[n] = name
+	testskip.IfForeign(t, "reads all sources, and says the same of them on any machine")
+	eachLine(t, "*", func(place, line string) {
+		isDocument := strings.HasPrefix(place, "docs/") || strings.HasPrefix(place, "CHANGELOG.md")
+		mayCite := strings.Contains(line, "adr/") || strings.Contains(line, "ADR") // This is much faster.
+		if isDocument || !mayCite {
+			return
 		}
-	}
-	for _, row := range adrRow.FindAllStringSubmatch(readPages(t, index)[index], -1) {
-		n, status := numbersIn(row[1])[0], row[3]
-		if strings.HasPrefix(status, "superseded") || strings.HasPrefix(status, "folded") {
-			continue
+		if adrReference.MatchString(line) {
+			t.Errorf("%s cites a decision record: give the reason in place, or cite a page of docs/rules", place)
 		}
-		if citedBy[n] == "" {
-			t.Errorf("no page in docs/rules cites decision %d: add its rule there, or mark it as superseded", n)
-		}
-		delete(citedBy, n)
-	}
-	for n, name := range citedBy {
-		t.Errorf("%s cites decision %d, which %s does not list as valid", name, n, index)
-	}
+	})
 }

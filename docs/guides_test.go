@@ -46,6 +46,7 @@ var mayNameOldTools = map[string]string{
 	"docs/architecture.md": "it is for developers",
 	"docs/commands.md":     "it lists all applets",
 	"docs/faults.md":       "it records what the lab cases run",
+	"docs/glossary.md":     "it is for developers too",
 	"docs/mainframe.md":    "it belongs to the RHEL 6 part",
 	"docs/not-included.md": "it belongs to the RHEL 6 part",
 }

@@ -8,7 +8,7 @@
 #   with a busy checkpointer, a commit returns although no standby exists
 #   when the checkpointer has gone on, a commit waits
 #
-# So the agent postgres watches a commit of its own wait before it trusts a standby (docs/adr/0102).
+# So the agent postgres watches a commit of its own wait before it trusts a standby.
 # Run it as an ordinary user. It needs micromamba and procps.
 set -euo pipefail
 

@@ -121,7 +121,7 @@ adjust() { [ ! -d "$dir/shared" ] || (remote "$1" 'chzdev -q --enable generic-cc
 
 hardware() {
 	local minidisk device offset size
-	# Without maxcpus=2 and event_idx=off, the network of a guest once stopped for good (docs/adr/0047).
+	# Without maxcpus=2 and event_idx=off, the network of a guest once stopped for good.
 	# cache=unsafe loses nothing here: all guests share this computer's page cache.
 	hardware=(-machine s390-ccw-virtio -accel "tcg,thread=multi,tb-size=512" -cpu max -smp "1,maxcpus=2"
 		-append "console=ttysclp0 audit=0 lsm=capability cio_ignore=0.0.0153,0.0.0200 $(guest_options "$1")"
