@@ -30,7 +30,8 @@ func NoAnswer(err error) error {
 func Unknown(err error) bool {
 	// A server that takes no more connections on its socket is an answer.
 	var call *os.SyscallError
-	if errors.As(err, &call) && call.Syscall == "connect" && call.Err == error(syscall.EAGAIN) {
+	backlogFull := errors.As(err, &call) && call.Syscall == "connect" && call.Err == error(syscall.EAGAIN)
+	if backlogFull {
 		return errors.As(err, new(noAnswerError))
 	}
 	for _, s := range shortages {

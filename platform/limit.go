@@ -1,4 +1,5 @@
-// This file has the time limits that do not count a pause of this process (docs/adr/0155).
+// This file has the time limits that do not count a pause of this process. Otherwise a guest that the hypervisor
+// has paused would wake up to find all its limits expired, and take healthy programs for hung ones.
 
 package platform
 

@@ -94,22 +94,26 @@ const maxStack = 8
 
 func (n *Network) hasLink(index, depth int) bool {
 	l := n.Link(index)
-	if l == nil || !l.Carrier || depth == 0 {
+	hasCarrier := l != nil && l.Carrier
+	if !hasCarrier || depth == 0 {
 		return false
 	}
-	if l.Parent != 0 && l.Parent != index && l.Kind != "veth" {
+	stacked := l.Parent != 0 && l.Parent != index && l.Kind != "veth" // The parent of a veth is its peer.
+	if stacked {
 		if p := n.Link(l.Parent); p != nil && !n.hasLink(l.Parent, depth-1) {
 			return false
 		}
 	}
-	ports, alive := 0, false
+	ports := 0
 	for i := range n.Links {
 		if n.Links[i].Master == index {
 			ports++
-			alive = alive || n.Links[i].Up && n.hasLink(n.Links[i].Index, depth-1)
+			if n.Links[i].Up && n.hasLink(n.Links[i].Index, depth-1) {
+				return true
+			}
 		}
 	}
-	return ports == 0 || alive
+	return ports == 0
 }
 
 // Slave reports whether the interface is a port of a bond or team: addresses
@@ -119,7 +123,10 @@ func (n *Network) Slave(l *Link) bool {
 		return false
 	}
 	m := n.Link(l.Master)
-	return m != nil && (m.Kind == "bond" || m.Kind == "team")
+	if m == nil {
+		return false
+	}
+	return m.Kind == "bond" || m.Kind == "team"
 }
 
 // Checksum returns the internet checksum of RFC 1071.

@@ -2,7 +2,7 @@ package platform
 
 import "net/netip"
 
-// ServiceAddr is an address that moves between nodes, with all that decides its interface (docs/adr/0054).
+// ServiceAddr is an address that moves between nodes, with all that decides its interface.
 type ServiceAddr struct {
 	Addr netip.Addr
 	// Bits is its prefix length, or -1 if it states none.
@@ -46,14 +46,17 @@ func (a ServiceAddr) Candidates(n *Network) (out []CandidateLink) {
 			out = append(out, CandidateLink{l, max(bits, a.Bits)})
 		}
 	}
+	if len(out) > 0 {
+		return out
+	}
 	// Differs from rgmanager: an interface that is named needs no address of
 	// the network if the prefix length is stated.
 	for i := range n.Links {
-		if len(out) == 0 && n.Links[i].Name == a.Prefer && a.Bits >= 0 {
-			out = append(out, CandidateLink{&n.Links[i], a.Bits})
+		if n.Links[i].Name == a.Prefer && a.Bits >= 0 {
+			return []CandidateLink{{&n.Links[i], a.Bits}}
 		}
 	}
-	return out
+	return nil
 }
 
 // FitsPrefix reports whether the address may go into a network with that prefix length. A host prefix, /32 or /128,

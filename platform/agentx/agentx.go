@@ -212,10 +212,15 @@ func (r searchRange) next(all []Variable) Variable {
 	if ok && !r.include {
 		i++
 	}
-	if i == len(all) || len(r.end) > 0 && slices.Compare(all[i].Name, r.end) >= 0 {
+	if i == len(all) || r.endsBefore(all[i].Name) {
 		return Variable{r.start, endOfMibView}
 	}
 	return all[i]
+}
+
+// endsBefore reports whether a name lies beyond the end of the range.
+func (r searchRange) endsBefore(name OID) bool {
+	return len(r.end) > 0 && slices.Compare(name, r.end) >= 0
 }
 
 // bulk answers the first ranges once, and follows the others for some repetitions (RFC 2741, 7.2.3.3).
@@ -224,12 +229,16 @@ func bulk(all []Variable, asked []searchRange, once, repetitions int) (found []V
 	for _, r := range asked[:once] {
 		found = append(found, r.next(all))
 	}
-	for more := true; more && repetitions > 0 && len(found) < maxBulk; repetitions-- {
-		more = false
+	for ; repetitions > 0 && len(found) < maxBulk; repetitions-- {
+		more := false
 		for i := once; i < len(asked); i++ {
 			v := asked[i].next(all)
-			found, more = append(found, v), more || v.Value != Value(endOfMibView)
+			found = append(found, v)
+			more = more || v.Value != Value(endOfMibView)
 			asked[i].start, asked[i].include = v.Name, false
+		}
+		if !more {
+			break
 		}
 	}
 	return found

@@ -22,8 +22,11 @@ func init() {
 // Hide overwrites a secret at the end of each argument of this process, on Linux. That only shortens the time for
 // which others can see it, and a parent such as sudo still shows it.
 func Hide(secret string) {
+	if runtime.GOOS != "linux" {
+		return
+	}
 	for i, arg := range shown {
-		if runtime.GOOS == "linux" && i > 0 && strings.HasSuffix(arg, secret) {
+		if i > 0 && strings.HasSuffix(arg, secret) {
 			memory := unsafe.Slice(unsafe.StringData(arg), len(arg))
 			copy(memory[len(arg)-len(secret):], strings.Repeat("*", len(secret)))
 		}

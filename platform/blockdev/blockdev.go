@@ -40,6 +40,9 @@ type Options struct {
 	File int
 }
 
+// allowsAsFile reports whether a file may stand in for a block device.
+func (o Options) allowsAsFile(st os.FileInfo) bool { return o.File != 0 && st.Mode().IsRegular() }
+
 // Device is an open block device. Safe for concurrent use; calls take turns.
 type Device struct {
 	path   string
@@ -59,7 +62,7 @@ func Open(path string, o Options) (*Device, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, errors.Unwrap(err))
 	}
-	if _, block := number(st); !block && (o.File == 0 || !st.Mode().IsRegular()) {
+	if _, block := number(st); !block && !o.allowsAsFile(st) {
 		return nil, fmt.Errorf("open %s: %w", path, ErrNotBlock)
 	}
 	flags := unix.O_RDONLY
@@ -90,8 +93,8 @@ func (d *Device) measure(o Options) error {
 	if err != nil {
 		return err
 	}
-	if st.Mode()&os.ModeDevice == 0 || st.Mode()&os.ModeCharDevice != 0 {
-		if o.File == 0 || !st.Mode().IsRegular() {
+	if !isBlockDevice(st) {
+		if !o.allowsAsFile(st) {
 			return ErrNotBlock
 		}
 		d.sector, d.size = o.File, st.Size()
@@ -104,8 +107,10 @@ func (d *Device) measure(o Options) error {
 		return fmt.Errorf("get its sector size: %w", err)
 	}
 	d.sector = int(sector)
-	// Opening it for writing may succeed anyway.
-	if ro, err := unix.IoctlGetUint32(int(d.f.Fd()), unix.BLKROGET); o.Write && err == nil && ro != 0 {
+	// Opening a read-only device for writing may succeed.
+	ro, err := unix.IoctlGetUint32(int(d.f.Fd()), unix.BLKROGET)
+	readOnly := err == nil && ro != 0
+	if o.Write && readOnly {
 		return ErrReadOnly
 	}
 	if d.size, err = d.f.Seek(0, io.SeekEnd); err != nil {
@@ -170,7 +175,8 @@ func (d *Device) transfer(call func(int, []byte, int64) (int, error), buf []byte
 
 // io calls f with an aligned buffer.
 func (d *Device) io(n int, offset int64, f func([]byte) error) error {
-	if offset < 0 || offset%int64(d.sector) != 0 || n%d.sector != 0 {
+	wholeSectors := offset%int64(d.sector) == 0 && n%d.sector == 0
+	if offset < 0 || !wholeSectors {
 		return ErrAlign
 	}
 	d.mu.Lock()

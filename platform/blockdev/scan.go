@@ -34,10 +34,14 @@ func NumberOf(path string) (Number, error) {
 
 func number(st os.FileInfo) (Number, bool) {
 	sys, is := st.Sys().(*syscall.Stat_t)
-	if !is || st.Mode()&os.ModeDevice == 0 || st.Mode()&os.ModeCharDevice != 0 {
+	if !is || !isBlockDevice(st) {
 		return Number{}, false
 	}
 	return Number{unix.Major(uint64(sys.Rdev)), unix.Minor(uint64(sys.Rdev))}, true
+}
+
+func isBlockDevice(st os.FileInfo) bool {
+	return st.Mode()&os.ModeDevice != 0 && st.Mode()&os.ModeCharDevice == 0
 }
 
 // RAID is a device's role in md(4).
@@ -173,7 +177,8 @@ func (s *scanner) md() {
 	}
 	for line := range strings.Lines(string(text)) {
 		f := strings.Fields(line)
-		if len(f) < 4 || f[1] != ":" || f[2] != "active" {
+		activeArray := len(f) >= 4 && f[1] == ":" && f[2] == "active"
+		if !activeArray {
 			continue
 		}
 		s.mark(f[0], Array)
@@ -211,5 +216,6 @@ func parseNumber(text string) (Number, bool) {
 	major, minor, ok := strings.Cut(text, ":")
 	a, err1 := strconv.ParseUint(major, 10, 32)
 	b, err2 := strconv.ParseUint(minor, 10, 32)
-	return Number{uint32(a), uint32(b)}, ok && err1 == nil && err2 == nil
+	valid := ok && err1 == nil && err2 == nil
+	return Number{uint32(a), uint32(b)}, valid
 }

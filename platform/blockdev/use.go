@@ -127,9 +127,6 @@ func signature(d *Device) (string, error) {
 		}
 		return b[min(at-from, int64(len(b))):], nil
 	}
-	isMD := func(b []byte) bool {
-		return len(b) >= 4 && (binary.LittleEndian.Uint32(b) == mdMagic || binary.BigEndian.Uint32(b) == mdMagic)
-	}
 	b, err := read(0, head)
 	if err != nil {
 		return "", err
@@ -139,7 +136,7 @@ func signature(d *Device) (string, error) {
 			return "an LVM physical volume", nil
 		}
 	}
-	if isMD(b) || len(b) > 4096 && isMD(b[4096:]) { // superblocks 1.1 and 1.2
+	if hasMDMagic(b, 0) || hasMDMagic(b, 4096) { // superblocks 1.1 and 1.2
 		return "a member of a RAID array", nil
 	}
 	// Superblock 1.0 is 8 KiB before the end at a multiple of 4 KiB, 0.90 in
@@ -152,9 +149,17 @@ func signature(d *Device) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if isMD(b) {
+		if hasMDMagic(b, 0) {
 			return "a member of a RAID array", nil
 		}
 	}
 	return "", nil
+}
+
+// hasMDMagic reports whether an md superblock of either byte order starts at an offset of b.
+func hasMDMagic(b []byte, at int) bool {
+	if len(b) < at+4 {
+		return false
+	}
+	return binary.LittleEndian.Uint32(b[at:]) == mdMagic || binary.BigEndian.Uint32(b[at:]) == mdMagic
 }

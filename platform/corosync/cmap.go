@@ -67,7 +67,9 @@ func Text(s string) Value { return Value{String, []byte(s)} }
 // other types give false.
 func (v Value) Uint() (uint64, bool) {
 	size, n := len(v.Bytes), uint64(0)
-	if v.Type < Int8 || v.Type > Uint64 || size != 1<<((v.Type-Int8)/2) {
+	isInteger := v.Type >= Int8 && v.Type <= Uint64
+	// The integer types come in pairs of 1, 2, 4 and 8 bytes.
+	if !isInteger || size != 1<<((v.Type-Int8)/2) {
 		return 0, false
 	}
 	switch size {

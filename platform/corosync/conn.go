@@ -219,8 +219,8 @@ func (c *Conn) connect(ctx context.Context, addr string) (err error) {
 	if err != nil {
 		return fmt.Errorf("ask who listens: %w", err)
 	}
-	// Whoever is first may bind an abstract name. A stranger could make root
-	// open files of his choice for writing.
+	// Any user can be the first to bind an abstract name, and could then make root
+	// open arbitrary files for writing.
 	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {
 		return fmt.Errorf("the listener is process %d of user %d: %w", cred.Pid, cred.Uid, ErrNotDaemon)
 	}
@@ -320,7 +320,9 @@ func decodeHandshake(b []byte) (handshake, error) {
 	if h.maxMsg < requestHeader || h.maxMsg > maxRingWords*4 {
 		return h, fmt.Errorf("message size %d: %w", h.maxMsg, ErrProtocol)
 	}
-	if h.request == "" || h.response == "" || h.shm && h.event == "" {
+	lacksEventRing := h.shm && h.event == ""
+	lacksChannel := h.request == "" || h.response == "" || lacksEventRing
+	if lacksChannel {
 		return h, fmt.Errorf("handshake without channel names: %w", ErrProtocol)
 	}
 	return h, nil
@@ -399,7 +401,7 @@ func (c *Conn) daemonExited() bool {
 	}
 	for i := range 3 {
 		if i > 0 {
-			time.Sleep(10 * time.Millisecond) // below the seam types, and not a decision
+			time.Sleep(10 * time.Millisecond) // This waits for the kernel, so no simulated clock applies.
 		}
 		if errors.Is(syscall.Kill(c.pid, 0), syscall.ESRCH) {
 			return true
@@ -530,7 +532,7 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 }
 
 // lazyLimit is the limit of a call, which starts when the call first has to wait. Most calls are answered before that.
-// A timer of Go would wake the process later, even though it was stopped (docs/adr/0204).
+// A timer of Go would wake the process later, even though it was stopped.
 type lazyLimit struct {
 	ctx    context.Context
 	limit  time.Duration
@@ -555,8 +557,9 @@ func (l *lazyLimit) release() {
 // if that can no longer be used.
 func (c *Conn) outcome(ctx context.Context, err error) error {
 	var code Error
+	canceledWhileRetrying := errors.Is(err, ErrTryAgain) && errors.Is(ctx.Err(), context.Canceled)
 	switch {
-	case errors.Is(err, ErrTryAgain) && c.Err() == nil && errors.Is(ctx.Err(), context.Canceled):
+	case canceledWhileRetrying && c.Err() == nil:
 		return ctx.Err()
 	case err == nil, errors.As(err, &code) && c.Err() == nil, errors.Is(err, ErrTooBig):
 		return err
@@ -622,7 +625,8 @@ func (c *Conn) round(
 		return ErrTryAgain
 	}
 	if flow == flowNoMulticast {
-		if c.service == "cpg" && (id == cpgMulticast || id == cpgPartial) {
+		multicast := id == cpgMulticast || id == cpgPartial
+		if c.service == "cpg" && multicast {
 			return ErrTryAgain
 		}
 		// It would take the request, and look at it again and again until it can
@@ -653,7 +657,8 @@ func (c *Conn) round(
 // await waits for an answer and remembers if the caller has stopped waiting for it.
 func (c *Conn) await(answer func() error) error {
 	err := answer()
-	c.answerPending = !c.dead.Load() && (errors.Is(err, ErrTimeout) || errors.Is(err, errCallTimedOut))
+	gaveUp := errors.Is(err, ErrTimeout) || errors.Is(err, errCallTimedOut)
+	c.answerPending = gaveUp && !c.dead.Load()
 	if c.answerPending {
 		return errCallTimedOut
 	}

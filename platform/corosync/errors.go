@@ -107,7 +107,8 @@ func (e Error) Error() string {
 		ErrTooManyGroups: "too many groups",
 		ErrSecurity:      "security error",
 	}
-	if e >= 0 && int(e) < len(texts) && texts[e] != "" {
+	inTable := e >= 0 && int(e) < len(texts)
+	if inTable && texts[e] != "" {
 		return "corosync: " + texts[e]
 	}
 	return fmt.Sprintf("corosync: error %d", int32(e))

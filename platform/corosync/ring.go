@@ -72,7 +72,8 @@ func newRing(hdr, data []byte) (ring, error) {
 		return ring{}, fmt.Errorf("ring at an odd address: %w", ErrProtocol)
 	}
 	words := binary.NativeEndian.Uint32(hdr[offWords:])
-	if words < 4 || words > maxRingWords || uint64(len(data)) < uint64(words)*4 {
+	plausible := words >= 4 && words <= maxRingWords
+	if !plausible || uint64(len(data)) < uint64(words)*4 {
 		return ring{}, fmt.Errorf("ring of %d words in %d bytes: %w", words, len(data), ErrProtocol)
 	}
 	return ring{hdr, data, words}, nil

@@ -92,7 +92,8 @@ func mapFile(name string, size int64) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open ring: %w", err)
 	}
-	if !st.Mode().IsRegular() || st.Size() < size || size <= 0 {
+	mappable := st.Mode().IsRegular() && size > 0 && st.Size() >= size
+	if !mappable {
 		return nil, fmt.Errorf("ring %s of %d bytes, want %d: %w", name, st.Size(), size, ErrProtocol)
 	}
 	b, err := unix.Mmap(int(f.Fd()), 0, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -116,7 +117,7 @@ func (s *rings) unmap() {
 var oneByte = []byte{0}
 
 // transfer reads or writes a socket that never blocks. The call is raw, because one that Go's runtime knows of wakes
-// its monitor (docs/adr/0017).
+// its monitor thread, which costs far more than the call.
 func transfer(call, fd uintptr, b []byte) (int, error) {
 	for {
 		n, _, errno := unix.RawSyscall(call, fd, uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
@@ -206,7 +207,8 @@ func (s *rings) run(put func([]byte) error) error {
 
 // ended is why the socket of a connection gives no more.
 func ended(err error) error {
-	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF) {
+	hungUp := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
+	if hungUp {
 		return ErrLost
 	}
 	return lost(err)

@@ -138,7 +138,8 @@ func (c *VoteQuorum) PollDevice(ctx context.Context, name string, cast bool, rin
 func (c *VoteQuorum) device(
 	ctx context.Context, id int32, name string, size int, what string, fill func(request),
 ) error {
-	if name == "" || len(name) >= voteNameSize || strings.IndexByte(name, 0) >= 0 {
+	fitsCString := len(name) < voteNameSize && strings.IndexByte(name, 0) < 0
+	if name == "" || !fitsCString {
 		return fmt.Errorf("quorum device name of %d bytes: %w", len(name), ErrTooBig)
 	}
 	req := newRequest(id, size, 0)

@@ -65,7 +65,8 @@ type reply struct {
 }
 
 func (r *reply) bytes(off, n int) []byte {
-	if off < 0 || n < 0 || off > len(r.b) || n > len(r.b)-off {
+	outside := off < 0 || n < 0 || off > len(r.b) || n > len(r.b)-off
+	if outside {
 		r.short = true
 		return nil
 	}

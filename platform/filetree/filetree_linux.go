@@ -57,9 +57,12 @@ func (t Tree) walk(ctx context.Context, visit func(name string, info fs.FileInfo
 		return err
 	}
 	for _, name := range names {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
 		info, err := os.Lstat(t.Dir + "/" + name)
 		if err == nil {
-			err = cmp.Or(ctx.Err(), visit(name, info))
+			err = visit(name, info)
 		}
 		if err == nil && info.IsDir() {
 			err = Tree{Dir: t.Dir + "/" + name}.walk(ctx, func(below string, info fs.FileInfo) error {

@@ -86,11 +86,12 @@ func (c *Conn) Bans(t Traffic) bool {
 // interfaces and sources of the zones. It does not see direct rules, forwarded ports, or what a policy refuses.
 func (c *Conn) Admits(scope Scope, t Traffic) (zone string, access Access) {
 	zone = c.ZoneOf(t)
-	access = c.judge(scope, c.settings(scope, "Zone", zone), t)
+	access = c.accessThrough(scope, c.settings(scope, "Zone", zone), t)
 	for name, p := range c.policies {
 		enters := slices.Contains(p["ingress_zones"], zone) || slices.Contains(p["ingress_zones"], "ANY")
-		if access < Open && enters && slices.Contains(p["egress_zones"], "HOST") {
-			access = max(access, c.judge(scope, c.settings(scope, "Policy", name), t))
+		applies := enters && slices.Contains(p["egress_zones"], "HOST")
+		if access < Open && applies {
+			access = max(access, c.accessThrough(scope, c.settings(scope, "Policy", name), t))
 		}
 	}
 	for name := range c.zones {
@@ -99,14 +100,14 @@ func (c *Conn) Admits(scope Scope, t Traffic) (zone string, access Access) {
 		}
 		// That a few machines are trusted with everything says nothing about the clients of a port.
 		if s := c.settings(scope, "Zone", name); s.target != "ACCEPT" || t.From.IsSingleIP() {
-			access = min(Limited, c.judge(scope, s, t))
+			access = min(Limited, c.accessThrough(scope, s, t))
 		}
 	}
 	return zone, access
 }
 
-// judge applies one zone or policy. A rule that refuses only some senders leaves a port open.
-func (c *Conn) judge(scope Scope, s *settings, t Traffic) (access Access) {
+// accessThrough applies one zone or policy. A rule that refuses only some senders leaves a port open.
+func (c *Conn) accessThrough(scope Scope, s *settings, t Traffic) (access Access) {
 	listed := c.lists(scope, s.ports, s.services, t.Port)
 	for _, r := range s.rules {
 		if listed && r.priority > 0 {
@@ -136,7 +137,8 @@ func (c *Conn) lists(scope Scope, ports, services []string, port string) bool {
 		from, to, _ := strings.Cut(numbers, "-")
 		first, _ := strconv.Atoi(from)
 		last, _ := strconv.Atoi(cmp.Or(to, from))
-		return entry == protocol || sameProtocol && first <= n && n <= last
+		inRange := sameProtocol && first <= n && n <= last
+		return entry == protocol || inRange
 	}
 	return slices.ContainsFunc(ports, covers) || slices.ContainsFunc(services, func(name string) bool {
 		return slices.ContainsFunc(c.settings(scope, "Service", name).ports, covers)
@@ -157,7 +159,8 @@ func parseRules(texts []string) (rules []richRule) {
 		r, element := richRule{text: text, values: map[string]string{}}, ""
 		for _, m := range word.FindAllStringSubmatch(text, -1) {
 			if m[2] == "" && m[1] != "NOT" {
-				element, r.values[m[1]] = m[1], ""
+				element = m[1]
+				r.values[element] = ""
 			} else {
 				r.values[element+" "+m[1]] = m[3]
 			}
@@ -198,11 +201,11 @@ func (r richRule) matchingAddress(element string, network netip.Prefix) share {
 }
 
 func (c *Conn) matchingRule(scope Scope, r richRule, t Traffic) share {
+	namesPorts := r.has("port") || r.has("protocol") || r.has("service")
 	switch {
 	case r.has("rule family") && r.values["rule family"] != family(t.To), r.has("icmp-type"), r.has("source-port"):
 		return none
-	case (r.has("port") || r.has("protocol") || r.has("service")) &&
-		!c.lists(scope, []string{r.port()}, strings.Fields(r.values["service name"]), t.Port):
+	case namesPorts && !c.lists(scope, []string{r.port()}, strings.Fields(r.values["service name"]), t.Port):
 		return none
 	}
 	return min(r.matchingAddress("source", t.From),

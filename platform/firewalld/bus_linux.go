@@ -30,11 +30,9 @@ func Connect(ctx context.Context) (*Conn, error) {
 		defer cancel()
 		call := bus.Object(busName, dbus.ObjectPath(at)).
 			CallWithContext(ctx, busName+"."+method, dbus.FlagNoAutoStart, args...)
-		var e dbus.Error
 		err := call.Err
 		switch {
-		case errors.As(err, &e) && (e.Name == "org.freedesktop.DBus.Error.ServiceUnknown" ||
-			e.Name == "org.freedesktop.DBus.Error.NameHasNoOwner"):
+		case isAbsent(err):
 			return ErrNotRunning
 		case errors.Is(err, context.DeadlineExceeded):
 			return errors.New("firewalld did not answer in time")
@@ -46,4 +44,14 @@ func Connect(ctx context.Context) (*Conn, error) {
 		}
 		return nil
 	})
+}
+
+// isAbsent reports whether the bus has answered that nobody has firewalld's name.
+func isAbsent(err error) bool {
+	var e dbus.Error
+	if !errors.As(err, &e) {
+		return false
+	}
+	return e.Name == "org.freedesktop.DBus.Error.ServiceUnknown" ||
+		e.Name == "org.freedesktop.DBus.Error.NameHasNoOwner"
 }

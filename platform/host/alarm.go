@@ -4,10 +4,10 @@
 // context switch. Go's own timers wake two threads each: the one that runs the
 // timer, and the runtime's monitor (sysmon), which sleeps until the next timer,
 // too, looks around several times, and sleeps again. For a daemon at rest that
-// looks at its watch some times a second, this is most of what it costs. A
+// checks the time several times a second, this is most of what it costs. A
 // timerfd_create(2) wakes the network poller alone.
 //
-// The limits of deeds, which are hardly ever reached, stay with package time.
+// The limits of operations, which are hardly ever reached, stay with package time.
 
 package host
 

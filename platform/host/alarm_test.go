@@ -91,7 +91,7 @@ func TestRepeat_EndsWithContext(t *testing.T) {
 }
 
 // BenchmarkWake reports the processor time of one wake-up of an idle process, by
-// an Alarm and by a timer of package time: the figures of docs/adr/0017.
+// an Alarm and by a timer of package time.
 func BenchmarkWake(b *testing.B) {
 	const pause = 20 * time.Millisecond // long enough for the runtime to fall asleep
 	a, err := NewAlarm()

@@ -35,7 +35,8 @@ func NewRunFS(root, run string) platform.FS {
 // belowRun returns the rest of a name that begins with /run or /var/run.
 func belowRun(name string) (rest string, ok bool) {
 	rest, ok = strings.CutPrefix(strings.TrimPrefix(filepath.Clean("/"+name), "/var"), "/run")
-	return rest, ok && (rest == "" || rest[0] == '/')
+	wholeElement := rest == "" || rest[0] == '/'
+	return rest, ok && wholeElement
 }
 
 // create calls a function that makes a file. If that is in /run and finds no room, it gets some from the reserve.

@@ -17,7 +17,7 @@ const RootVariable = "HAOBOX_ROOT"
 // RunVariable relocates /run (and /var/run), which it takes out of the root.
 const RunVariable = "HAOBOX_RUN"
 
-// Settle makes this process independent of its caller (docs/adr/0208). Call it first.
+// Settle makes this process independent of its caller's umask and PATH. Call it first.
 func Settle() {
 	proc.SetUmask()
 	if os.Getenv(RootVariable) == "" { // The machine's programs are not those of a relocated node.

@@ -75,7 +75,8 @@ func Names(ctx context.Context, a netip.Addr) []string {
 func Addresses(ctx context.Context, runner platform.Runner, name string) ([]netip.Addr, error) {
 	_, notLiteral := netip.ParseAddr(name)
 	info, err := os.Stat("/etc/hosts")
-	if notLiteral != nil && err == nil && time.Since(info.ModTime()).Abs() <= hostsCacheAge {
+	hostsJustChanged := err == nil && time.Since(info.ModTime()).Abs() <= hostsCacheAge
+	if notLiteral != nil && hostsJustChanged {
 		all, _ := getent(ctx, runner, name) // Without an answer, Go's has to do.
 		if all != nil {
 			return all, nil
@@ -88,7 +89,10 @@ func Addresses(ctx context.Context, runner platform.Runner, name string) ([]neti
 		return all, platform.NoAnswer(err)
 	}
 	all, ran := getent(ctx, runner, name)
-	if unknown := (*net.DNSError)(nil); ran && len(all) == 0 && !(errors.As(err, &unknown) && unknown.IsNotFound) {
+	var dnsErr *net.DNSError
+	noSuchHost := errors.As(err, &dnsErr) && dnsErr.IsNotFound
+	foundNothing := ran && len(all) == 0
+	if foundNothing && !noSuchHost {
 		return nil, platform.NoAnswer(err)
 	}
 	return all, nil

@@ -131,7 +131,8 @@ func (t *Table) Find(v platform.VirtualServer) (*platform.VirtualServer, error) 
 	}
 	want := service(v)
 	for _, s := range all {
-		if s.Address.Equal(want.Address) && s.Port == want.Port && s.Protocol == want.Protocol {
+		sameServer := s.Address.Equal(want.Address) && s.Port == want.Port && s.Protocol == want.Protocol
+		if sameServer {
 			v.Scheduler, v.Persistence = s.SchedName, 0
 			if s.Flags&flagPersistent != 0 {
 				v.Persistence = s.Timeout

@@ -68,7 +68,8 @@ func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 			return conn, nil
 		}
 		err = fmt.Errorf("connect to %s over IUCV: %w", addrOf(&to), err)
-		if ctx.Err() != nil || !isTransient(err) || attempt == len(retryDelays) {
+		mayRetry := isTransient(err) && attempt < len(retryDelays)
+		if ctx.Err() != nil || !mayRetry {
 			return nil, err
 		}
 		if end, ok := ctx.Deadline(); ok && time.Until(end) <= retryDelays[attempt] {

@@ -69,11 +69,12 @@ func (h *hub) deviceList() (out []Device) {
 // broadcastDevices tells all clients of a change; h.mu is held.
 func (h *hub) broadcastDevices() { h.toAll(frameHeader{Kind: kindDevices, Devices: h.deviceList()}) }
 
-// adopt takes over a device that a client knows of an earlier hub: as alive as
-// it was, in the ring of then. h.mu is held.
+// adopt takes over a device that a client knows from an earlier hub. It keeps its
+// state, and the ring of its last poll. h.mu is held.
 func (h *hub) adopt(node uint32, known []Device) {
 	for _, d := range known {
-		if d.Node == node && d.Name != "" && d.LimitMS > 0 && h.device(node) == nil {
+		usable := d.Node == node && d.Name != "" && d.LimitMS > 0
+		if usable && h.device(node) == nil {
 			n := &hubDevice{Device: d}
 			h.devices = append(h.devices, n)
 			if n.Alive {
@@ -90,7 +91,8 @@ func (h *hub) expireUnlessPolled(d *hubDevice) {
 	time.AfterFunc(time.Duration(d.LimitMS)*time.Millisecond, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if d.polls == polls && slices.Contains(h.devices, d) && !h.closed {
+		registered := slices.Contains(h.devices, d) && !h.closed
+		if registered && d.polls == polls {
 			d.Alive, d.Cast = false, false
 			h.broadcastDevices()
 		}

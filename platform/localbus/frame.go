@@ -120,7 +120,8 @@ func readBytes(r io.Reader, n int) ([]byte, error) {
 	}
 	var buf bytes.Buffer
 	got, err := io.CopyN(&buf, r, int64(n))
-	if err == nil && got < int64(n) || errors.Is(err, io.EOF) {
+	short := err == nil && got < int64(n)
+	if short || errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return buf.Bytes(), err

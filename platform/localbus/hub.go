@@ -29,7 +29,7 @@ type hub struct {
 	groups  map[string][]Member
 	devices []*hubDevice
 	closed  bool
-	stopped chan struct{} // closed when over is set
+	stopped chan struct{} // closed when closed is set
 }
 
 // client is one process.
@@ -40,7 +40,7 @@ type client struct {
 	// members are its memberships.
 	members []membership
 	bye     bool
-	// observer only looks on.
+	// observer says that it only receives events, and does not make its node a member.
 	observer bool
 	// heardAt is when its last frame came.
 	heardAt time.Time
@@ -121,7 +121,7 @@ func (h *hub) ping() {
 		}
 		h.mu.Lock()
 		now := time.Now()
-		// After a pause of its own it is the hub that has not listened.
+		// After a pause of the hub, the clients only seem silent.
 		paused := now.Sub(last) > h.token/2
 		last = now
 		if !h.closed {
@@ -141,19 +141,20 @@ func (h *hub) ping() {
 	}
 }
 
-// silentClients are the clients that were not heard for a token. The processes of a node
-// that is stopped were last heard one after the other: they are waited for, so
-// that the node fails and not first one of its processes. One that is stopped
-// alone is known by the others of its node going on without it. h.mu is held.
+// silentClients returns the clients that were not heard for a token. When a whole node is stopped, its processes fall
+// silent at slightly different times. Each then waits for the others, so that the node fails as a whole. A process
+// that is stopped alone does not wait, because the others of its node are still heard. h.mu is held.
 func (h *hub) silentClients(now time.Time) (out []*client) {
 	for _, c := range h.clients {
 		if now.Sub(c.heardAt) <= h.token {
 			continue
 		}
-		if wait := slices.ContainsFunc(h.clients, func(o *client) bool {
-			return o.node.ID == c.node.ID && !o.observer && now.Sub(o.heardAt) <= h.token &&
-				o.heardAt.Sub(c.heardAt) <= h.token/2
-		}); !wait {
+		stoppedWithIt := func(o *client) bool {
+			sibling := o.node.ID == c.node.ID && !o.observer
+			aboutToExpire := now.Sub(o.heardAt) <= h.token && o.heardAt.Sub(c.heardAt) <= h.token/2
+			return sibling && aboutToExpire
+		}
+		if !slices.ContainsFunc(h.clients, stoppedWithIt) {
 			out = append(out, c)
 		}
 	}
@@ -194,7 +195,8 @@ func (h *hub) serve(conn net.Conn) {
 	r := bufio.NewReader(conn)
 	conn.SetReadDeadline(time.Now().Add(writeLimit))
 	hello, _, err := readFrame(r)
-	if err != nil || hello.Kind != kindHello || hello.Version != protocolVersion || hello.Node.ID == 0 {
+	validHello := hello.Kind == kindHello && hello.Version == protocolVersion && hello.Node.ID != 0
+	if err != nil || !validHello {
 		_ = writeFrame(conn,
 			frameHeader{Kind: kindAnswer, Error: fmt.Sprintf("expected a hello of version %d", protocolVersion)},
 			nil)
@@ -216,7 +218,7 @@ func (h *hub) serve(conn net.Conn) {
 		}
 	}
 	close(c.read)
-	// One that was dropped before is still to read why: its writer closes.
+	// A client that was dropped earlier has yet to read the reason, so its writer closes the connection.
 	h.remove(c)
 }
 
@@ -345,8 +347,9 @@ func (h *hub) handle(c *client, f frameHeader, body []byte) bool {
 	in := slices.Contains(c.members, m)
 	switch f.Kind {
 	case kindJoin:
-		if in || c.observer || f.Group == "" || f.From.Node != c.node.ID ||
-			slices.Contains(h.groups[f.Group], f.From) {
+		mayJoin := !c.observer && f.Group != "" && f.From.Node == c.node.ID
+		alreadyMember := in || slices.Contains(h.groups[f.Group], f.From)
+		if !mayJoin || alreadyMember {
 			return false
 		}
 		c.members = append(c.members, m)
@@ -430,8 +433,8 @@ func (c *client) put(h frameHeader, body []byte) {
 		return
 	}
 	if h.Kind == kindPing {
-		// Before what waits, but for the welcome: who reads slowly is alive, and
-		// must not answer late.
+		// A ping overtakes everything but the welcome. Otherwise a client that reads
+		// slowly would answer late, and count as stopped.
 		at := 0
 		if len(c.out) > 0 && c.out[0].h.Kind == kindWelcome {
 			at = 1

@@ -166,8 +166,8 @@ type Config struct {
 	Dir string
 	// Node is the node this process belongs to. ID 1 or more.
 	Node Node
-	// Observe only looks on: the process makes its node no member, joins no
-	// group, and never becomes the hub. Without a hub Open fails at once.
+	// Observe makes the process a passive observer. It does not make its node a member,
+	// joins no group, and never becomes the hub. Without a hub, Open fails at once.
 	Observe bool
 	// Takeover is how long to wait for a hub; 0 means DefaultTakeover.
 	Takeover time.Duration
@@ -281,7 +281,8 @@ func (b *Bus) follow(conn net.Conn, h frameHeader, newHub bool) {
 func (b *Bus) connect(ctx context.Context) (net.Conn, frameHeader, error) {
 	for {
 		conn, welcome, err := b.attempt(ctx)
-		if err == nil || errors.Is(err, ErrProtocol) || errors.Is(err, os.ErrPermission) || b.cfg.Observe {
+		final := errors.Is(err, ErrProtocol) || errors.Is(err, os.ErrPermission) || b.cfg.Observe
+		if err == nil || final {
 			return conn, welcome, err
 		}
 		b.tryBecomeHub()
@@ -738,5 +739,6 @@ func (b *Bus) end() {
 // same user, or root.
 func peerAllowed(c net.Conn) bool {
 	uid, known := transport.PeerUID(c)
-	return known && (uid == 0 || uid == os.Geteuid())
+	trusted := uid == 0 || uid == os.Geteuid()
+	return known && trusted
 }

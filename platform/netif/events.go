@@ -24,7 +24,7 @@ import (
 func (n *Net) readEvents() (found bool) {
 	for n.events != nil {
 		// Raw: it does not block, and a system call that Go's run time knows of
-		// wakes its monitor, which costs ten times as much as the look (docs/adr/0017).
+		// wakes its monitor, which costs ten times as much as the look.
 		size, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()),
 			uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
 		switch errno {
@@ -48,7 +48,8 @@ func (n *Net) readEvents() (found bool) {
 func (n *Net) Refresh(a netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.closed || a.Is4() || n.last == nil {
+	hasListing := !n.closed && n.last != nil
+	if a.Is4() || !hasListing {
 		return
 	}
 	for _, l := range n.last.Links { // An event about the interfaces ends the listing anyway.
@@ -92,14 +93,19 @@ func applyEvent(old *platform.Network, datagram []byte) *platform.Network {
 	at, addrs := slices.IndexFunc(old.Addrs, isSame), old.Addrs
 	// An IPv4 address can be there once for each peer, and a listing shows all of those as /32.
 	mayHavePeer := a.Prefix.IsSingleIP() && a.Prefix.Addr().Is4()
+	listed := at >= 0
+	if listed && mayHavePeer {
+		if added || slices.ContainsFunc(addrs[at+1:], isSame) {
+			return nil
+		}
+	}
 	switch {
-	case at >= 0 && mayHavePeer && (added || slices.ContainsFunc(addrs[at+1:], isSame)):
-		return nil
-	case at >= 0 && added && addrs[at] == a:
-		return old
-	case at >= 0 && added:
+	case listed && added:
+		if addrs[at] == a {
+			return old
+		}
 		addrs = slices.Concat(addrs[:at], []platform.LinkAddr{a}, addrs[at+1:])
-	case at >= 0:
+	case listed:
 		addrs = slices.Concat(addrs[:at], addrs[at+1:])
 	case added:
 		at = endOfGroup(addrs, a)
@@ -149,7 +155,7 @@ func decodeAddrEvent(m *syscall.NetlinkMessage) (a platform.LinkAddr, added, ok 
 	address, _ := netip.AddrFromSlice(remote) // Without one, the prefix is not valid.
 	p := netip.PrefixFrom(address, int(header.Prefixlen))
 	hasPeer := local != nil && !bytes.Equal(local, remote)
+	ok = err == nil && p.IsValid() && !address.Is4In6() && !hasPeer
 	// The header has the lowest eight flags, and so all that we need.
-	return linkAddr(int(header.Index), p, int(header.Flags)), m.Header.Type == unix.RTM_NEWADDR,
-		err == nil && p.IsValid() && !address.Is4In6() && !hasPeer
+	return linkAddr(int(header.Index), p, int(header.Flags)), m.Header.Type == unix.RTM_NEWADDR, ok
 }

@@ -52,8 +52,12 @@ func (a arp) encode() []byte {
 
 // decodeARP reads a packet; what follows the 28 bytes is padding.
 func decodeARP(b []byte) (arp, error) {
-	if len(b) < arpSize || binary.BigEndian.Uint16(b[0:]) != 1 || binary.BigEndian.Uint16(b[2:]) != 0x0800 ||
-		b[4] != hwSize || b[5] != 4 {
+	if len(b) < arpSize {
+		return arp{}, errNotARP
+	}
+	overEthernet := binary.BigEndian.Uint16(b[0:]) == 1 && b[4] == hwSize
+	forIPv4 := binary.BigEndian.Uint16(b[2:]) == 0x0800 && b[5] == 4
+	if !overEthernet || !forIPv4 {
 		return arp{}, errNotARP
 	}
 	a := arp{
@@ -136,7 +140,11 @@ func checksum(b []byte) uint16 {
 // decodeNDP reads a packet and checks what RFC 4861, section 7.1, demands. mdlayher/ndp v1.1.0 cannot do it: it
 // refuses a valid packet with a long option, and the address would seem free (findings/ndp-refuses-long-options.sh).
 func decodeNDP(b []byte) (ndp, error) {
-	if len(b) < ipv6Size+ndpSize || b[0]>>4 != 6 || b[6] != icmpv6 || b[7] != hopLimit {
+	if len(b) < ipv6Size+ndpSize {
+		return ndp{}, errNotNDP
+	}
+	isICMPv6 := b[0]>>4 == 6 && b[6] == icmpv6
+	if !isICMPv6 || b[7] != hopLimit {
 		return ndp{}, errNotNDP
 	}
 	size := int(binary.BigEndian.Uint16(b[4:]))
@@ -145,7 +153,10 @@ func decodeNDP(b []byte) (ndp, error) {
 	}
 	b = b[:ipv6Size+size]
 	m := b[ipv6Size:]
-	if m[0] != solicitation && m[0] != advertisement || m[1] != 0 || checksum(b) != 0 {
+	if m[0] != solicitation && m[0] != advertisement {
+		return ndp{}, errNotNDP
+	}
+	if m[1] != 0 || checksum(b) != 0 {
 		return ndp{}, errNotNDP
 	}
 	p := ndp{

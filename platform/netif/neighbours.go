@@ -97,7 +97,9 @@ func (n *Net) Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait 
 	}
 	answers := func(b []byte, from net.Addr) net.HardwareAddr {
 		if a.Is4() {
-			if p, err := decodeARP(b); err != nil || p.op != arpReply || !bytes.Equal(p.targetHW[:], l.HW) {
+			p, err := decodeARP(b)
+			repliesToUs := p.op == arpReply && bytes.Equal(p.targetHW[:], l.HW)
+			if err != nil || !repliesToUs {
 				return nil
 			}
 		} else if p, err := decodeNDP(b); err != nil || p.typ != advertisement {
@@ -195,8 +197,8 @@ func readQueued(c *packet.Conn, buf []byte, claims func([]byte, net.Addr) net.Ha
 	return who, err
 }
 
-// closeLater closes a packet socket behind the caller's back: the kernel lets
-// all processors pass by before it is gone, which takes some 10 ms.
+// closeLater closes a packet socket in the background. The kernel waits for all
+// processors before it frees one, which takes some 10 ms.
 func closeLater(c *packet.Conn) { go func() { _ = c.Close() }() }
 
 // claimant returns who claims the address in a packet, or nil.
@@ -204,14 +206,21 @@ func claimant(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.Hardware
 	var hw []byte
 	if a.Is4() {
 		p, err := decodeARP(b)
-		if err != nil ||
-			p.sender != a && !(p.sender == netip.IPv4Unspecified() && p.target == a && p.op == arpRequest) {
+		if err != nil {
+			return nil
+		}
+		probesForIt := p.sender == netip.IPv4Unspecified() && p.target == a && p.op == arpRequest
+		if p.sender != a && !probesForIt {
 			return nil
 		}
 		hw = p.senderHW[:]
 	} else {
 		p, err := decodeNDP(b)
-		if err != nil || p.target != a || p.typ == solicitation && p.src != netip.IPv6Unspecified() {
+		if err != nil || p.target != a {
+			return nil
+		}
+		// A solicitation with a source only looks for the owner. One without is the probe of a rival.
+		if p.typ == solicitation && p.src != netip.IPv6Unspecified() {
 			return nil
 		}
 		hw = p.hw

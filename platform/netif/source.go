@@ -49,8 +49,9 @@ func planSourceRoutes(all []netlink.Route, p netip.Prefix) (stale, missing []net
 		if p.Addr().Is6() {
 			r.Priority--
 		}
-		// To IPv6, the metric 0 means the default.
-		if leadsInto(&r, p) && !r.Src.Equal(src) && (p.Addr().Is4() || r.Priority > 0) {
+		canPrecede := p.Addr().Is4() || r.Priority > 0 // To IPv6, the metric 0 means the default.
+		needsSource := leadsInto(&r, p) && !r.Src.Equal(src)
+		if needsSource && canPrecede {
 			r.Src, r.Protocol = src, sourceProtocol
 			missing = append(missing, r)
 		}
@@ -62,7 +63,7 @@ func planSourceRoutes(all []netlink.Route, p netip.Prefix) (stale, missing []net
 		switch {
 		case !isSourceRoute(r):
 			shadowed[key] = true
-		case ofOtherNetwork || !shadowed[key] && slices.ContainsFunc(missing, r.Equal):
+		case ofOtherNetwork, !shadowed[key] && slices.ContainsFunc(missing, r.Equal):
 			missing = slices.DeleteFunc(missing, func(o netlink.Route) bool { return keyOf(&o) == key })
 		default:
 			stale = append(stale, r)

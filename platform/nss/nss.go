@@ -1,4 +1,4 @@
-// Package nss finds users and groups as the C library does (docs/adr/0208). A static program sees only the files, so
+// Package nss finds users and groups as the C library does. A static program sees only the files, so
 // this package asks getent(1) about everything else, as package host does for the names of hosts.
 //
 // A lookup has three results: the account, ErrNotFound, or an error for which platform.Unknown is true.
@@ -117,7 +117,10 @@ func find(ctx context.Context, env platform.Env, db Database, key string, keep K
 	}
 	local, from := search(all, key), sources(env.FS, db)
 	filesDecide := len(from) == 0 || !isDirectory(from[0])
-	if local != nil && (filesDecide || local.ID() == "0") {
+	if local != nil && filesDecide {
+		return local, true, nil
+	}
+	if local != nil && local.ID() == "0" { // root must never wait for a directory.
 		return local, true, nil
 	}
 	line, err := recall(ctx, env, question{db: db, key: key, sources: from}, keep, func() (string, error) {

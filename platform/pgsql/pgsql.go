@@ -91,8 +91,11 @@ func (c *Conn) QueryPrepared(ctx context.Context, statements ...string) ([][]str
 
 // Usable reports whether a session goes on after this result of Query.
 func Usable(err error) bool {
+	if err == nil {
+		return true
+	}
 	var refusal *Error
-	return err == nil || errors.As(err, &refusal) && !refusal.Fatal
+	return errors.As(err, &refusal) && !refusal.Fatal
 }
 
 func (c *Conn) exchange(ctx context.Context, request pgproto3.FrontendMessage) (rows [][]string, err error) {

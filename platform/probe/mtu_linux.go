@@ -29,7 +29,11 @@ func DroppedMTU(ctx context.Context, to netip.Addr) (mtu int) {
 	for range sizeRounds {
 		var err error
 		mtu, err = pathMTU(to) // A router may just have reported a smaller one.
-		if err != nil || answered(mtu) || !answered(0) {
+		if err != nil {
+			return 0
+		}
+		onlyLargeLost := !answered(mtu) && answered(0)
+		if !onlyLargeLost {
 			return 0
 		}
 	}

@@ -74,7 +74,8 @@ func (Client) Ask(ctx context.Context, network, address, question string) ([]byt
 // status reads "HTTP/1.1 200 OK".
 func status(line string) (int, error) {
 	f := strings.Fields(line)
-	if len(f) < 2 || !strings.HasPrefix(f[0], "HTTP/") || len(f[1]) != 3 {
+	isStatusLine := len(f) >= 2 && strings.HasPrefix(f[0], "HTTP/") && len(f[1]) == 3
+	if !isStatusLine {
 		return 0, fmt.Errorf("%w: %.40q", ErrNotHTTP, line)
 	}
 	n, err := strconv.ParseUint(f[1], 10, 16)

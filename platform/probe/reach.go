@@ -115,7 +115,8 @@ func ask(conn *net.IPConn, request []byte, answer byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if n >= 8 && buf[0] == answer && bytes.Equal(buf[4:8], request[4:8]) {
+		answersRequest := n >= 8 && buf[0] == answer && bytes.Equal(buf[4:8], request[4:8])
+		if answersRequest {
 			return buf[:n], nil
 		}
 	}

@@ -19,7 +19,8 @@ const keepID = ^uintptr(0)
 // is not root just calls f.
 func As(user platform.Rights, f func() error) error {
 	// Inside another call, the thread has that user's rights already, and must keep them afterwards.
-	if os.Getuid() != 0 || os.Geteuid() != 0 || user.UID == 0 {
+	isRoot := os.Getuid() == 0 && os.Geteuid() == 0
+	if !isRoot || user.UID == 0 {
 		return f()
 	}
 	// The kernel keeps rights for each thread. Go's own functions would change those of all threads.
@@ -37,7 +38,9 @@ func As(user platform.Rights, f func() error) error {
 	}
 	own := unix.Getegid()
 	defer func() {
-		if set(unix.SYS_SETRESUID, 0) != nil || set(unix.SYS_SETRESGID, own) != nil || unix.Setgroups(groups) != nil {
+		restored := set(unix.SYS_SETRESUID, 0) == nil && set(unix.SYS_SETRESGID, own) == nil &&
+			unix.Setgroups(groups) == nil
+		if !restored {
 			runtime.LockOSThread() // once more, so that no other goroutine ever gets this thread
 		}
 	}()

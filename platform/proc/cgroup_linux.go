@@ -25,8 +25,8 @@ const (
 	// cgroupPrefix begins the name of a group; the number of the process that
 	// made it follows.
 	cgroupPrefix = "run."
-	// nameTries bounds the search for a name that is free, and oldGroup is when
-	// an empty group is nobody's who is about to use it.
+	// nameTries bounds the search for a name that is free, and oldGroup is the age
+	// from which nobody can still be about to use an empty group.
 	nameTries = 64
 	oldGroup  = time.Hour
 	// emptyRounds bounds how often the processes of a group are moved out of
@@ -34,7 +34,7 @@ const (
 	// meanwhile.
 	emptyRounds = 16
 	// killedWait is how long the killed processes of a group get to disappear,
-	// and killedPause how often is looked.
+	// and killedPause is the time between two checks.
 	killedWait  = 500 * time.Millisecond
 	killedPause = time.Millisecond
 )
@@ -111,8 +111,10 @@ func sweep(parent string) {
 	for _, dir := range old {
 		pid, _, _ := strings.Cut(strings.TrimPrefix(filepath.Base(dir), cgroupPrefix), ".")
 		_, err := os.Stat("/proc/" + pid)
-		info, age := os.Stat(dir)
-		if errors.Is(err, os.ErrNotExist) || age == nil && time.Since(info.ModTime()) > oldGroup {
+		ownerGone := errors.Is(err, os.ErrNotExist)
+		info, err := os.Stat(dir)
+		abandoned := err == nil && time.Since(info.ModTime()) > oldGroup
+		if ownerGone || abandoned {
 			_ = syscall.Rmdir(dir)
 		}
 	}
@@ -181,7 +183,8 @@ func (g *cgroup) release(killed bool) {
 		if err != nil {
 			return
 		}
-		if len(pids) > 0 && g.leftoverDir != g.parent && os.Mkdir(g.leftoverDir, 0o755) != nil {
+		needsOwnGroup := len(pids) > 0 && g.leftoverDir != g.parent
+		if needsOwnGroup && os.Mkdir(g.leftoverDir, 0o755) != nil {
 			if _, err := os.Stat(g.leftoverDir); err != nil {
 				g.leftoverDir = g.parent
 			}

@@ -48,8 +48,8 @@ func Detach(args []string) (code int, err error) {
 
 // Detached reports whether this process was started by Detach. ready, which is
 // never nil, lets Detach return and takes standard input, output and error away,
-// and the files that are copies of them: who waits for the end of the starter's
-// output would wait for the daemon's.
+// and the files that are copies of them. Otherwise a caller that reads the starter's
+// output to its end would wait until the daemon exits.
 func Detached() (is bool, ready func(copies ...*os.File)) {
 	if os.Getenv(detachedVariable) != "1" {
 		return false, func(...*os.File) {}

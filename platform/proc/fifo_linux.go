@@ -17,7 +17,7 @@ const (
 	// maxWord is the longest word: what fenced(8) reads.
 	maxWord = 127
 	// maxRead is what is read at once: all that a pipe holds, see pipe(7), so
-	// that who floods it keeps nobody's word out.
+	// that a writer that floods it cannot keep out the words of others.
 	maxRead = 64 << 10
 	// maxWords bounds what one read gives: our choice, the newest count.
 	maxWords = 64
@@ -52,7 +52,10 @@ func MakeFIFO(path string) (*FIFO, error) {
 		_ = os.Remove(path)
 		return nil, err
 	}
-	if info, err := f.Stat(); err != nil || !isOwnFIFO(info) || info.Mode().Perm() != 0o600 {
+	// Another user may have replaced it between Mkfifo and OpenFile.
+	info, err := f.Stat()
+	ours := err == nil && isOwnFIFO(info) && info.Mode().Perm() == 0o600
+	if !ours {
 		f.Close()
 		return nil, fmt.Errorf("%s %w", path, ErrNotOurs)
 	}

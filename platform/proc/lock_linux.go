@@ -16,7 +16,7 @@ var ErrLocked = errors.New("another process holds the lock")
 // kernel's words and not in those of a file. The lock ends with the process, with
 // release, and when any file of this name is closed in the process (fcntl(2)).
 //
-// Whoever can open a file can lock it, even if he can only read it. So the file
+// Whoever can open a file can lock it, even with only read access. So the file
 // is for its owner alone, and must have no other use: a pid file, for instance,
 // is for everybody. It stays when the lock ends, because a second process may
 // have just opened it.

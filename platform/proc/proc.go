@@ -206,7 +206,8 @@ func (p *process) Wait() (platform.Result, error) {
 	if lost := p.outputs.close(p.later); err == nil {
 		err = lost
 	}
-	if p.group != nil && (!p.ended || p.grace <= 0) { // else it is for end
+	endReleasesGroup := p.ended && p.grace > 0
+	if p.group != nil && !endReleasesGroup {
 		p.group.release(p.killed.Load())
 	}
 	res := platform.Result{Elapsed: time.Since(p.started), TimedOut: p.ended, ExitCode: -1}

@@ -63,7 +63,8 @@ func forProgramPages(what, mode string, call, argument uintptr) error {
 	for line := range strings.Lines(string(text)) {
 		// 00400000-00a1b000 r-xp 00000000 fe:00 1234   /usr/sbin/haobox
 		f := strings.Fields(line)
-		if len(f) < 6 || strings.Join(f[5:], " ") != exe || !strings.HasPrefix(f[1], mode) {
+		ofProgram := len(f) >= 6 && strings.Join(f[5:], " ") == exe
+		if !ofProgram || !strings.HasPrefix(f[1], mode) {
 			continue
 		}
 		var from, to uintptr
@@ -139,7 +140,7 @@ func Schedule(p Policy, priority int) error {
 // it has a higher one.
 func Demote(pid, most int) error {
 	attr, err := unix.SchedGetAttr(pid, 0)
-	if err == nil && (attr.Policy == unix.SCHED_RR || attr.Policy == unix.SCHED_FIFO) && int(attr.Priority) > most {
+	if err == nil && outranks(attr, most) {
 		attr.Priority = uint32(most)
 		err = unix.SchedSetAttr(pid, attr, 0)
 	}
@@ -147,4 +148,10 @@ func Demote(pid, most int) error {
 		return fmt.Errorf("lower the priority of process %d: %w", pid, err)
 	}
 	return nil
+}
+
+// outranks reports whether a thread has a real-time priority above the given one.
+func outranks(attr *unix.SchedAttr, priority int) bool {
+	realTime := attr.Policy == unix.SCHED_RR || attr.Policy == unix.SCHED_FIFO
+	return realTime && int(attr.Priority) > priority
 }

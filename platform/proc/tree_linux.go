@@ -46,8 +46,9 @@ func KillTree(leader int) error {
 	found := StopTree(leader)
 	err := syscall.Kill(-leader, syscall.SIGKILL)
 	for _, pid := range found[1:] {
-		if e := syscall.Kill(pid, syscall.SIGKILL); e != nil && !errors.Is(e, syscall.ESRCH) && err == nil {
-			err = e
+		killErr := syscall.Kill(pid, syscall.SIGKILL)
+		if err == nil && !errors.Is(killErr, syscall.ESRCH) {
+			err = killErr
 		}
 	}
 	return err

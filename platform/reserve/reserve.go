@@ -1,5 +1,5 @@
 // Package reserve sets aside some space in /run, so that the daemons can still write their state there after another
-// program has filled the file system (docs/adr/0111). The reserve is a folder of small files, so it holds both blocks
+// program has filled the file system. The reserve is a folder of small files, so it holds both blocks
 // and inodes. Processes share it without a lock: at worst, one of them has to give up one file more.
 package reserve
 

@@ -139,8 +139,10 @@ func (h *Host) Neighbour(of netip.Addr) (mac net.HardwareAddr, err error) {
 			return fmt.Errorf("read the neighbour table: %w", err)
 		}
 		for _, n := range all {
-			if ip, ok := netip.AddrFromSlice(n.IP); ok && ip.Unmap() == of && len(n.HardwareAddr) > 0 &&
-				n.State&(netlink.NUD_FAILED|netlink.NUD_INCOMPLETE) == 0 {
+			ip, ok := netip.AddrFromSlice(n.IP)
+			resolved := len(n.HardwareAddr) > 0 && n.State&(netlink.NUD_FAILED|netlink.NUD_INCOMPLETE) == 0
+			isWanted := ok && ip.Unmap() == of
+			if isWanted && resolved {
 				mac = n.HardwareAddr
 			}
 		}

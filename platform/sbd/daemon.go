@@ -137,5 +137,6 @@ func watchers(files platform.FS, daemon string) (all []watcher, err error) {
 func sameDevice(files platform.FS, a, b string) bool {
 	x, errA := files.Stat(a)
 	y, errB := files.Stat(b)
-	return a == b || errA == nil && errB == nil && os.SameFile(x, y)
+	sameFile := errA == nil && errB == nil && os.SameFile(x, y)
+	return a == b || sameFile
 }

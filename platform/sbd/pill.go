@@ -28,7 +28,7 @@ var pills = []string{"reset", "off", "crashdump"}
 // with a watchdog.
 //
 // The exit status of "sbd message" proves nothing, because it is 0 after a failed write. So Send reads the pill back
-// from a majority of the devices while sbd is still waiting, and its own wait begins only then (docs/adr/0200).
+// from a majority of the devices while sbd is still waiting, and its own wait begins only then.
 func (c Client) Send(ctx context.Context, devices []string, slot, message string) error {
 	disks, err := c.Reach(ctx, devices, slot)
 	if err != nil {

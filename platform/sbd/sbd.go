@@ -158,8 +158,10 @@ func (c Client) Reach(ctx context.Context, devices []string, slot string) ([]Dis
 	disks, err := c.Read(ctx, devices)
 	found := 0
 	for _, d := range disks {
-		_, missing := d.Slot(slot)
-		fault := cmp.Or(missing, c.writable(d.Path))
+		_, fault := d.Slot(slot)
+		if fault == nil {
+			fault = c.writable(d.Path)
+		}
 		if fault == nil {
 			found++
 		}

@@ -325,7 +325,9 @@ func retry(open func() (int, error)) (int, error) {
 // A file that has reached limit bytes is renamed to path.1 first, path.1 to
 // path.2 and so on; keep old ones stay.
 func AppendRotated(path, line string, limit int64, keep int) error {
-	if st, err := os.Lstat(path); err == nil && st.Mode().IsRegular() && st.Size() >= limit {
+	old, err := os.Lstat(path)
+	full := err == nil && old.Mode().IsRegular() && old.Size() >= limit
+	if full {
 		for i := keep; i > 0; i-- {
 			from := path
 			if i > 1 {

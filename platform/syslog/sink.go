@@ -94,7 +94,9 @@ func (r record) bsd() []byte {
 func fieldName(key string) string {
 	b := []byte(strings.ToUpper(key))
 	for i, c := range b {
-		if (c < 'A' || c > 'Z') && (c < '0' || c > '9') {
+		letter := c >= 'A' && c <= 'Z'
+		digit := c >= '0' && c <= '9'
+		if !letter && !digit {
 			b[i] = '_'
 		}
 	}

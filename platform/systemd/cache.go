@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file makes the routine questions about units cheap (docs/adr/0205).
+// This file makes the routine questions about units cheap. A full description makes systemd send several hundred
+// properties, which is too much for every status check.
 
 package systemd
 

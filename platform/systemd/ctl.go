@@ -55,10 +55,11 @@ func (c Ctl) Output(ctx context.Context, args ...string) (string, error) {
 		Path: Program, Args: append([]string{Program}, args...), Stdout: &out, Stderr: &complaint, Limit: c.Limit,
 	})
 	text := strings.TrimSpace(out.String())
+	interrupted := res.TimedOut || res.ExitCode < 0
 	switch {
 	case err == nil && res.OK():
 		return text, nil
-	case err == nil && (res.TimedOut || res.ExitCode < 0):
+	case err == nil && interrupted:
 		err = ErrNoAnswer
 	case err == nil:
 		words := strings.Fields(cmp.Or(strings.TrimSpace(complaint.String()), text))

@@ -76,14 +76,17 @@ func (p properties) units(names ...string) (out []string) {
 func (p properties) failure() string {
 	status, _ := p["ExecMainStatus"].(int32) // It is 0 if another process has failed, such as that of ExecStartPre.
 	result := p.text("Result")
+	mainExited := status != 0 && p["ExecMainCode"] == childExited
+	mainKilled := status != 0 && p["ExecMainCode"] != childExited
+	bySignal := result == "signal" || result == "core-dump"
 	switch {
 	case result == "" || result == "success":
 		return ""
 	case result == "oom-kill":
 		return "it ran out of memory and was killed"
-	case result == "exit-code" && status != 0 && p["ExecMainCode"] == childExited:
+	case result == "exit-code" && mainExited:
 		return fmt.Sprint("it exited with status ", status, setupFailures[status])
-	case (result == "signal" || result == "core-dump") && status != 0 && p["ExecMainCode"] != childExited:
+	case bySignal && mainKilled:
 		return fmt.Sprintf("it was killed by signal %d (%v)", status, syscall.Signal(status))
 	}
 	return cmp.Or(results[result], "systemd reports the result "+result)
@@ -193,7 +196,8 @@ func processes(trees []string, group string) (pids []int, err error) {
 			}
 		}
 		// A group may go at any time. The processes of a threaded one are listed above it.
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV) || errors.Is(err, syscall.EOPNOTSUPP) {
+		gone := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENODEV)
+		if gone || errors.Is(err, syscall.EOPNOTSUPP) {
 			return nil
 		}
 		return err

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file has systemd keep evidence of the stops and restarts that it is asked for (docs/adr/0188).
+// This file has systemd keep evidence of the stops and restarts that it is asked for. A unit's own state does not
+// show whether an administrator has stopped it or its process has ended.
 
 package systemd
 

@@ -14,14 +14,16 @@ import (
 // the unit that it depends on has no job. It waits for a slow systemd until ctx ends.
 func Restarting(ctx context.Context, unit, base string) (bool, error) {
 	job, baseJob, err := jobsOf(ctx, unit, base)
-	return (job == "restart" || job == "try-restart") && baseJob == "", err
+	restart := job == "restart" || job == "try-restart"
+	return restart && baseJob == "", err
 }
 
 // Stopping reports whether a unit is being stopped, and not only restarted: its job is
 // a stop, or the unit that it depends on has a job too. It waits for a slow systemd until ctx ends.
 func Stopping(ctx context.Context, unit, base string) (bool, error) {
 	job, baseJob, err := jobsOf(ctx, unit, base)
-	return job == "stop" || job != "" && baseJob != "", err
+	followsBase := job != "" && baseJob != ""
+	return job == "stop" || followsBase, err
 }
 
 // firstAskLimit bounds the first attempt to ask for jobs. It doubles with each one. Our choice: an answer takes

@@ -14,10 +14,11 @@ func (p properties) setup() platform.UnitSetup {
 	list := func(name string) []string { all, _ := p[name].([]string); return all }
 	rows := func(name string) [][]any { all, _ := p[name].([][]any); return all }
 	binds := slices.Concat(rows("BindPaths"), rows("BindReadOnlyPaths"), rows("MountImages"), rows("ExtensionImages"))
+	changesRoot := p.text("RootDirectory") != "" || p.text("RootImage") != ""
 	s := platform.UnitSetup{
 		Fragment: p.text("FragmentPath"), DropIns: list("DropInPaths"), Words: list("Environment"),
 		ConfigDirs: list("ConfigurationDirectory"), Groups: list("SupplementaryGroups"),
-		OwnRoot: p.text("RootDirectory")+p.text("RootImage") != "" || len(binds) > 0,
+		OwnRoot: changesRoot || len(binds) > 0,
 	}
 	for _, row := range rows("EnvironmentFiles") {
 		file, _ := row[0].(string)

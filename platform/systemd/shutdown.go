@@ -1,7 +1,8 @@
 //go:build linux
 
 // This file lets the cluster stop its units in its own order when the machine shuts
-// down. docs/adr/0053 has the reasons.
+// down. Otherwise systemd would stop them in parallel with the manager, and
+// not in the order of their service.
 
 package systemd
 

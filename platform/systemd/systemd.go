@@ -99,7 +99,8 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 			}
 			id := jobID(p.Value.Value())
 			gone = id == 0
-			if !gone && what == "stop" && c.waitsForManager(ctx, id) {
+			stopQueued := !gone && what == "stop"
+			if stopQueued && c.waitsForManager(ctx, id) {
 				_, _ = run(c.Conn, ctx, unit, unordered, nil) // it joins the job; the next look tries again
 			}
 		case <-ctx.Done():

@@ -45,7 +45,8 @@ type Watchdog struct {
 func OpenWatchdog(getenv func(string) string) *Watchdog {
 	micros, _ := strconv.ParseInt(getenv("WATCHDOG_USEC"), 10, 64)
 	socket, limit := getenv("NOTIFY_SOCKET"), time.Duration(micros)*time.Microsecond
-	if socket == "" || limit <= 0 || getenv("WATCHDOG_PID") != strconv.Itoa(os.Getpid()) {
+	enabled := socket != "" && limit > 0
+	if !enabled || getenv("WATCHDOG_PID") != strconv.Itoa(os.Getpid()) {
 		return nil
 	}
 	return &Watchdog{socket: socket, fd: connectDatagram(socket), unitLimit: limit, limit: limit}
@@ -134,7 +135,7 @@ func (w *Watchdog) notify() {
 	}()
 }
 
-// sendAtOnce reports whether it has sent text. The call is raw, so it wakes no other thread (docs/adr/0017).
+// sendAtOnce reports whether it has sent text. The call is raw, so it wakes no other thread.
 func (w *Watchdog) sendAtOnce(text []byte) bool {
 	_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(w.fd),
 		uintptr(unsafe.Pointer(&text[0])), uintptr(len(text)))

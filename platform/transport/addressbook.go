@@ -105,9 +105,13 @@ func (t *Target) recall(family int) {
 	first, second, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
 	address, badAddress := netip.ParseAddr(first)
 	at, badTime := time.Parse(time.RFC3339, second)
+	if badAddress != nil || badTime != nil {
+		return
+	}
+	rightFamily := family == 0 || address.Is4() == (family == 4)
 	recent := t.book.Clock.Now().Sub(at).Abs() <= unverifiedMaxAge
-	if badAddress == nil && badTime == nil && (family == 0 || address.Is4() == (family == 4)) &&
-		(t.verified || recent) {
+	safe := t.verified || recent
+	if rightFamily && safe {
 		t.last, t.lastAt = address, at
 	}
 }
@@ -116,7 +120,11 @@ func (t *Target) recall(family int) {
 // keep anybody from connecting.
 func (t *Target) remember(address netip.Addr) {
 	now := t.book.Clock.Now()
-	if address == t.last && now.Sub(t.lastAt).Abs() < refreshAfter || t.saved.Swap(true) {
+	upToDate := address == t.last && now.Sub(t.lastAt).Abs() < refreshAfter
+	if upToDate {
+		return
+	}
+	if t.saved.Swap(true) { // Another connection has written it.
 		return
 	}
 	saved := make(chan struct{})
@@ -174,7 +182,11 @@ func (t *Target) Dial(ctx context.Context, network, address string, open Open) (
 			return t.dialFresh(ctx, port, open)
 		}
 		unknown, _ := errors.AsType[*net.DNSError](t.err)
-		if !t.last.IsValid() || !t.verified && unknown != nil && unknown.IsNotFound {
+		if !t.last.IsValid() {
+			return nil, t.err
+		}
+		nameIsGone := unknown != nil && unknown.IsNotFound
+		if nameIsGone && !t.verified { // Another machine may have the address by now.
 			return nil, t.err
 		}
 	default:

@@ -51,9 +51,9 @@ type Verdict struct {
 	Err error
 }
 
-// judge checks the certificates that a server has sent, as crypto/tls does, with two differences. One that is pinned
-// counts as a root. For the name of the host, see verifyHost. Nil roots are those of the system.
-func (c ClientTLS) judge(sent []*x509.Certificate, roots *x509.CertPool) Verdict {
+// checkChain checks the certificates that a server has sent, as crypto/tls does, with two differences. One that is
+// pinned counts as a root. For the name of the host, see verifyHost. Nil roots are those of the system.
+func (c ClientTLS) checkChain(sent []*x509.Certificate, roots *x509.CertPool) Verdict {
 	options, pinned := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}, x509.NewCertPool()
 	for _, cert := range sent {
 		options.Intermediates.AddCert(cert)

@@ -55,7 +55,8 @@ func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 
 func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	e := d.Endpoint
-	if err := CheckReach(""); err != nil && (e.Scheme == IUCV || e.Scheme == VSock) {
+	toHypervisor := e.Scheme == IUCV || e.Scheme == VSock
+	if err := CheckReach(""); err != nil && toHypervisor {
 		return nil, fmt.Errorf("connect to %s: %w", e, err)
 	}
 	switch e.Scheme {

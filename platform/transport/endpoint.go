@@ -21,6 +21,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -152,8 +153,9 @@ func cutScheme(text string) (Endpoint, string, error) {
 		e.Scheme, e.Family = base, 6
 	}
 	isIP := e.Scheme == TCP || e.Scheme == TLS
-	isLocal := e.Scheme == IUCV || e.Scheme == VSock || e.Scheme == Unix
-	if found && (isIP || isLocal && e.Family == 0) {
+	isLocal := e.Family == 0 && slices.Contains([]string{IUCV, VSock, Unix}, e.Scheme)
+	known := isIP || isLocal
+	if found && known {
 		return e, rest, nil
 	}
 	return Endpoint{}, "", e.fault(text, errors.New("the scheme must be tcp, tls, iucv, vsock or unix"))
@@ -187,10 +189,11 @@ func (e *Endpoint) hostPort(s string, def Defaults) (err error) {
 
 // parsePort reads a port of the given number of bits.
 func parsePort(s string, given bool, def uint32, bits int) (uint32, error) {
-	if !given || s == "" && def != 0 {
-		if def == 0 {
-			return 0, errors.New("the port is missing")
-		}
+	if !given && def == 0 {
+		return 0, errors.New("the port is missing")
+	}
+	omitted := !given || s == ""
+	if omitted && def != 0 {
 		return def, nil
 	}
 	n, err := strconv.ParseUint(s, 10, bits)
@@ -235,7 +238,9 @@ func (e Endpoint) String() string {
 		return scheme + ":" + strconv.FormatUint(uint64(e.CID), 10) + ":" + port
 	case Unix:
 		// Without an empty name before it, the start of a path such as a@b would be read as the name.
-		if before, _, found := strings.Cut(e.Host, "@"); e.Name != "" || found && !strings.Contains(before, "/") {
+		before, _, found := strings.Cut(e.Host, "@")
+		ambiguous := found && !strings.Contains(before, "/")
+		if e.Name != "" || ambiguous {
 			return scheme + ":" + e.Name + "@" + e.Host
 		}
 		return scheme + ":" + e.Host

@@ -21,7 +21,9 @@ func (o ownerOnly) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if uid, ok := PeerUID(conn); ok && uid != 0 && uid != os.Getuid() {
+		uid, known := PeerUID(conn)
+		stranger := known && uid != 0 && uid != os.Getuid()
+		if stranger {
 			conn.Close()
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // ReachVariable has a network, such as 127.0.0.0/8. A process that has it connects to no address outside, and to no
-// hypervisor by other means. The demos set it, because no namespace holds back IUCV or vsock (docs/adr/0208).
+// hypervisor by other means. The demos set it, because no namespace holds back IUCV or vsock.
 const ReachVariable = "HAOBOX_REACH"
 
 // ErrOutOfReach means that ReachVariable forbids a connection.

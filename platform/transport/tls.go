@@ -106,9 +106,9 @@ func (c ClientTLS) warn(text string) {
 	}
 }
 
-// verify is judge for a handshake.
+// verify is checkChain for a handshake.
 func (c ClientTLS) verify(state tls.ConnectionState, roots *x509.CertPool) error {
-	v := c.judge(state.PeerCertificates, roots)
+	v := c.checkChain(state.PeerCertificates, roots)
 	if c.observe != nil {
 		c.observe(v)
 	}
@@ -119,12 +119,14 @@ func (c ClientTLS) verify(state tls.ConnectionState, roots *x509.CertPool) error
 // alternative name in it the Common Name counts, as in OpenSSL.
 func (c ClientTLS) verifyHost(cert *x509.Certificate, host string) error {
 	err := cert.VerifyHostname(host)
-	if err == nil || len(cert.DNSNames)+len(cert.IPAddresses) > 0 {
+	hasAlternativeNames := len(cert.DNSNames) > 0 || len(cert.IPAddresses) > 0
+	if err == nil || hasAlternativeNames {
 		return err
 	}
 	name := cert.Subject.CommonName
 	old := x509.Certificate{DNSNames: []string{name}}
-	if old.VerifyHostname(host) != nil && (name != host || net.ParseIP(host) == nil) {
+	namesAddress := name == host && net.ParseIP(host) != nil
+	if old.VerifyHostname(host) != nil && !namesAddress {
 		return err
 	}
 	c.warn(warnCommonName)
@@ -299,7 +301,8 @@ func machineNames(host string) []string {
 	if name, err := os.Hostname(); err == nil {
 		names = append(names, name)
 	}
-	if ip := net.ParseIP(host); host != "" && (ip == nil || !ip.IsUnspecified()) && !slices.Contains(names, host) {
+	wildcard := host == "" || net.ParseIP(host).IsUnspecified()
+	if !wildcard && !slices.Contains(names, host) {
 		names = append(names, host)
 	}
 	return names

@@ -23,7 +23,8 @@ func Room(dir string) (uint64, error) {
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, fmt.Errorf("check the free space in %s: %w", dir, err)
 	}
-	if st.Flags&unix.ST_RDONLY != 0 || st.Files > 0 && st.Ffree == 0 { // some file systems do not count their inodes
+	outOfInodes := st.Files > 0 && st.Ffree == 0 // Some file systems do not count their inodes.
+	if st.Flags&unix.ST_RDONLY != 0 || outOfInodes {
 		return 0, nil
 	}
 	return st.Bavail * uint64(st.Frsize), nil

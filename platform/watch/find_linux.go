@@ -21,6 +21,10 @@ const instanceVariable = "OCF_RESOURCE_INSTANCE="
 // a few KiB.
 const maxEnviron = 64 << 10
 
+// maxAncestors bounds the walk from a process to its ancestors. Our choice: IDs that are reused while /proc is read
+// can form a cycle.
+const maxAncestors = 64
+
 // Processes finds the processes that agents left running, by their control group
 // (platform.Cmd.Group) or by the variable OCF_RESOURCE_INSTANCE in their
 // environment, which some servers write over (nginx): for each instance those whose
@@ -46,16 +50,21 @@ func Processes(proc, root string) (map[string][]int, error) {
 		all[pid] = info{parent: platform.ParentPID(string(stat)), instance: instanceOf(proc, root, pid)}
 	}
 	self := os.Getpid()
+	isOwnDescendant := func(pid int) bool {
+		for depth := 0; pid > 1 && depth < maxAncestors; depth++ {
+			if pid == self {
+				return true
+			}
+			pid = all[pid].parent
+		}
+		return false
+	}
 	out := map[string][]int{}
 	for pid, p := range all {
 		if p.instance == "" || all[p.parent].instance == p.instance {
 			continue
 		}
-		mine := false
-		for up, depth := pid, 0; up > 1 && depth < 64 && !mine; up, depth = all[up].parent, depth+1 {
-			mine = up == self
-		}
-		if !mine {
+		if !isOwnDescendant(pid) {
 			out[p.instance] = append(out[p.instance], pid)
 		}
 	}

@@ -1,7 +1,7 @@
 //go:build linux && system
 
-// Package iucvtest lets unchanged programs talk through the kernel's AF_IUCV on an s390x machine without z/VM
-// (docs/adr/0200). Such a kernel has only the HiperSockets transport, which also works on the loopback device. Two
+// Package iucvtest lets unchanged programs talk through the kernel's AF_IUCV on an s390x machine without z/VM.
+// Such a kernel has only the HiperSockets transport, which also works on the loopback device. Two
 // things that z/VM would do are missing there, and a [Relay] does them:
 //
 //   - It binds each socket to that device, when its program calls bind or connect.

@@ -311,7 +311,9 @@ func (w *Watcher) message(typ uint16, b []byte) {
 		// An IPv4 address that becomes the first of its network is the source of
 		// what this machine sends.
 		first := a.Is4() && flags&unix.IFA_F_SECONDARY == 0
-		if ok && (typ == unix.RTM_DELADDR || flags&unix.IFA_F_DADFAILED != 0 || first) {
+		lost := typ == unix.RTM_DELADDR || flags&unix.IFA_F_DADFAILED != 0
+		matters := lost || first
+		if ok && matters {
 			w.notify(Target{Kind: Address, Name: a.String()})
 		}
 	case unix.RTM_NEWLINK, unix.RTM_DELLINK:
@@ -373,7 +375,8 @@ func (w *Watcher) readMounts() error {
 		return err
 	}
 	for t := range w.byName {
-		if t.Kind == Mount && w.present[t.Name] && !now[t.Name] {
+		unmounted := t.Kind == Mount && w.present[t.Name] && !now[t.Name]
+		if unmounted {
 			w.notify(t)
 		}
 	}
