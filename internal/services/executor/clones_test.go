@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 )
 
-// instances are the resources of instances in a scenario, by "RESOURCE NODE".
+// clones are the resources of instances in a scenario, by "RESOURCE NODE".
 type clones struct {
 	// status is what a check gives. A resource without an entry is not running.
 	status map[string]int

@@ -18,7 +18,7 @@
 //   - Apply and TakeEffects, and Snapshot, Restore, Checksum and WithVersion for the replication.
 //   - The fields of Store, Record (package record), Node (node.go) and Policy, and the exported parts of State, which
 //     answer questions about them. Only Apply changes those fields.
-//   - Forecast, which plays an event on an instance for "haobox plan".
+//   - Forecast, which plays an event on a copy of the state for "haobox plan".
 //
 // A service has one owner. It gets another one only when the owner has reported the stop, has joined again without
 // the service, or is known to be off. A stop that has failed leaves the service failed, until a person or the fencing

@@ -15,7 +15,7 @@ import (
 // Notice asks the running instances of a clone to call their agents' action notify.
 type Notice struct {
 	resource.Notice
-	// Clone is the clone.
+	// Clone is the name of the clone.
 	Clone string
 	// To are the nodes that are asked. Each answers a notice that is not Post with a NotifiedMsg.
 	To []cluster.NodeID

@@ -141,7 +141,7 @@ func TestForecast_Others(t *testing.T) {
 	}
 }
 
-// TestRename: what is recorded under the name of a node follows it, also against the old instance that the node
+// TestRename: what is recorded under the name of a node follows it, also against the old copy that the node
 // brings.
 func TestRename(t *testing.T) {
 	t.Parallel()
