@@ -2,7 +2,7 @@
 // something about such an event prints the answer of Ask, so that no two of them disagree.
 //
 // The package imports nothing of ours, so that even the validator of cluster.conf can ask. Its facts are handed in:
-// config.Config.Layout has those of cluster.conf, health.Facts.Cluster adds those of a running cluster, and
+// config.Config.Layout has those of cluster.conf, statuspage.Facts.Cluster adds those of a running cluster, and
 // state.State.Depart runs the scheduler.
 package whatif
 
