@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -54,7 +55,7 @@ func (c *Conn) Receive(limit int) (*xmldoc.Element, error) {
 		if err != nil {
 			return nil, err
 		}
-		if b != ' ' && b != '\t' && b != '\r' && b != '\n' {
+		if !strings.ContainsRune(" \t\r\n", rune(b)) {
 			_ = c.r.UnreadByte()
 			break
 		}
@@ -109,7 +110,8 @@ func (m *message) ReadByte() (byte, error) {
 		return 0, fmt.Errorf("%w: more than %d bytes", ErrLimit, m.limit)
 	}
 	b, err := m.r.ReadByte()
-	if b == '<' || b == '=' || b == '\n' {
+	switch b {
+	case '<', '=', '\n':
 		m.marks++
 		if m.marks > maxMarks {
 			return 0, fmt.Errorf("%w: more than %d tags, attributes and lines", ErrLimit, maxMarks)
@@ -137,7 +139,8 @@ func (m *message) read() error {
 		case xml.StartElement:
 			depth++
 			elements++
-			if depth > MaxDepth || elements > MaxElements || len(t.Attr) > MaxAttrs {
+			tooLarge := depth > MaxDepth || elements > MaxElements || len(t.Attr) > MaxAttrs
+			if tooLarge {
 				return fmt.Errorf("%w: at most %d elements, nested %d deep, with %d attributes each",
 					ErrLimit, MaxElements, MaxDepth, MaxAttrs)
 			}

@@ -43,14 +43,14 @@ const (
 const Replaces = "replaces"
 
 // KeepNewer is another one, a boolean: nothing is written if the node has a higher
-// version for the same cluster. Who sends a file to all nodes may have been away.
+// version for the same cluster. The sender may have been away, and have an old file.
 const KeepNewer = "keep_newer"
 
 // Force is a boolean of set_cluster_version and of set_cluster.conf: the file comes into force whatever the preflight
 // finds, and is not rolled back.
 const Force = "force"
 
-// ChangeCluster is a third one, a boolean: a person wants this node to take the file of another cluster.
+// ChangeCluster is a boolean of set_cluster.conf: a person wants this node to take the file of another cluster.
 const ChangeCluster = "change_cluster"
 
 // Code is the result of a request: the "success" attribute of an answer.

@@ -135,28 +135,28 @@ func parseVars(e *xmldoc.Element) Vars {
 		v := Var{Name: ve.Get("name"), Type: ve.Get("type")}
 		value, has := ve.Attr("value")
 		v.Value = value
-		ok := v.Name != ""
+		ok := true
 		switch v.Type {
 		case "string", "string_select":
-			ok = ok && has
+			ok = has
 		case "int", "int_select":
 			_, err := strconv.ParseInt(value, 10, 32)
-			ok = ok && err == nil
+			ok = err == nil
 		case "boolean":
-			ok = ok && (value == "true" || value == "false")
+			ok = value == "true" || value == "false"
 		case "list_str", "list_int":
 			for _, l := range ve.ChildrenNamed("listentry") {
 				v.List = append(v.List, l.Get("value"))
 			}
 		case "xml":
 			v.Elements = ve.Elements()
-			ok = ok && len(v.Elements) == 1
+			ok = len(v.Elements) == 1
 		case "list_xml":
 			v.Elements = ve.Elements()
 		default:
 			ok = false
 		}
-		if ok {
+		if ok && v.Name != "" {
 			all = append(all, v)
 		}
 	}

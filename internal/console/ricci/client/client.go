@@ -11,7 +11,7 @@
 //	result, err := service.Stop.Call(ctx, c, service.Request{Service: "web"})
 //
 // Everything that a node answers is untrusted text. Service names have no
-// "service:" prefix; virtual machines keep their "vm:". See docs/adr/0044.
+// "service:" prefix; virtual machines keep their "vm:".
 package client
 
 import (
@@ -129,7 +129,8 @@ func (c *Client) open(ctx context.Context, pinned bool) (*connection, error) {
 }
 
 func (c *Client) sameCluster(name string) error {
-	if c.Cluster != "" && name != "" && name != c.Cluster {
+	bothNamed := c.Cluster != "" && name != ""
+	if bothNamed && name != c.Cluster {
 		return ErrOtherCluster
 	}
 	return nil

@@ -1,4 +1,5 @@
-// This file finds out who answers, before anything secret is sent; see docs/adr/0069.
+// This file finds out who answers, before anything secret is sent. Otherwise whoever has taken a node's address or
+// port would get its password, or a cluster.conf with the passwords of the fence devices.
 
 package client
 
@@ -54,7 +55,10 @@ func normalizeFingerprint(print string) string {
 
 // has reports whether the certificate was given. One that was given for another host is not good for this one.
 func (f Fingerprints) has(host, print string) bool {
-	return slices.Contains(f[host], print) || f[host] == nil && slices.Contains(f[""], print)
+	if f[host] != nil {
+		return slices.Contains(f[host], print)
+	}
+	return slices.Contains(f[""], print)
 }
 
 func notGiven(print string) error {
@@ -106,14 +110,27 @@ func (s *Session) onThisMachine() bool {
 	near, _ := s.conn.raw.LocalAddr().(*net.TCPAddr)
 	far, _ := s.conn.raw.RemoteAddr().(*net.TCPAddr)
 	own, _ := identity.NodeFingerprint(s.Env.FS) // only root can read it
-	return own == s.conn.fingerprint && far != nil && near != nil && (far.IP.IsLoopback() || far.IP.Equal(near.IP))
+	if own != s.conn.fingerprint {
+		return false
+	}
+	if far == nil || near == nil {
+		return false
+	}
+	return far.IP.IsLoopback() || far.IP.Equal(near.IP)
 }
 
 // provedByKey reports whether the host has shown the cluster's key together with its name.
 func (s *Session) provedByKey() bool {
+	if !s.conn.member {
+		return false
+	}
+	name := peer.NameOf(s.conn.tls)
+	if name == s.Host {
+		return true
+	}
 	// A node without cluster.conf has no name yet. Nor has one that was removed, or cannot find itself there.
-	name, cluster := peer.NameOf(s.conn.tls), s.Hello.Cluster
-	return s.conn.member && (name == s.Host || name == "" && (cluster == "" || cluster == s.cluster))
+	inOtherCluster := s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster
+	return name == "" && !inOtherCluster
 }
 
 // clusterKey returns the key of this machine's cluster, or nil. Passwords do not count: any host would be told a

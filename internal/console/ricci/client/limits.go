@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
@@ -16,7 +17,7 @@ import (
 )
 
 // These limits bound the memory that a node can make a console use. They are in bytes,
-// and ours (docs/adr/0074).
+// and ours. Without them, one hostile node could take the console away from all clusters.
 const (
 	// maxGreeting covers the handshake of TLS as well.
 	maxGreeting = 32 << 10
@@ -104,37 +105,44 @@ func tooLarge(limit int) error {
 // measure returns a JSON text as it is to be read, and about the memory that this takes. It
 // stops when that is too much.
 func (b budget) measure(text string) (out []byte, weight int) {
-	const outside = -1
-	var open []byte // the brackets
+	const outside = -1 // This is the length of the present string while there is none.
+	var open []byte    // These brackets have not been closed yet.
 	for i, length := 0, outside; i < len(text) && weight+len(out) <= b.perNode; i++ {
 		c := text[i]
 		switch {
 		case length == outside && c == '"':
 			length = 0
-		case length == outside && (c == '[' || c == '{'):
-			open = append(open, c)
-		case length == outside && (c == ']' || c == '}'):
-			open = open[:max(0, len(open)-1)]
 		case length == outside:
-			// The fields of an object have their place already, but a result may be a map.
-			if c == ',' && (len(open) <= 1 || open[len(open)-1] == '[') {
-				weight += itemSize
+			switch c {
+			case '[', '{':
+				open = append(open, c)
+			case ']', '}':
+				open = open[:max(0, len(open)-1)]
+			case ',':
+				// The fields of an object have their place already, but a result may be a map.
+				if len(open) <= 1 || open[len(open)-1] == '[' {
+					weight += itemSize
+				}
 			}
 		case c == '"':
 			length = outside
-		case b.cutTexts && length >= maxText && c&0xC0 != 0x80: // not inside a character
+		case b.cuts(length) && utf8.RuneStart(c):
 			for ; i < len(text) && text[i] != '"'; i++ {
 				if text[i] == '\\' {
 					i++
 				}
 			}
-			out, c, length = append(out, "…"...), '"', outside
+			out = append(out, "…"...)
+			c, length = '"', outside
 		case c == '\\':
 			end := min(i+len(`\n`), len(text))
 			if strings.HasPrefix(text[i:], `\u`) {
 				end = min(i+len(`\u0000`), len(text))
 			}
-			out, weight, length, i = append(out, text[i:end]...), weight+escapeSize, length+1, end-1
+			out = append(out, text[i:end]...)
+			weight += escapeSize
+			length++
+			i = end - 1
 			continue
 		default:
 			length++
@@ -146,6 +154,9 @@ func (b budget) measure(text string) (out []byte, weight int) {
 	}
 	return out, weight + len(out)
 }
+
+// cuts reports whether a text that has reached this length ends there.
+func (b budget) cuts(length int) bool { return b.cutTexts && length >= maxText }
 
 // fit cuts the long values of elements, and refuses elements that weigh too much. It does not look at their children.
 func (b budget) fit(all []*xmldoc.Element) error {
@@ -225,7 +236,8 @@ func (m *meter) Read(p []byte) (int, error) {
 		m.exceeded.Store(true)
 		return 0, tooLarge(m.limit)
 	}
-	if m.read >= smallAnswer && !m.hasTurn && m.turns != nil {
+	needsTurn := m.turns != nil && m.read >= smallAnswer
+	if needsTurn && !m.hasTurn {
 		select {
 		case m.turns <- struct{}{}:
 			m.hasTurn = true

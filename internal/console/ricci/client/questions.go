@@ -1,3 +1,5 @@
+// This file has the questions that a console puts to one node: its cluster.conf, log, daemons and resource types.
+
 package client
 
 import (

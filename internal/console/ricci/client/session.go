@@ -114,7 +114,8 @@ func (d *Dialer) open(ctx context.Context, host, address string) (*Session, erro
 		return nil, err
 	}
 	err = s.recognize()
-	if errors.Is(err, errUnknown) || err == nil && !s.Hello.Authenticated && d.Password == "" {
+	asksForPassword := err == nil && !s.Hello.Authenticated && d.Password == ""
+	if errors.Is(err, errUnknown) || asksForPassword {
 		d.prompting.Lock()
 		defer d.prompting.Unlock()
 	}

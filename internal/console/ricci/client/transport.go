@@ -1,3 +1,5 @@
+// This file lets package configapply check, store and activate a cluster.conf on other nodes through their ricci.
+
 package client
 
 import (
@@ -22,7 +24,8 @@ const Everywhere = "everywhere"
 // plan returns what the cluster that runs on the node makes of a file. The plan is empty if no cluster runs there, or
 // if the node has the ricci of RHEL 6.
 func (s *Session) plan(doc *xmldoc.Document, preflight bool) (confchange.Plan, error) {
-	p, err := clusterops.PlanConfig.Call(s.ctx, s.API(), clusterops.Proposal{XML: clusterops.XMLOf(doc), Preflight: preflight})
+	in := clusterops.Proposal{XML: clusterops.XMLOf(doc), Preflight: preflight}
+	p, err := clusterops.PlanConfig.Call(s.ctx, s.API(), in)
 	if err != nil && !errors.Is(err, ErrUnsupported) {
 		return p, fmt.Errorf("ask ricci on %s to check the file: %w", s.Host, err)
 	}

@@ -1,4 +1,5 @@
-// This file is the listener's part of the node API. See docs/adr/0157.
+// This file is the listener's part of the node API. It finds out from the TLS handshake whether a member, a console or
+// a joining machine calls, and passes the call on to the worker.
 
 package server
 

@@ -1,3 +1,5 @@
+// This file logs which client has asked for what. It keeps secrets out of the log, and strangers from filling it.
+
 package server
 
 import (
@@ -56,9 +58,9 @@ func originOfBatch(b *ricci.Batch) confchange.Origin {
 	return confchange.Origin{By: b.User, Command: "ricci for " + b.ClientName}
 }
 
-// record logs who wants what, before it is done: all that changes something, and all that
+// logRequest logs who wants what, before it is done: all that changes something, and all that
 // fetches secrets. The batch keeps the client for the worker's lines.
-func (s *session) record(r *ricci.Request) {
+func (s *session) logRequest(r *ricci.Request) {
 	who := "certificate " + trust.ID(s.certs[0].Raw) + ", " + s.names(r)
 	if r.Function == ricci.Unauthenticate && s.trusted {
 		s.l.Log.Infof("%v: %s; %s", s.from, r.Function, who)
@@ -71,7 +73,9 @@ func (s *session) record(r *ricci.Request) {
 	r.Batch.User = fold.Short(r.User, maxName)
 	for _, m := range r.Batch.Modules {
 		for _, c := range m.Requests {
-			if f := find(m.Name, c.Function); f != nil && (f.kind != readOnly || strings.HasPrefix(f.name, "get_")) {
+			f := find(m.Name, c.Function)
+			returnsSecrets := f != nil && strings.HasPrefix(f.name, "get_")
+			if f.changesNode() || returnsSecrets {
 				s.l.Log.Infof("%v: %s/%s%s; %s", s.from, m.Name, c.Function, describeArguments(c.Vars), who)
 			}
 		}
@@ -84,7 +88,8 @@ func describeArguments(in ricci.Vars) string {
 	var b strings.Builder
 	add := func(name, value string) {
 		if b.Len() <= maxObject {
-			if name == "" || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_.") != "" || len(name) > maxName {
+			isPlainWord := name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_.") == ""
+			if !isPlainWord || len(name) > maxName {
 				name = quote(name)
 			}
 			b.WriteString(" " + name + "=" + value)
@@ -164,7 +169,7 @@ func (f *folded) count(ctx context.Context) {
 	}
 }
 
-// logCounts uses the words of the other daemons (docs/adr/0022).
+// logCounts uses the same words as the other daemons, so that one search finds all folded lines.
 func (f *folded) logCounts(all []fold.Held[string]) {
 	for _, h := range all {
 		f.Log.Warnf("message repeated %d times with variations: [%s]", h.N, h.Last)

@@ -1,4 +1,5 @@
-// This file refuses requests for another cluster. See docs/adr/0069.
+// This file refuses requests for another cluster. A node name in one cluster's cluster.conf may lead to a machine of
+// another, and a client that both trust would then change the wrong one.
 
 package server
 
@@ -8,15 +9,16 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 )
 
-// admit refuses a request that is meant for another cluster. greeted is the cluster in this node's greeting.
-func (w *Worker) admit(ctx context.Context, greeted string, r *ricci.Request) ricci.Code {
-	switch {
-	case r.Function == ricci.Authenticate:
-		return ricci.OK // a stranger does not learn the cluster's name by trying
-	case r.Origin == "" && (r.Cluster == "" || r.Cluster == greeted):
+// checkCluster refuses a request that is meant for another cluster. greeted is the cluster in this node's greeting.
+func (w *Worker) checkCluster(ctx context.Context, greeted string, r *ricci.Request) ricci.Code {
+	if r.Function == ricci.Authenticate {
+		return ricci.OK // A refusal would let a stranger find the cluster's name by trying.
+	}
+	namesOtherCluster := r.Cluster != "" && r.Cluster != greeted
+	if r.Origin == "" && !namesOtherCluster {
 		return ricci.OK
 	}
-	own := w.Rollout.OwnCluster(ctx)
+	own := w.ConfigApply.OwnCluster(ctx)
 	if own == nil {
 		return ricci.OK
 	}

@@ -47,6 +47,12 @@ type function struct {
 	run          handler
 }
 
+// changesNode reports whether f is a function that changes something. f is nil for a function that does not exist.
+func (f *function) changesNode() bool { return f != nil && f.kind != readOnly }
+
+// is reports whether f is a function of this kind. f may be nil.
+func (f *function) is(k kind) bool { return f != nil && f.kind == k }
+
 // handler carries out a function. ctx ends after the limit of that.
 type handler func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 
@@ -179,7 +185,10 @@ func name(in ricci.Vars, arg string) (string, error) {
 // not look like an option.
 func isName(s string) bool {
 	forbidden := func(r rune) bool { return r <= ' ' || r == 0x7f || strings.ContainsRune(`"'<>&`, r) }
-	return s != "" && len(s) <= maxName && s[0] != '-' && !strings.ContainsFunc(s, forbidden)
+	if s == "" || len(s) > maxName {
+		return false
+	}
+	return s[0] != '-' && !strings.ContainsFunc(s, forbidden)
 }
 
 // conf reads this node's cluster.conf. Without one, the error is ricci.ErrNoConfig.
@@ -216,7 +225,7 @@ func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 	if err != nil {
 		return nil, err
 	}
-	if err := w.replace(ctx, doc, in); err != nil {
+	if err := w.replaceConf(ctx, doc, in); err != nil {
 		return nil, err
 	}
 	if propagate, _ := in.Bool("propagate"); propagate {
@@ -226,8 +235,8 @@ func (w *Worker) setConf(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 	return nil, nil
 }
 
-// replace writes cluster.conf, unless another one than expected is there.
-func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) error {
+// replaceConf writes cluster.conf, unless another one than expected is there.
+func (w *Worker) replaceConf(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) error {
 	var o configapply.StoreOptions
 	o.KeepNewer, _ = in.Bool(ricci.KeepNewer)
 	o.ChangeCluster, _ = in.Bool(ricci.ChangeCluster)
@@ -240,7 +249,7 @@ func (w *Worker) replace(ctx context.Context, doc *xmldoc.Document, in ricci.Var
 		return err
 	}
 	defer release()
-	return w.Rollout.Store(ctx, doc, o)
+	return w.ConfigApply.Store(ctx, doc, o)
 }
 
 func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
@@ -267,8 +276,8 @@ func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Va
 	if localnode.StackOf(w.Env).ReloadsAlone() {
 		return w.activateEmbedded(ctx, doc, origin)
 	}
-	err = w.Rollout.Activate(ctx, configapply.ActivateOptions{Origin: origin})
-	if err == nil || errors.Is(err, configapply.ErrAlreadyInForce) && w.runs(doc) {
+	err = w.ConfigApply.Activate(ctx, configapply.ActivateOptions{Origin: origin})
+	if errors.Is(err, configapply.ErrAlreadyInForce) && w.isRunningConfig(doc) {
 		return true, nil
 	}
 	return true, asCommand("cman_tool", err)
@@ -282,7 +291,7 @@ func (w *Worker) activateEmbedded(
 	version := config.Decode(doc).Version
 	running, err := config.Load(w.Env.FS, config.RunningPath)
 	if err == nil && running.Version < version {
-		outcome, err := w.Rollout.Apply(ctx, doc, confchange.Request{Base: running.Version, Origin: origin}, nil)
+		outcome, err := w.ConfigApply.Apply(ctx, doc, confchange.Request{Base: running.Version, Origin: origin}, nil)
 		if outcome.Activated || outcome.Problems != nil {
 			return true, err
 		}
@@ -292,11 +301,13 @@ func (w *Worker) activateEmbedded(
 	_ = revision.Announce(w.Env.FS, revision.Announcement{Revision: r}) // It is only for the history.
 	defer revision.Withdraw(w.Env.FS)
 	daemons := w.daemons(QuestionLimit)
-	return false, cmp.Or(daemons.Reload(ctx, api.Fenced), daemons.Reload(ctx, api.RGManager))
+	fencedErr := daemons.Reload(ctx, api.Fenced)
+	rgmanagerErr := daemons.Reload(ctx, api.RGManager) // It gets the file even if fenced has failed.
+	return false, cmp.Or(fencedErr, rgmanagerErr)
 }
 
-// runs reports whether doc is the running configuration of this node.
-func (w *Worker) runs(doc *xmldoc.Document) bool {
+// isRunningConfig reports whether doc is the running configuration of this node.
+func (w *Worker) isRunningConfig(doc *xmldoc.Document) bool {
 	running, err := config.Load(w.Env.FS, config.RunningPath)
 	return err == nil && confchange.Same(running.Doc, doc)
 }
@@ -352,7 +363,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 	}
 	if all, _ := in.Bool("cluster_shutdown"); all {
 		// The lock keeps services from moving to the nodes that stop last, and ends with the cluster.
-		// The original disables them, which here would outlast the next start (docs/adr/0058).
+		// The original disables them, but here a disable is kept on disk, and would outlast the next start.
 		// It fails if this node is already without quorum or rgmanager, and nothing moves here then.
 		_, _ = w.daemons(rgmanagerLimit).Lock(ctx, api.Lock{Lock: new(true)})
 	}

@@ -1,3 +1,6 @@
+// This file limits wrong passwords. Clients that were trusted before have a budget of their own, so that strangers
+// cannot lock them out.
+
 package server
 
 import (

@@ -231,7 +231,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 	case r.Function == ricci.Authenticate:
 		a = s.authenticate(ctx, r)
 	case r.Function == ricci.Unauthenticate:
-		s.record(r)
+		s.logRequest(r)
 		s.trustedByCertificate.Store(false)
 		if err := s.l.Clients.Remove(s.certs[0].Raw); err != nil {
 			s.l.Log.Warnf("%v: %v", s.from, err)
@@ -250,7 +250,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 
 // forward passes a request of a trusted client on to the worker.
 func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
-	s.record(r)
+	s.logRequest(r)
 	w, _, done, err := s.worker(ctx)
 	if err == nil {
 		defer done()

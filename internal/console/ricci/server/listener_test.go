@@ -161,7 +161,7 @@ func TestGuesses_RightOnesAreFree(t *testing.T) {
 func TestPasswords_Odd(t *testing.T) {
 	atDoor(t, func(t *testing.T, d *door) {
 		for _, password := range []string{"", rightPassword + "\x00x", strings.Repeat("x", shadow.MaxPassword+1)} {
-			if right, err := d.worker.password(t.Context(), password); right || err != nil {
+			if right, err := d.worker.checkPassword(t.Context(), password); right || err != nil {
 				t.Errorf("%.20q: %t, %v", password, right, err)
 			}
 		}

@@ -17,7 +17,7 @@ func TestOriginOf(t *testing.T) {
 	t.Parallel()
 	s := &session{certs: []*x509.Certificate{{Subject: pkix.Name{CommonName: `luci@a", user "b`}}}}
 	r := &ricci.Request{User: "fred\x00as root", Batch: &ricci.Batch{ClientName: "forged", User: "forged"}}
-	s.record(r)
+	s.logRequest(r)
 	got := originOf(context.WithValue(t.Context(), originKey{}, originOfBatch(r.Batch)))
 	if got.By != "fred?as root" || got.Command != `ricci for luci@a", user "b` {
 		t.Errorf("got %+v", got)

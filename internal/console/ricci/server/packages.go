@@ -1,3 +1,5 @@
+// This file has the functions of ricci's module rpm, which list and install the cluster's packages.
+
 package server
 
 import (
@@ -72,9 +74,13 @@ func managers() []manager {
 // manager finds that of this machine.
 func (w *Worker) manager() (manager, error) {
 	// Debian has packages of dnf and zypper, too, which know nothing of what is installed.
-	_, notDebian := w.Env.FS.Stat("/etc/debian_version")
+	_, err := w.Env.FS.Stat("/etc/debian_version")
+	onDebian := err == nil
 	for _, m := range managers() {
-		if _, err := w.Env.FS.Stat("/usr/bin/" + m.install[0]); err == nil && (m.deb || notDebian != nil) {
+		if onDebian && !m.deb {
+			continue
+		}
+		if _, err := w.Env.FS.Stat("/usr/bin/" + m.install[0]); err == nil {
 			return m, nil
 		}
 	}
@@ -115,8 +121,7 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 	for _, e := range wanted {
 		known := false
 		for _, p := range products() {
-			if name := e.Get("name"); name == "" || e.Name == "rpm" && p.name != name ||
-				e.Name == "set" && p.set != name {
+			if !selects(e, "rpm", p.name, p.set) {
 				continue
 			}
 			known = true
@@ -134,17 +139,38 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 		}
 	}
 	if len(missing) > 0 {
-		err = w.packages(ctx, m.install, missing)
+		if err := w.runPackageManager(ctx, m.install, missing); err != nil {
+			return nil, err
+		}
 	}
-	if upgrade, has := in.Bool("upgrade"); err == nil && len(present) > 0 && (upgrade || !has) {
-		err = w.packages(ctx, m.upgrade, present)
+	upgrade, given := in.Bool("upgrade")
+	if given && !upgrade {
+		return nil, nil
 	}
-	return nil, err
+	if len(present) == 0 {
+		return nil, nil
+	}
+	return nil, w.runPackageManager(ctx, m.upgrade, present)
 }
 
-// packages runs a package manager. It goes on when ricci ends or no longer waits, and
+// selects reports whether an element of a request means a package or a service, which has a name and belongs to a set.
+// single is the element that names just one: "rpm" or "service".
+func selects(e *xmldoc.Element, single, name, set string) bool {
+	wanted := e.Get("name")
+	switch {
+	case wanted == "":
+		return false
+	case e.Name == single:
+		return wanted == name
+	case e.Name == "set":
+		return wanted == set
+	}
+	return true
+}
+
+// runPackageManager runs a package manager. It goes on when ricci ends or no longer waits, and
 // so its output is a file: half of an installation is worse than any.
-func (w *Worker) packages(ctx context.Context, how, names []string) error {
+func (w *Worker) runPackageManager(ctx context.Context, how, names []string) error {
 	log := w.Dir + "/packages.log"
 	f, err := w.Env.FS.OpenFile(log, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -1,3 +1,5 @@
+// This file cuts off a client whose trust ends while it is connected.
+
 package server
 
 import (
@@ -36,9 +38,7 @@ func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop fun
 	var idle sync.WaitGroup
 	idle.Go(func() {
 		for s.l.Clock.Sleep(ctx, revokeLimit) == nil {
-			// The client may give the password, or give up its trust, during the look.
-			if s.trustedByCertificate.Load() && !s.l.Clients.Known(s.certs, s.l.Clock.Now()) &&
-				s.trustedByCertificate.Load() {
+			if s.wasRevoked() {
 				s.l.Log.Infof("%v: its certificate is no longer trusted; closed the connection", s.from)
 				s.conn.NetConn().Close()
 				end()
@@ -46,6 +46,18 @@ func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop fun
 		}
 	})
 	return ctx, func() { end(); idle.Wait() }
+}
+
+// wasRevoked reports whether somebody else has ended the trust in the client's certificate.
+func (s *session) wasRevoked() bool {
+	if !s.trustedByCertificate.Load() {
+		return false
+	}
+	if s.l.Clients.Known(s.certs, s.l.Clock.Now()) {
+		return false
+	}
+	// The client may have given up its trust itself while the store was read. It must still get the answer to that.
+	return s.trustedByCertificate.Load()
 }
 
 // unlessRevoked withholds an answer from a client whose trust has ended while it waited. A client

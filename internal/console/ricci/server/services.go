@@ -29,7 +29,8 @@ func onService(verb serviceVerb) handler {
 			return nil, err
 		}
 		given := r.Service
-		o := service.NewOperator(ctx, clusterops.Local{Node: w.Rollout}, clusterops.ChangeOptions{}, clusterops.Waiting{})
+		local := clusterops.Local{Node: w.ConfigApply}
+		o := service.NewOperator(ctx, local, clusterops.ChangeOptions{}, clusterops.Waiting{})
 		o.Wait, o.Confirm = serviceLimit, func(string, ...string) error { return nil }
 		st, err := o.Cluster.Status(ctx)
 		if err == nil {
@@ -52,7 +53,10 @@ func startService(ctx context.Context, o service.Operator, name, node string) (s
 		return service.Result{}, err
 	}
 	s := st.Service(st.FullName(name))
-	if s != nil && s.InstanceOf == "" && (s.State.Running() || s.State == api.ServiceMigrating) {
+	if s == nil || s.InstanceOf != "" { // An instance of a clone never moves.
+		return o.Start(ctx, name, node)
+	}
+	if s.State.Running() || s.State == api.ServiceMigrating {
 		o.NoMigration = true
 		return o.Move(ctx, name, node)
 	}

@@ -1,3 +1,6 @@
+// This file has the worker's functions for the machine itself: the password of the user ricci, systemd's units, and
+// lvmlockd.
+
 package server
 
 import (
@@ -19,8 +22,8 @@ import (
 // User is whose password clients give.
 const User = "ricci"
 
-// password reports whether the password of User is right, and that account has not expired.
-func (w *Worker) password(ctx context.Context, password string) (right bool, err error) {
+// checkPassword reports whether the password of User is right, and that account has not expired.
+func (w *Worker) checkPassword(ctx context.Context, password string) (right bool, err error) {
 	select { // a check is expensive on purpose
 	case w.passwords <- struct{}{}:
 		defer func() { <-w.passwords }()
@@ -83,8 +86,7 @@ func units(verb string) handler {
 		for _, e := range in.Elements("services") {
 			known := false
 			for _, u := range allUnits() {
-				if e.Name == "service" && u.name != e.Get("name") || e.Name == "set" && u.set != e.Get("name") ||
-					e.Get("name") == "" {
+				if !selects(e, "service", u.name, u.set) {
 					continue
 				}
 				known = true
@@ -95,7 +97,8 @@ func units(verb string) handler {
 				if !s.installed && e.Name == "service" {
 					known = false
 				}
-				if s.installed && u.unit != "" && !slices.Contains(todo, u.unit) {
+				hasUnit := s.installed && u.unit != ""
+				if hasUnit && !slices.Contains(todo, u.unit) {
 					todo = append(todo, u.unit)
 				}
 			}
@@ -106,7 +109,8 @@ func units(verb string) handler {
 		if len(todo) == 0 {
 			return nil, nil
 		}
-		if verb == "stop" && (slices.Contains(todo, target) || slices.Contains(todo, corosync)) {
+		affectsCluster := slices.Contains(todo, target) || slices.Contains(todo, corosync)
+		if verb == "stop" && affectsCluster {
 			if err := w.checkStop(ctx); err != nil {
 				return nil, err
 			}
@@ -148,7 +152,7 @@ func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 			continue
 		}
 		set := sets[u.set]
-		if set == nil { // a set is what all of it is
+		if set == nil { // A set is enabled or running only if all of its units are.
 			set = xmldoc.NewElement("set", "name", u.set, "enabled", "true", "running", "true", "description", u.set)
 			sets[u.set] = set
 			out = append(out, set)

@@ -57,7 +57,7 @@ type Log interface {
 }
 
 // Worker runs batches. It is one process for the life of the unit, and does its work by calling functions: only
-// foreign programs and agents become processes (docs/adr/0082). Its exported fields are set before Load.
+// foreign programs and agents become processes. Its exported fields are set before Load.
 type Worker struct {
 	Env platform.Env
 	Log Log
@@ -77,8 +77,8 @@ type Worker struct {
 	Status func(ctx context.Context) (*xmldoc.Element, error)
 	// LockConfig keeps others from changing cluster.conf until release.
 	LockConfig func(ctx context.Context) (release func(), err error)
-	// Rollout checks, stores and activates a cluster.conf.
-	Rollout *configapply.Node
+	// ConfigApply checks, stores and activates a cluster.conf.
+	ConfigApply *configapply.Node
 
 	mu        sync.Mutex
 	jobs      map[int]*job
@@ -138,8 +138,8 @@ func (w *Worker) Load(ctx context.Context) error {
 	return nil
 }
 
-// read reads a batch of the queue. One from long before the boot is an error: who
-// gave it has given up.
+// read reads a batch of the queue. One from long before the boot is an error,
+// because its client has given up.
 func (w *Worker) read(name string) (*ricci.Batch, error) {
 	info, err := w.Env.FS.Stat(name)
 	if err != nil {
@@ -176,7 +176,7 @@ func (w *Worker) Serve(ctx context.Context, conn net.Conn) error {
 		}
 		r, code := ricci.ParseRequest(e)
 		if code == ricci.OK {
-			code = w.admit(ctx, hello.Cluster, r)
+			code = w.checkCluster(ctx, hello.Cluster, r)
 		}
 		a := &ricci.Answer{Code: code}
 		if code == ricci.OK {
@@ -192,7 +192,7 @@ func (w *Worker) Serve(ctx context.Context, conn net.Conn) error {
 func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	switch r.Function {
 	case ricci.Authenticate:
-		right, err := w.password(ctx, r.Password)
+		right, err := w.checkPassword(ctx, r.Password)
 		switch {
 		case err != nil:
 			w.Log.Warnf("cannot check a password: %v", err)
@@ -289,8 +289,9 @@ func (w *Worker) add(b ricci.Batch) (*job, error) {
 		m := &b.Modules[i]
 		m.Status, m.Responses = ricci.Scheduled, nil
 		for _, c := range m.Requests {
-			f := find(m.Name, c.Function)
-			j.stored = j.stored || f != nil && f.kind != readOnly
+			if find(m.Name, c.Function).changesNode() {
+				j.stored = true
+			}
 		}
 	}
 	j.batch = b
@@ -356,17 +357,17 @@ func (w *Worker) run(ctx context.Context, j *job) {
 			f := find(m.Name, c.Function)
 			var a ricci.Response
 			what := describeArguments(c.Vars)
-			if f != nil && f.kind != readOnly {
+			if f.changesNode() {
 				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}
 			switch {
-			case m.Status == ricci.Running && f != nil && f.kind == atMostOnce:
+			case m.Status == ricci.Running && f.is(atMostOnce):
 				a = failure(c, errors.New("ricci exited while this was running, so the result is unknown"))
-			case f != nil && f.kind == reboots:
+			case f.is(reboots):
 				a = w.reboot(ctx, j, i, c)
 			default:
 				err := w.change(j, i, func(m *ricci.Module) { m.Status = ricci.Running })
-				if err != nil && f != nil && f.kind == atMostOnce {
+				if err != nil && f.is(atMostOnce) {
 					a = failure(c, fmt.Errorf("not done, because a restart of ricci would do it again: %w", err))
 				} else {
 					a = w.call(ctx, f, m.Name, c)
@@ -382,7 +383,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 				status, failed = ricci.Failed, true
 				break
 			}
-			if f.kind != readOnly {
+			if f.changesNode() {
 				w.Log.Infof("batch %d: %s: %s%s: done; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}
 		}
@@ -487,8 +488,9 @@ func codeOf(err error) ricci.ErrorCode {
 	switch {
 	case errors.Is(err, ricci.ErrNoConfig):
 		return ricci.CodeNoConfig
-	case errors.Is(err, cluster.ErrNotRunning), api.IsNotRunning(err), errors.As(err, &engine) &&
-		engine.EngineStopped():
+	case errors.Is(err, cluster.ErrNotRunning), api.IsNotRunning(err):
+		return ricci.CodeNotRunning
+	case errors.As(err, &engine) && engine.EngineStopped():
 		return ricci.CodeNotRunning
 	}
 	return ""

@@ -44,9 +44,9 @@ func newWorker(t *testing.T, env *platformtest.Env) *Worker {
 			t.Errorf("the worker has fenced %s", node)
 			return errors.ErrUnsupported
 		},
-		Hello:      func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
-		LockConfig: func(context.Context) (func(), error) { return func() {}, nil },
-		Rollout:    &configapply.Node{Env: env.Env},
+		Hello:       func() ricci.Hello { return ricci.Hello{Hostname: "n1"} },
+		LockConfig:  func(context.Context) (func(), error) { return func() {}, nil },
+		ConfigApply: &configapply.Node{Env: env.Env},
 	}
 }
 

@@ -27,22 +27,24 @@ import (
 
 // nodeAPI is the table of operations as the worker serves it.
 type nodeAPI struct {
-	table   rpc.Table
-	rollout *configapply.Node
-	log     server.Log
+	table       rpc.Table
+	configApply *configapply.Node
+	log         server.Log
 }
 
-// Call implements rpc.Endpoint. It refuses a request for another cluster, and logs who changes something. A step that
-// a member asks for without a user belongs to an operation that was logged on that member.
+// Call implements rpc.Endpoint. It refuses a request for another cluster, and logs who changes something.
 func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	if r.Cluster != "" {
-		if own := n.rollout.OwnCluster(ctx); own != nil && own.Name != r.Cluster {
+		if own := n.configApply.OwnCluster(ctx); own != nil && own.Name != r.Cluster {
 			n.log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
 			return rpc.Refuse(peer.ErrOtherCluster), nil
 		}
 	}
 	row, err := n.table.Find(r.Operation)
-	if err != nil || row.ReadOnly || r.Node != "" && r.User == "" {
+	if err != nil || row.ReadOnly {
+		return n.table.Call(ctx, r, progress)
+	}
+	if r.Node != "" && r.User == "" { // The calling member has logged the operation to which this step belongs.
 		return n.table.Call(ctx, r, progress)
 	}
 	if r.Guest.IsValid() { // A stranger could fill the log. The handlers log what an invited machine does.
@@ -64,10 +66,10 @@ func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string))
 }
 
 // serveEmbedded answers the other nodes of the embedded engine, which have no network and need no listener.
-func (m *machine) serveEmbedded(ctx context.Context, d *daemon.Daemon, operations rpc.Endpoint) error {
-	own, _ := peer.Host{Env: m.env}.Credentials(ctx, rpc.None{}) // It never fails.
-	name := cmp.Or(own.Node, m.env.Getenv(localnode.NodeVariable))
-	socket := localnode.StackOf(m.env).PeerSocket(name)
+func (h *daemonHost) serveEmbedded(ctx context.Context, d *daemon.Daemon, operations rpc.Endpoint) error {
+	own, _ := peer.Host{Env: h.env}.Credentials(ctx, rpc.None{}) // It never fails.
+	name := cmp.Or(own.Node, h.env.Getenv(localnode.NodeVariable))
+	socket := localnode.StackOf(h.env).PeerSocket(name)
 	if name == "" || socket == "" {
 		return nil
 	}

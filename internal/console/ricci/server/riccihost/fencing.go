@@ -11,10 +11,13 @@ import (
 )
 
 // fence fences another node with the methods of cluster.conf, and tells fenced.
-func (m *machine) fence(ctx context.Context, node string) error {
-	r, err := ondemand.RunNode(ctx, m.env, ondemand.NodeRequest{Node: node, Drivers: hypervisor.Drivers()})
-	if err == nil && (r.Undefined || !r.Result.OK) {
+func (h *daemonHost) fence(ctx context.Context, node string) error {
+	r, err := ondemand.RunNode(ctx, h.env, ondemand.NodeRequest{Node: node, Drivers: hypervisor.Drivers()})
+	if err != nil {
+		return err
+	}
+	if r.Undefined || !r.Result.OK {
 		return errors.New(r.Summary())
 	}
-	return err
+	return nil
 }

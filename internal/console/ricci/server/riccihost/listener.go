@@ -52,7 +52,8 @@ func (l log) line(level slog.Level, text string) {
 // RunListener is ricci without --worker. args is its command line, with which it goes to the background.
 func RunListener(ctx context.Context, env platform.Env, args []string, o Options) error {
 	detached, ready := proc.Detached()
-	if !o.Foreground && !detached && env.Getenv("NOTIFY_SOCKET") == "" {
+	inBackground := detached || env.Getenv("NOTIFY_SOCKET") != "" // systemd sets that variable.
+	if !o.Foreground && !inBackground {
 		code, err := proc.Detach(args)
 		if err != nil {
 			return exit.Errorf(1, "%s: %w", name, err)
@@ -124,7 +125,8 @@ func open(ctx context.Context, env platform.Env, o Options) (*transport.Listener
 	if err == nil {
 		err = env.FS.MkdirAll(truststore.CertDir, 0o700)
 	}
-	if err == nil && os.Geteuid() == 0 && uid != 0 {
+	mustLeaveRoot := os.Geteuid() == 0 && uid != 0
+	if err == nil && mustLeaveRoot {
 		err = leaveRoot(env, uid, gid)
 	}
 	var pair tls.Certificate

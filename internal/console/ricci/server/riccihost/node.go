@@ -24,35 +24,35 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// machine is what the worker needs of this one. It is safe for concurrent use.
-type machine struct {
-	env     platform.Env
-	rollout *configapply.Node
+// daemonHost gives the worker what it needs of the real node. It is safe for concurrent use.
+type daemonHost struct {
+	env         platform.Env
+	configApply *configapply.Node
 }
 
-func newMachine(env platform.Env, node *configapply.Node) *machine {
-	return &machine{env: env, rollout: node}
+func newDaemonHost(env platform.Env, node *configapply.Node) *daemonHost {
+	return &daemonHost{env: env, configApply: node}
 }
 
 // worker returns a worker for this machine that has not been loaded.
-func (m *machine) worker(log server.Log) *server.Worker {
+func (h *daemonHost) worker(log server.Log) *server.Worker {
 	return &server.Worker{
-		Env: m.env, Log: log, Dir: truststore.QueueDir, Rollout: m.rollout,
-		Fence: m.fence, Hello: m.hello, Status: m.status, LockConfig: m.lockConfig,
-		Authenticated: func() { m.recordClients(log) },
-		CheckStop:     lifecycle.Handlers{Node: clusterops.Local{Node: m.rollout}}.CheckStop,
+		Env: h.env, Log: log, Dir: truststore.QueueDir, ConfigApply: h.configApply,
+		Fence: h.fence, Hello: h.hello, Status: h.status, LockConfig: h.lockConfig,
+		Authenticated: func() { h.recordClients(log) },
+		CheckStop:     lifecycle.Handlers{Node: clusterops.Local{Node: h.configApply}}.CheckStop,
 
 		ReleaseDatabases: clustertrust.ReleaseDatabases,
 	}
 }
 
 // recordClients records a new client in the background, and whether it belongs to a node.
-func (m *machine) recordClients(log server.Log) {
+func (h *daemonHost) recordClients(log server.Log) {
 	const delay = time.Second // Our choice: the listener stores the certificate when it has the worker's answer.
 	release := idle.Hold()
 	time.AfterFunc(delay, func() {
 		defer release()
-		if err := (clustertrust.Cluster{Env: m.env}).RecordClients(context.Background()); err != nil {
+		if err := (clustertrust.Cluster{Env: h.env}).RecordClients(context.Background()); err != nil {
 			log.Warnf(`cannot record a new client; "haobox security trust sync" tries again: %v`, err)
 		}
 	})
@@ -62,51 +62,51 @@ func (m *machine) recordClients(log server.Log) {
 // node: it looks for the code name of RHEL 6.
 const compatOS = "Red Hat Enterprise Linux Server release 6.10 (Santiago)"
 
-func (m *machine) hello() ricci.Hello {
-	h := ricci.Hello{OS: compatOS}
-	h.Hostname, _ = m.env.Hostname()
-	if text, err := m.env.FS.ReadFile("/etc/os-release"); err == nil { // os-release(5)
+func (h *daemonHost) hello() ricci.Hello {
+	hello := ricci.Hello{OS: compatOS}
+	hello.Hostname, _ = h.env.Hostname()
+	if text, err := h.env.FS.ReadFile("/etc/os-release"); err == nil { // os-release(5)
 		for line := range strings.Lines(string(text)) {
 			if v, is := strings.CutPrefix(strings.TrimSpace(line), "PRETTY_NAME="); is {
-				h.RealOS = strings.Trim(v, `"'`)
+				hello.RealOS = strings.Trim(v, `"'`)
 			}
 		}
 	}
-	if c := status.Conf(m.env); c != nil {
-		h.Cluster, h.Alias = c.Name, c.Alias
+	if c := status.Conf(h.env); c != nil {
+		hello.Cluster, hello.Alias = c.Name, c.Alias
 	}
-	return h
+	return hello
 }
 
 // status is what modclusterd knows of all nodes, or without it this node alone.
-func (m *machine) status(ctx context.Context) (*xmldoc.Element, error) {
-	if e, err := m.modclusterd(ctx); err == nil {
+func (h *daemonHost) status(ctx context.Context) (*xmldoc.Element, error) {
+	if e, err := h.modclusterd(ctx); err == nil {
 		return e, nil
 	}
-	c, err := modclusterd.LocalView(ctx, m.env, server.QuestionLimit)
+	c, err := modclusterd.LocalView(ctx, h.env, server.QuestionLimit)
 	if err != nil {
 		return nil, err
 	}
 	return c.Element(), nil
 }
 
-func (m *machine) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
+func (h *daemonHost) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 	d := transport.Dialer{
-		Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(api.ModclusterdSocket)},
-		Clock:    m.env.Clock,
+		Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: h.env.FS.Path(api.ModclusterdSocket)},
+		Clock:    h.env.Clock,
 	}
 	conn, err := d.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * server.QuestionLimit)) // it asks as we would
+	_ = conn.SetDeadline(h.env.Clock.Now().Add(2 * server.QuestionLimit)) // it asks as we would
 	if _, err := conn.Write([]byte("GET")); err != nil {
 		return nil, err
 	}
 	return ricci.NewConn(conn).Receive(ricci.MaxMessage)
 }
 
-func (m *machine) lockConfig(ctx context.Context) (func(), error) {
-	return configapply.Lock(ctx, m.env, config.Path)
+func (h *daemonHost) lockConfig(ctx context.Context) (func(), error) {
+	return configapply.Lock(ctx, h.env, config.Path)
 }

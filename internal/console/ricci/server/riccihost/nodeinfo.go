@@ -26,43 +26,43 @@ const (
 )
 
 // briefModclusterd opens the socket for modclusterd's user alone. Without it ricci still works.
-func (m *machine) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
-	path := m.env.FS.Path(modclusterd.NodeInfoSocket)
-	l, err := daemon.Listen(ctx, m.env, modclusterd.NodeInfoSocket)
+func (h *daemonHost) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
+	path := h.env.FS.Path(modclusterd.NodeInfoSocket)
+	l, err := daemon.Listen(ctx, h.env, modclusterd.NodeInfoSocket)
 	if err != nil {
 		d.Warnf("open the socket for modclusterd: %v", err)
 		return
 	}
-	if uid, _, err := account(ctx, m.env, modclusterd.User); err == nil && os.Geteuid() == 0 {
+	if uid, _, err := account(ctx, h.env, modclusterd.User); err == nil && os.Geteuid() == 0 {
 		if err := os.Chown(path, uid, -1); err != nil {
 			d.Warnf("hand the socket to modclusterd: %v", err)
 		}
 	}
 	d.OnStop(func() { l.Close() })
 	go func() {
-		for m.env.Clock.Sleep(ctx, nodeInfoPause) == nil {
+		for h.env.Clock.Sleep(ctx, nodeInfoPause) == nil {
 			if conn, err := l.Accept(); err == nil {
-				m.writeNodeInfo(ctx, conn)
+				h.writeNodeInfo(ctx, conn)
 			}
 		}
 	}()
 }
 
 // writeNodeInfo writes a NodeInfo, or nothing if it cannot find out. It never reads.
-func (m *machine) writeNodeInfo(ctx context.Context, conn net.Conn) {
+func (h *daemonHost) writeNodeInfo(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer idle.Hold()()
-	view, err := modclusterd.LocalView(ctx, m.env, nodeInfoLimit)
+	view, err := modclusterd.LocalView(ctx, h.env, nodeInfoLimit)
 	if err != nil {
 		return
 	}
 	b := modclusterd.NodeInfo{View: *view}
-	if conf := status.Conf(m.env); conf != nil {
-		b.Local, _ = localnode.LocalName(ctx, m.env, conf) // It stays "" if conf lacks this node.
-		if key := localnode.SecretKey(m.env, conf); key != nil {
+	if conf := status.Conf(h.env); conf != nil {
+		b.Local, _ = localnode.LocalName(ctx, h.env, conf) // It stays "" if conf lacks this node.
+		if key := localnode.SecretKey(h.env, conf); key != nil {
 			b.Seed = peer.DeriveKey(key, "modclusterd "+conf.Name)
 		}
 	}
-	_ = conn.SetDeadline(m.env.Clock.Now().Add(nodeInfoLimit))
+	_ = conn.SetDeadline(h.env.Clock.Now().Add(nodeInfoLimit))
 	_ = json.NewEncoder(conn).Encode(b) // modclusterd asks again
 }

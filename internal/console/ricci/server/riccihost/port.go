@@ -89,14 +89,15 @@ func useSockets(ctx context.Context, o Options, held []net.Listener) (*transport
 		held = append(held, own)
 	}
 	s := &sockets{Listener: held[0], all: held, next: make(chan accepted), closed: make(chan struct{})}
+	wanted := func(local *net.TCPAddr) bool {
+		if o.Port != 0 && uint32(local.Port) != o.Port {
+			return false
+		}
+		covers := func(ip net.IP) bool { return ip.IsUnspecified() || ip.Equal(local.IP) }
+		return only == nil || slices.ContainsFunc(only, covers)
+	}
 	for _, l := range held {
-		go s.accept(l, func(local *net.TCPAddr) bool {
-			return (o.Port == 0 || uint32(local.Port) == o.Port) &&
-				(only == nil ||
-					slices.ContainsFunc(only, func(ip net.IP) bool {
-						return ip.IsUnspecified() || ip.Equal(local.IP)
-					}))
-		})
+		go s.accept(l, wanted)
 	}
 	return &transport.Listener{Listener: s, Endpoint: at}, nil
 }
@@ -147,7 +148,9 @@ func (s *sockets) Close() (err error) {
 	s.closing.Do(func() {
 		close(s.closed)
 		for _, l := range s.all {
-			err = cmp.Or(l.Close(), err)
+			if closeErr := l.Close(); closeErr != nil {
+				err = closeErr
+			}
 		}
 	})
 	return err

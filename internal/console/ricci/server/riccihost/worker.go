@@ -41,14 +41,15 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 		if err != nil {
 			return err
 		}
-		m := newMachine(env, o.Rollout)
-		w := m.worker(d)
+		h := newDaemonHost(env, o.Rollout)
+		w := h.worker(d)
 		if err := w.Load(ctx); err != nil {
 			return err
 		}
-		operations := nodeAPI{nodeapi.Table(clusterops.Local{Node: o.Rollout}), o.Rollout, d}
+		local := clusterops.Local{Node: o.Rollout}
+		operations := nodeAPI{nodeapi.Table(local), o.Rollout, d}
 		if !localnode.StackOf(env).HasNetwork() {
-			if err := m.serveEmbedded(ctx, d, operations); err != nil {
+			if err := h.serveEmbedded(ctx, d, operations); err != nil {
 				d.Warnf("the other nodes cannot reach this one: %v", err)
 			}
 		}
@@ -66,12 +67,12 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 				d.Debugf("the listener's connection ended: %v", err)
 			}
 		})
-		go nodeapi.Runner(clusterops.Local{Node: o.Rollout}).Supervise(ctx, func(line string) { d.Infof("%s", line) })
+		go nodeapi.Runner(local).Supervise(ctx, func(line string) { d.Infof("%s", line) })
 		if len(held) > 0 {
 			go whenIdle(ctx, func() { stopAfterActivation(ctx, d) })
 		}
 		d.OnSignal(func(os.Signal) { go stopAfterActivation(ctx, d) })
-		m.briefModclusterd(ctx, d)
+		h.briefModclusterd(ctx, d)
 		d.Ready("working for ricci")
 		return nil
 	})
