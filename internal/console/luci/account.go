@@ -1,3 +1,6 @@
+// This file decides who may be logged in, and for how long. It checks each login against its account again and again,
+// so that a locked account or a new password ends it.
+
 package luci
 
 import (
@@ -74,8 +77,11 @@ func (s *accountStore) hasAdministrator() bool {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	return slices.ContainsFunc(s.stored("users"), func(name string) bool {
+		if name == root {
+			return false
+		}
 		u, err := s.user(name)
-		return name != root && (err != nil || u.may(access.Administer, ""))
+		return err != nil || u.may(access.Administer, "")
 	})
 }
 
@@ -100,20 +106,25 @@ func (s *accountStore) addMember(u *user) error {
 	}
 	s.usersMu.Lock()
 	defer s.usersMu.Unlock()
-	switch other, err := s.user(u.Name); {
-	case errors.Is(err, fs.ErrNotExist):
+	other, err := s.user(u.Name)
+	if errors.Is(err, fs.ErrNotExist) {
 		u.Salt = rand.Text()
 		return s.save("users", u.Name, u)
-	case err == nil && other.Member && other.Subject == u.Subject: // two first logins at once
+	}
+	// A person may log in for the first time in two browsers at once.
+	samePerson := err == nil && other.Member && other.Subject == u.Subject
+	if samePerson {
 		u.Salt = other.Salt
 		return nil
 	}
 	return fmt.Errorf("somebody has just added the user %s; log in again", u.Name)
 }
 
-// verify finds out whether a name and a password may log in. An error means that it could not.
+// verifyPassword finds out whether a name and a password may log in. An error means that it could not.
 // The system sees a password only if it would open luci, so luci is not a place to try those of other accounts.
-func (s *accountStore) verify(ctx context.Context, name, password string) (u *user, right bool, failure error) {
+func (s *accountStore) verifyPassword(
+	ctx context.Context, name, password string,
+) (u *user, right bool, failure error) {
 	u, err := s.user(name)
 	ofSystem := func(entry string) bool { return strings.HasPrefix(entry, systemGroup) }
 	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), ofSystem) {
@@ -124,7 +135,9 @@ func (s *accountStore) verify(ctx context.Context, name, password string) (u *us
 	} else {
 		err = errWrongPassword
 	}
-	if u.Hash == nil && (err == nil || errors.Is(err, errNoPermission)) {
+	// A user without a permission may still get one through a group of the system account.
+	couldBeAdmitted := err == nil || errors.Is(err, errNoPermission)
+	if u.Hash == nil && couldBeAdmitted {
 		account, err := s.SystemAccount(ctx, name, false)
 		if err != nil {
 			return u, false, err
@@ -137,7 +150,9 @@ func (s *accountStore) verify(ctx context.Context, name, password string) (u *us
 			return u, right, err
 		}
 	}
-	return u, u.hasPassword(password) && err == nil, nil // Without a hash it is wrong, but takes as long.
+	// The password is hashed even for a user who cannot log in, so that the time does not show which users exist.
+	right = u.hasPassword(password)
+	return u, right && err == nil, nil
 }
 
 // userOf returns the user of a login. If the user may no longer be logged in, it ends the login and returns nil.
@@ -213,8 +228,8 @@ func (s *accountStore) recheck(ctx context.Context) {
 	}
 }
 
-// recheckLogin ends a login whose account has changed. No answer is neither good nor bad, until
-// unconfirmedLimit.
+// recheckLogin ends a login whose account has changed. If there is no answer about the account, the login stays
+// until unconfirmedLimit is over.
 func (s *accountStore) recheckLogin(l *login, ask func() (Account, error)) {
 	now, err := ask()
 	s.mu.Lock()
@@ -252,7 +267,7 @@ func (a Account) changeSince(before Account) error {
 	return nil
 }
 
-// expiry is when a login ends unless it is used again. The caller holds Server.mu.
+// expiry is when a login ends unless it is used again. The caller holds s.mu.
 func (s *accountStore) expiry(l *login) time.Time {
 	ends := []time.Time{l.usedAt.Add(s.Idle), l.beganAt.Add(loginLimit)}
 	if !l.validUntil.IsZero() {
@@ -298,7 +313,10 @@ func (r accountPages) endLoginsAction() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	n := r.s.endLogins(func(l *login) bool { return l.user == name && (id == "" || l.id == id) })
+	n := r.s.endLogins(func(l *login) bool {
+		selected := id == "" || l.id == id
+		return l.user == name && selected
+	})
 	r.notify(good, "Ended %s.", phrase.Count(n, "login"))
 	return r.redirect("/admin/logins")
 }

@@ -37,7 +37,7 @@ func (c *console) give(name string, words ...string) {
 // refuses checks that the right password of a name opens nothing.
 func (c *console) refuses(name string) {
 	c.t.Helper()
-	if _, right, err := c.verify(c.t.Context(), name, userPassword); right || err != nil {
+	if _, right, err := c.verifyPassword(c.t.Context(), name, userPassword); right || err != nil {
 		c.t.Errorf("%q can log in: %t, %v", name, right, err)
 	}
 }

@@ -1,3 +1,5 @@
+// This file has the pages on which an administrator manages users, and the pages Preferences and About.
+
 package luci
 
 import (
@@ -59,8 +61,8 @@ func (s *accountStore) loginMethod(u *user) cell {
 	return way
 }
 
-// takePassword sets the password if one was typed.
-func (u *user) takePassword(f *field) error {
+// setTypedPassword sets the password if one was typed.
+func (u *user) setTypedPassword(f *field) error {
 	if f.Sealed == "" {
 		return nil
 	}
@@ -85,7 +87,7 @@ func (r accountPages) addUserPage() error {
 			return "", err
 		}
 		return userURL(name), r.s.updateUser(name, true, func(u *user) error {
-			return u.takePassword(s.get("password"))
+			return u.setTypedPassword(s.get("password"))
 		})
 	})
 }
@@ -143,7 +145,7 @@ func (r accountPages) userPage() error {
 			field{Name: "locked", Label: "Locked", Kind: checkbox, Value: tick(u.Locked),
 				Help: "The user is logged out and cannot log in, even through a group."})
 	}
-	if u.Name == root || r.user.administersBy(u.Name) { // nobody locks themselves out
+	if u.Name == root || r.user.administersBy(u.Name) { // Administrators must not lock themselves out.
 		global.Fields[0].Value, global.Fields[0].Fixed = tick(u.may(access.Administer, "")), true
 	} else {
 		p.Buttons = []button{{Label: "Delete", Style: "danger", Post: userURL(u.Name) + "/delete"}}
@@ -163,7 +165,8 @@ func (r accountPages) userPage() error {
 		lock := account.get("locked")
 		if lock.changed() {
 			r.action += fmt.Sprintf("; locked=%t", lock.on())
-			defer r.s.openLogins() // It ends those of a locked user, so they do not come back with an unlock.
+			// These calls end the logins and tokens of a locked user, so that an unlock does not bring them back.
+			defer r.s.openLogins()
 			defer r.s.validTokens()
 		}
 		return "/admin", r.s.updateUser(u.Name, false, func(u *user) error {
@@ -180,7 +183,7 @@ func (r accountPages) userPage() error {
 					delete(u.Clusters, s.Title)
 				}
 			}
-			passwordErr := u.takePassword(account.get("password"))
+			passwordErr := u.setTypedPassword(account.get("password"))
 			auditErr := r.record() // the user is saved after this
 			return cmp.Or(passwordErr, auditErr)
 		})
@@ -192,8 +195,8 @@ func (r accountPages) deleteUser() error {
 	if name == root || r.user.administersBy(name) {
 		return errors.New("you cannot delete root, yourself, or a group that makes you an administrator")
 	}
-	title, intro := "Delete user "+name+
-		"?", "The user is logged out and loses all pending changes. The system account is not deleted. "+
+	title := "Delete user " + name + "?"
+	intro := "The user is logged out and loses all pending changes. The system account is not deleted. " +
 		"A member of a group with permissions can log in again; lock the user to prevent that."
 	if isGroup(name) {
 		title, intro = "Delete "+name+"?", "Its members lose its permissions at once."
@@ -246,7 +249,7 @@ func (r accountPages) preferencesPage() error {
 			}
 			return "/", r.s.updateUser(r.user.Name, false, func(u *user) error {
 				u.Theme, u.Expert = s.get("theme").Value, s.get("expert").on()
-				return u.takePassword(s.get("password"))
+				return u.setTypedPassword(s.get("password"))
 			})
 		})
 }

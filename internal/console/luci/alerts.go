@@ -25,7 +25,7 @@ func (r configPages) alertsPage() error {
 		if named(inForce, nameOf(e)) == nil {
 			name.Note = "Not applied yet"
 		} else {
-			buttons = append(of(nameOf(e), r.buttons.offer("Send a Test", "test-alerts", "name", nameOf(e))),
+			buttons = append(actingOn(nameOf(e), r.buttons.offer("Send a Test", "test-alerts", "name", nameOf(e))),
 				buttons...)
 		}
 		table.add(name, to, cell{Text: cmp.Or(r.scope.redact(e.Get("events")), "All")}, cell{Buttons: buttons})
@@ -89,7 +89,9 @@ func (r configPages) alertDialog(_, at *xmldoc.Element) (*dialog, error) {
 // testAlerts has each node, or the one named "node", send a test to each alert, or to the one named "name".
 func (r configPages) testAlerts() error {
 	name, only := r.FormValue("name"), r.FormValue("node")
-	nodes := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(n string) bool { return n != cmp.Or(only, n) })
+	nodes := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(n string) bool {
+		return only != "" && n != only
+	})
 	if len(nodes) == 0 {
 		return fmt.Errorf("the cluster has no node %.80q", only)
 	}

@@ -47,7 +47,8 @@ func changePermissions(give bool) func(accountPages, webapi.Permissions) (webapi
 	return func(r accountPages, in webapi.Permissions) (out webapi.Outcome, err error) {
 		name := r.PathValue("name")
 		administers := func(word string) bool { _, p := readWord(word); return p == string(access.Administer) }
-		if !give && r.user.administersBy(name) && slices.ContainsFunc(in.Permissions, administers) {
+		revokesAdmin := !give && slices.ContainsFunc(in.Permissions, administers)
+		if revokesAdmin && r.user.administersBy(name) {
 			return out, errors.New("you cannot revoke admin from yourself, or from a group that gives it to you")
 		}
 		r.action = grantAction(name, in.Permissions, give)
@@ -81,7 +82,7 @@ func (r accountPages) listAudit(in webapi.AuditQuery) (all []auditEntry, err err
 }
 
 func (r clusterAnswers) listClusters(in webapi.Search) (all []webapi.ClusterSummary, err error) {
-	for _, s := range r.visible() {
+	for _, s := range r.visibleClusters() {
 		if !matches(in.Words, s.words...) {
 			continue
 		}

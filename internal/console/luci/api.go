@@ -1,5 +1,5 @@
 // This file serves the operations of operations.go. It shares authorize, the audit log and the admission with the
-// pages, but takes only a token and never a cookie. See docs/adr/0091.
+// pages, but takes only a token and never a cookie, so another site cannot make a browser call it.
 
 package luci
 
@@ -148,8 +148,8 @@ func (r apiRequest) dispatchCall(to route) error {
 		place.Known(r.user.Name)
 	}
 	err := r.authorize(to.needs)
-	if err == nil && r.acts() && r.user.limit != "" && (r.scope.c == nil || r.user.limit == "viewer") {
-		err = errForbidden // These need no permission, but a limit is meant to keep a token from them.
+	if err == nil && r.exceedsTokenLimit() {
+		err = errForbidden
 	}
 	if err != nil {
 		return r.noteRefusal(to, err)
@@ -162,6 +162,15 @@ func (r apiRequest) dispatchCall(to route) error {
 	}
 	r.Request = r.WithContext(client.WithUser(ctx, r.user.Name))
 	return inTurn(to).serve(r.request)
+}
+
+// exceedsTokenLimit reports whether a token that is limited to a role tries a change that is not meant for it. Some
+// changes need no permission, such as making another token, so authorize alone would let them through.
+func (r apiRequest) exceedsTokenLimit() bool {
+	if !r.acts() || r.user.limit == "" {
+		return false
+	}
+	return r.scope.c == nil || r.user.limit == "viewer"
 }
 
 // serveCall reads the input, and runs the operation. It has its turn, and the body has arrived.
@@ -214,10 +223,13 @@ func (r apiRequest) readInput(in reflect.Value) error {
 		name, optional := jsonName(f)
 		value := in.Elem().FieldByIndex(f.Index)
 		allowed := f.Tag.Get("enum")
+		isTextOrList := f.Type.Kind() == reflect.String || f.Type.Kind() == reflect.Slice
 		switch {
-		case f.Anonymous || !value.IsZero() && allowed == "" || value.IsZero() && optional:
+		case f.Anonymous:
+			continue // Its fields are visited one by one.
+		case value.IsZero() && optional:
 			continue
-		case value.IsZero() && (f.Type.Kind() == reflect.String || f.Type.Kind() == reflect.Slice):
+		case value.IsZero() && isTextOrList:
 			return fmt.Errorf("%s is missing", name)
 		case allowed != "" && !slices.Contains(strings.Split(allowed, ","), value.String()):
 			return fmt.Errorf("%s must be one of %s", name, allowed)
@@ -306,7 +318,8 @@ func (r apiRequest) awaitTasks() (err error) {
 				err = errors.Join(err, fmt.Errorf("%s: %s", j.task.Title, j.c.forAllUsers(sentence(j.err))))
 			}
 		case <-r.Context().Done():
-			r.status, out.Running = http.StatusAccepted, append(out.Running, j.id)
+			r.status = http.StatusAccepted
+			out.Running = append(out.Running, j.id)
 		}
 	}
 	r.api.answer = out
@@ -399,15 +412,15 @@ func (r apiRequest) withoutSecrets(answer any) (any, error) {
 	if r.scope.state != nil {
 		hide = r.scope.redact
 	}
-	tidy(copied, hide)
+	hideTexts(copied, hide)
 	return copied.Interface(), nil
 }
 
-// tidy applies hide to the free texts in a value. It makes nil lists empty, because the description has no null.
-func tidy(v reflect.Value, hide func(string) string) {
+// hideTexts applies hide to the free texts in a value. It makes nil lists empty, because the description has no null.
+func hideTexts(v reflect.Value, hide func(string) string) {
 	switch v.Kind() {
 	case reflect.Pointer:
-		tidy(v.Elem(), hide)
+		hideTexts(v.Elem(), hide)
 	case reflect.String:
 		if v.Type() == reflect.TypeFor[string]() { // Other types of strings are keywords.
 			v.SetString(hide(v.String()))
@@ -417,7 +430,7 @@ func tidy(v reflect.Value, hide func(string) string) {
 			v.Set(reflect.MakeSlice(v.Type(), 0, 0))
 		}
 		for i := range v.Len() {
-			tidy(v.Index(i), hide)
+			hideTexts(v.Index(i), hide)
 		}
 	case reflect.Map:
 		if v.IsNil() {
@@ -426,17 +439,20 @@ func tidy(v reflect.Value, hide func(string) string) {
 		for key, value := range v.Seq2() {
 			entry := reflect.New(value.Type()).Elem()
 			entry.Set(value)
-			tidy(entry, hide)
+			hideTexts(entry, hide)
 			v.SetMapIndex(key, entry)
 		}
 	case reflect.Struct:
 		for f, value := range v.Fields() {
+			if !f.IsExported() {
+				continue
+			}
 			name, _ := jsonName(f)
 			isText := f.Type == reflect.TypeFor[string]() || f.Type == reflect.TypeFor[[]string]()
-			if isText && slices.Contains(verbatimKeys, name) && f.IsExported() {
-				tidy(value, func(text string) string { return text })
-			} else if f.IsExported() {
-				tidy(value, hide)
+			if isText && slices.Contains(verbatimKeys, name) {
+				hideTexts(value, func(text string) string { return text })
+			} else {
+				hideTexts(value, hide)
 			}
 		}
 	}

@@ -31,7 +31,7 @@ func (r apiRequest) nodeRoute(table rpc.Table) route {
 	switch {
 	case err == nil && row.RootOnly():
 		err = rpc.Errorf(rpc.Forbidden, "only root on a node may use %s; run the command there", row.Name)
-	case err == nil && !r.posted() && (r.Method != http.MethodGet || !row.ReadOnly):
+	case err == nil && !r.methodFits(row):
 		err = rpc.Errorf(rpc.Invalid, "send %s as a POST", row.Name)
 	}
 	to := route{pattern: nodePattern, needs: row.Permission}
@@ -42,6 +42,14 @@ func (r apiRequest) nodeRoute(table rpc.Table) route {
 	r.api.readOnly = row.ReadOnly
 	to.serve = func(*request) error { return (&nodeCall{request: r.request, row: row}).serve(to) }
 	return to
+}
+
+// methodFits reports whether the request's method may call an operation. A GET must change nothing.
+func (r apiRequest) methodFits(row rpc.Row) bool {
+	if r.Method == http.MethodGet {
+		return row.ReadOnly
+	}
+	return r.posted()
 }
 
 // nodeCall is a request to the API for an operation of the node API.
@@ -93,7 +101,8 @@ func (r *nodeCall) serve(to route) error {
 	if e := reply.Error; e != nil {
 		return &webapi.Error{Kind: e.Code, Text: e.Text, Question: e.Question, Output: reply.Output}
 	}
-	if err != nil && !r.row.ReadOnly && !errors.Is(err, rpc.ErrUnreachable) {
+	mayHaveChanged := !r.row.ReadOnly && !errors.Is(err, rpc.ErrUnreachable)
+	if err != nil && mayHaveChanged {
 		return &webapi.Error{Kind: webapi.Unknown, Text: err.Error()}
 	}
 	r.api.answer = reply.Output
@@ -169,7 +178,8 @@ func readQuery(raw string, into ...any) error {
 		}
 		for _, f := range reflect.VisibleFields(v.Type()) {
 			name, _ := jsonName(f)
-			if name == "" || name == "-" || !values.Has(name) {
+			isParameter := name != "" && name != "-"
+			if !isParameter || !values.Has(name) {
 				continue
 			}
 			if !setParameter(v.FieldByIndex(f.Index).Addr().Interface(), values[name]) {
@@ -194,9 +204,9 @@ func setParameter(field any, texts []string) (ok bool) {
 func (r *nodeCall) Call(ctx context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
 	allowWrite := func() { _ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit)) }
 	defer allowWrite()
-	forward := r.change
+	forward := r.forwardChange
 	if r.row.ReadOnly {
-		forward = r.look
+		forward = r.forwardQuery
 	}
 	reply, err := forward(ctx, call, func(line string) { allowWrite(); progress(line) })
 	if err == nil {
@@ -213,8 +223,8 @@ func failureOf(reply rpc.Reply, err error) error {
 	return err
 }
 
-// look forwards a call that changes nothing. One that may wait for hours must not keep pages from their turn.
-func (r *nodeCall) look(ctx context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
+// forwardQuery forwards a call that changes nothing. One that may wait for hours must not keep pages from their turn.
+func (r *nodeCall) forwardQuery(ctx context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
 	if r.row.TimeLimit() > actionLimit {
 		following := r.scope.admission().following
 		select {
@@ -231,8 +241,8 @@ func (r *nodeCall) look(ctx context.Context, call rpc.Request, progress func(str
 	return c.endpoint(r.row.Spec, r.on, r.in).Call(ctx, call, func(line string) { progress(c.forAllUsers(line)) })
 }
 
-// change forwards a call as a job, and waits for as long as the client does.
-func (r *nodeCall) change(_ context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
+// forwardChange forwards a call as a job, and waits for as long as the client does.
+func (r *nodeCall) forwardChange(_ context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
 	var reply rpc.Reply
 	var lost error
 	to, limit := r.scope.c.endpoint(r.row.Spec, r.on, r.in), r.row.TimeLimit()+rpc.ReplyMargin
@@ -244,7 +254,7 @@ func (r *nodeCall) change(_ context.Context, call rpc.Request, progress func(str
 		reply, lost = to.Call(ctx, call, func(line string) { j.progress(r.secrets.Text(line)) })
 		if reply.Error != nil {
 			// This is only for changes. A viewer chooses a part of the text, and could test guesses with it.
-			tidy(reflect.ValueOf(reply.Error), r.secrets.Text)
+			hideTexts(reflect.ValueOf(reply.Error), r.secrets.Text)
 		}
 		return failureOf(reply, lost)
 	})
@@ -271,7 +281,7 @@ func (r *nodeCall) change(_ context.Context, call rpc.Request, progress func(str
 
 // masked returns a reply without secrets, and without the output of applications that the user may not see.
 func (r *nodeCall) masked(reply rpc.Reply) (rpc.Reply, error) {
-	tidy(reflect.ValueOf(reply.Error), api.WithoutAnswers)
+	hideTexts(reflect.ValueOf(reply.Error), api.WithoutAnswers)
 	out := reflect.New(r.row.Out)
 	if reply.Output != nil {
 		if err := json.Unmarshal(reply.Output, out.Interface()); err != nil {
@@ -282,7 +292,7 @@ func (r *nodeCall) masked(reply rpc.Reply) (rpc.Reply, error) {
 		return rpc.Reply{Error: reply.Error}, nil
 	}
 	r.scope.withhold(out.Interface())
-	tidy(out, r.secrets.Text)
+	hideTexts(out, r.secrets.Text)
 	if file := fileIn(out.Interface()); file != nil {
 		doc, err := parseAnswer([]byte(*file), nil)
 		if err != nil {

@@ -1,3 +1,5 @@
+// This file keeps a user's pending changes of cluster.conf, and has the pages Review and Apply.
+
 package luci
 
 import (
@@ -22,10 +24,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-const (
-	// maxPending bounds the changes of one user: every page replays them.
-	maxPending = 100
-)
+// maxPending bounds the changes of one user: every page replays them.
+const maxPending = 100
 
 // pending returns the user's changes that wait for Apply.
 func (r configChanges) pending() []change { return r.scope.c.pending(r.user.Name) }
@@ -73,7 +73,8 @@ func (r configChanges) queue(c change) error {
 	if len(r.pending()) >= maxPending {
 		return errors.New("you have too many pending changes; apply or discard them first")
 	}
-	c.ID, r.action = rand.Text(), "Prepare: "+c.Title
+	c.ID = rand.Text()
+	r.action = "Prepare: " + c.Title
 	if err := r.record(); err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (r configPages) discard() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	if err := r.scope.c.store(func(rec *record) { rec.settle(r.user.Name, idsOf(gone), true) }); err != nil {
+	if err := r.scope.c.store(func(rec *record) { rec.settlePending(r.user.Name, idsOf(gone), true) }); err != nil {
 		return err
 	}
 	return r.redirect(r.scope.url("review"))
@@ -200,12 +201,12 @@ func (r configChanges) review(changes []change) *review {
 	case v.refused():
 		v.effects = []notice{{idle, "The preflight runs once the checks pass."}}
 	case err != nil:
-		v.take(api.Change{}, err)
+		v.addClusterAnswer(api.Change{}, err)
 	case b.stopped:
 		v.effects = []notice{{idle, "The cluster is stopped, so it cannot check the change. " +
 			"The nodes keep the file, and use it when they start."}}
 	default:
-		v.take(b.check(r.Context(), v.doc))
+		v.addClusterAnswer(b.check(r.Context(), v.doc))
 		if !v.refused() {
 			v.forcible = slices.ContainsFunc(changes, func(c change) bool { return c.Failed })
 		}
@@ -219,8 +220,8 @@ func (r configChanges) review(changes []change) *review {
 	return v
 }
 
-// take puts the cluster's answer into words.
-func (v *review) take(change api.Change, err error) {
+// addClusterAnswer puts the cluster's answer into words.
+func (v *review) addClusterAnswer(change api.Change, err error) {
 	hide := config.RedactorOf(v.base, v.doc)
 	say := func(l level, text string) notice { return notice{l, sentence(errors.New(hide.Text(text)))} }
 	switch {
@@ -241,7 +242,8 @@ func (v *review) take(change api.Change, err error) {
 	}
 	before := resource.Outline(v.base.Root)
 	for _, n := range resource.Outline(v.doc.Root).Tree {
-		if err == nil && before.ByID(n.ID()) == nil && n.Service().Autostart {
+		isAdded := err == nil && before.ByID(n.ID()) == nil
+		if isAdded && n.Service().Autostart {
 			v.effects = append(v.effects,
 				say(good, "the new service group "+n.Resource.Name()+" starts automatically"))
 		}
@@ -265,7 +267,8 @@ func (v *review) take(change api.Change, err error) {
 // applying reports whether the cluster is working on changes of the user.
 func (r configChanges) applying() bool {
 	return slices.ContainsFunc(r.scope.state.tasks, func(t task) bool {
-		return t.Error == "" && t.User == r.user.Name && t.Transaction != nil && t.Transaction.Changes != nil
+		appliesChanges := t.Transaction != nil && t.Transaction.Changes != nil
+		return appliesChanges && t.Error == "" && t.User == r.user.Name
 	})
 }
 
@@ -291,7 +294,8 @@ func (r configPages) reviewPage() error {
 	if len(v.findings) == 0 {
 		v.findings = []notice{{good, "Validation found no new problems."}}
 	}
-	commands, host := &card{Title: "Equivalent ccs Commands", Help: "Passwords are shown as " + masked + "."}, "NODE"
+	commands := &card{Title: "Equivalent ccs Commands", Help: "Passwords are shown as " + masked + "."}
+	host := "NODE"
 	if source := r.scope.state.source(); source != nil {
 		host = source.Host
 	}
@@ -364,7 +368,7 @@ func (r configChanges) applyPending(force bool) error {
 	if err := r.record(restoredLines(b.doc, next.doc, changes)...); err != nil {
 		return err
 	}
-	return r.submitAndTell(submission{basis: b, next: next.doc, changes: idsOf(changes), wait: pageWait,
+	return r.submitAndNotify(submission{basis: b, next: next.doc, changes: idsOf(changes), wait: pageWait,
 		options: api.ApplyOptions{Force: force, Reason: "luci: " + titles(changes)}})
 }
 
@@ -397,7 +401,7 @@ func (r configPages) syncNodes() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	err = r.changes.submitAndTell(submission{basis: b, next: newest, wait: pageWait,
+	err = r.changes.submitAndNotify(submission{basis: b, next: newest, wait: pageWait,
 		options: api.ApplyOptions{Reason: "luci: " + r.action}})
 	if err := r.changes.unlessStillRunning(err); err != nil {
 		return err

@@ -18,7 +18,9 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// This file decides what goes into the audit log; auditfile.go keeps it. See docs/adr/0072.
+// This file decides what goes into the audit log; auditfile.go keeps it. An action is written down before it happens,
+// or else it is refused, so that neither a crash nor a full disk hides it. Each user has a budget, so that nobody can
+// fill the disk.
 
 // auditEntry is a line of the audit log.
 type auditEntry struct {
@@ -108,8 +110,8 @@ func (r *request) writeCharged(e auditEntry) error {
 	return err
 }
 
-// entry is a line about this request.
-func (r *request) entry(step, action string) auditEntry {
+// newAuditEntry is a line about this request.
+func (r *request) newAuditEntry(step, action string) auditEntry {
 	e := auditEntry{ID: r.recorded.ID, Step: step, From: r.RemoteAddr, Action: action}
 	e.Cluster = fold.Short(r.PathValue("cluster"), maxQuoted)
 	if r.user != nil {
@@ -149,7 +151,7 @@ func quoted(text string, limit int) string {
 // A handler calls it when it knows what it is about to do. Without that call, the log
 // has what dispatch has written before the action, and r.action after it.
 func (r *request) record(details ...string) error {
-	e, allowed := r.entry(actStep, cmp.Or(r.action, r.describe())), overdraft
+	e, allowed := r.newAuditEntry(actStep, cmp.Or(r.action, r.describe())), overdraft
 	e.Detail = strings.Join(details, "; ")
 	if e.ID == "" {
 		e.ID, e.Step, allowed = newAuditID(), beginStep, 0
@@ -177,7 +179,7 @@ func unrecorded(err error) error {
 
 // recordOutcome writes how the request has ended.
 func (r *request) recordOutcome() {
-	e := r.entry(endStep, r.action)
+	e := r.newAuditEntry(endStep, r.action)
 	if r.failure != nil {
 		e.Error = quoted(r.failure.Error(), maxOutcome)
 		if r.action == "" || e.ID == "" {
@@ -191,7 +193,9 @@ func (r *request) recordOutcome() {
 		return
 	}
 	showedPage := strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html")
-	if r.action == "" && r.failure == nil && r.posted() && showedPage {
+	didNothing := r.action == "" && r.failure == nil
+	onlyAsked := didNothing && r.posted() && showedPage
+	if onlyAsked {
 		e.Step = idleStep
 	}
 	if r.action == r.recorded.Action && len(r.action) > maxQuoted {
@@ -204,7 +208,9 @@ func (r *request) recordOutcome() {
 // can cause are folded.
 func (r *request) writeUnannounced(e auditEntry) {
 	e.Step = ""
-	if r.user != nil && r.failure == nil && r.chargeAudit(0) <= 0 { // a login or a logout, which is never refused
+	// A login or a logout is never refused for lack of budget. Beyond the budget, it is folded like a refusal.
+	isLoginOrLogout := r.user != nil && r.failure == nil
+	if isLoginOrLogout && r.chargeAudit(0) <= 0 {
 		r.s.warn("write the audit log", r.writeCharged(e))
 		return
 	}
@@ -240,7 +246,7 @@ func (r *request) noteRefusal(to route, err error) error {
 }
 
 // countRefusals writes the counts of the refusals that were folded: those that are due, or all.
-func (s *site) countRefusals(all bool) {
+func (s *commonState) countRefusals(all bool) {
 	for _, folder := range []*fold.Folder[auditEntry]{s.auditLog.users, s.auditLog.strangers} {
 		due, _ := folder.Due(s.now())
 		if all {
@@ -254,7 +260,7 @@ func (s *site) countRefusals(all bool) {
 }
 
 // audit writes what has happened, and can no longer be refused.
-func (s *site) audit(e auditEntry, result error) {
+func (s *commonState) audit(e auditEntry, result error) {
 	if result != nil {
 		e.Error = quoted(result.Error(), maxOutcome)
 	}
@@ -263,7 +269,7 @@ func (s *site) audit(e auditEntry, result error) {
 }
 
 // command writes an action of the command line, does it, and writes the outcome.
-func (s *site) command(action string, do func() (cluster string, err error)) error {
+func (s *commonState) command(action string, do func() (cluster string, err error)) error {
 	e := auditEntry{ID: newAuditID(), Step: beginStep, From: "command line", Action: action}
 	_, err := s.writeAudit(e)
 	if err != nil {
@@ -276,7 +282,7 @@ func (s *site) command(action string, do func() (cluster string, err error)) err
 }
 
 // Record is command for an action that concerns no single cluster. It does nothing if it cannot write the audit log.
-func (s *site) Record(action string, do func() error) error {
+func (s *commonState) Record(action string, do func() error) error {
 	return s.command(action, func() (string, error) { return "", do() })
 }
 
@@ -323,7 +329,7 @@ func (r accountPages) auditPage() error {
 	if err != nil {
 		return fmt.Errorf("read the audit log: %w", err)
 	}
-	if _, to := r.window(p, found); to < found { // nobody has counted the rest
+	if _, to := r.pageRange(p, found); to < found { // nobody has counted the rest
 		p.Range = fmt.Sprintf("%d to %d", from+1, to)
 	}
 	return r.show(p)

@@ -1,3 +1,5 @@
+// This file writes, rotates and searches the files of the audit log. audit.go decides what goes into them.
+
 package luci
 
 import (
@@ -35,11 +37,11 @@ const (
 	auditStamp = ".20060102-150405.000"
 )
 
-func (s *site) auditFile() string { return path.Join(s.Dir, auditName) }
+func (s *commonState) auditFile() string { return path.Join(s.Dir, auditName) }
 
 // writeAudit sends an entry to the system's log, and appends it to the file. It returns
 // the bytes that the file has grown by.
-func (s *site) writeAudit(e auditEntry) (int, error) {
+func (s *commonState) writeAudit(e auditEntry) (int, error) {
 	e.Time = s.now()
 	var line bytes.Buffer
 	encoder := json.NewEncoder(&line)
@@ -51,11 +53,14 @@ func (s *site) writeAudit(e auditEntry) (int, error) {
 		return 0, fmt.Errorf("the entry has more than %d MiB", maxAuditFile>>20)
 	}
 	s.toJournal(e, strings.TrimSpace(line.String()))
-	return s.appendAudit(line.Bytes(), e.running() || e.Step == "" && e.Error == "")
+	// A line that announces an action must be on the disk before that happens. Refusals are not synced, because
+	// anybody can cause them.
+	standsAlone := e.Step == "" && e.Error == ""
+	return s.appendAudit(line.Bytes(), e.running() || standsAlone)
 }
 
 // toJournal logs a line with fields to search by. A long one comes in parts.
-func (s *site) toJournal(e auditEntry, line string) {
+func (s *commonState) toJournal(e auditEntry, line string) {
 	log := s.Env.Log.With(platform.FieldsKey, true)
 	for field := range slices.Chunk(
 		[]string{"id", e.ID, "step", e.Step, "user", e.User, "from", e.From, "cluster", e.Cluster,
@@ -74,7 +79,7 @@ func (s *site) toJournal(e auditEntry, line string) {
 	}
 }
 
-func (s *site) appendAudit(line []byte, sync bool) (n int, err error) {
+func (s *commonState) appendAudit(line []byte, sync bool) (n int, err error) {
 	s.auditLog.file.Lock()
 	defer s.auditLog.file.Unlock()
 	name := s.auditFile()
@@ -108,7 +113,7 @@ func (s *site) appendAudit(line []byte, sync bool) (n int, err error) {
 }
 
 // syncFolder makes the name of a new file last.
-func (s *site) syncFolder() error {
+func (s *commonState) syncFolder() error {
 	dir, err := s.Env.FS.Open(s.Dir)
 	if err != nil {
 		return err
@@ -117,7 +122,7 @@ func (s *site) syncFolder() error {
 }
 
 // rotateAudit gives the file a name of its own, and deletes those that are too old.
-func (s *site) rotateAudit() error {
+func (s *commonState) rotateAudit() error {
 	old, err := s.oldAudits()
 	if err != nil {
 		return err
@@ -136,7 +141,7 @@ func (s *site) rotateAudit() error {
 }
 
 // oldAudits returns the files that rotateAudit has named, oldest first.
-func (s *site) oldAudits() (names []string, err error) {
+func (s *commonState) oldAudits() (names []string, err error) {
 	files, err := s.Env.FS.ReadDir(s.Dir)
 	for _, f := range files {
 		if _, err := time.Parse(auditName+auditStamp, f.Name()); err == nil {
@@ -148,7 +153,7 @@ func (s *site) oldAudits() (names []string, err error) {
 
 // eachAudit passes the files of the audit log to read, one after the other, until that
 // returns an error. io.EOF only ends it.
-func (s *site) eachAudit(newestFirst bool, read func(io.Reader) error) error {
+func (s *commonState) eachAudit(newestFirst bool, read func(io.Reader) error) error {
 	s.auditLog.file.Lock() // a rotation between these two would hide a file
 	names, listErr := s.oldAudits()
 	current, err := s.Env.FS.Open(s.auditFile())
@@ -187,7 +192,7 @@ func (s *site) eachAudit(newestFirst bool, read func(io.Reader) error) error {
 }
 
 // copyAudit writes all files, oldest first.
-func (s *site) copyAudit(to io.Writer) error {
+func (s *commonState) copyAudit(to io.Writer) error {
 	return s.eachAudit(false, func(f io.Reader) error {
 		_, err := io.Copy(to, f)
 		return err
@@ -196,7 +201,7 @@ func (s *site) copyAudit(to io.Writer) error {
 
 // searchAudit calls found with each action that contains the words, newest first, until
 // that returns false. It joins the lines of an action, and holds one file in memory.
-func (s *site) searchAudit(ctx context.Context, words string, found func(auditEntry) (more bool)) error {
+func (s *commonState) searchAudit(ctx context.Context, words string, found func(auditEntry) (more bool)) error {
 	later := joiner{}
 	return s.eachAudit(true, func(f io.Reader) error {
 		text, err := io.ReadAll(f)

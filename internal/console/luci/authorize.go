@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-// authorize refuses a request whose user lacks a permission, and sets r.c and r.state if the address names a
+// authorize refuses a request whose user lacks a permission, and fills in r.scope if the address names a
 // cluster. A cluster that the user may not see looks like one that does not exist.
 func (r *request) authorize(needs access.Permission) error {
 	if name := r.PathValue("cluster"); name != "" {
@@ -36,13 +36,24 @@ func (r *clusterScope) onlyViews() bool {
 
 // mayRunService reports whether the request's user may start, stop and move a service group.
 func (r *clusterScope) mayRunService(name string) bool {
-	return r.may(access.RunServices) || r.may(access.RunService(name)) ||
-		r.state != nil && r.may(access.RunService(groupOf(r.state.conf, name)))
+	if r.may(access.RunServices) || r.may(access.RunService(name)) {
+		return true
+	}
+	// A grant for a clone covers its instances.
+	return r.state != nil && r.may(access.RunService(groupOf(r.state.conf, name)))
 }
 
 // may reports whether the user has a permission: as root, by an own grant, or through a group.
 func (u *user) may(p access.Permission, cluster string) bool {
+	if p == access.Root {
+		return false // Only root on a node has it, and no user of luci.
+	}
+	if !u.withinLimit(p, cluster) {
+		return false
+	}
 	own := access.Grants{Global: u.Global, Role: u.Role, Clusters: u.Clusters}
-	return p != access.Root && u.withinLimit(p, cluster) && (u.Name == root || own.Allow(p, cluster) ||
-		slices.ContainsFunc(u.groups, func(g *user) bool { return g.may(p, cluster) }))
+	if u.Name == root || own.Allow(p, cluster) {
+		return true
+	}
+	return slices.ContainsFunc(u.groups, func(g *user) bool { return g.may(p, cluster) })
 }

@@ -21,7 +21,8 @@ import (
 
 // This file bounds the memory that one cluster can take: the size of its cluster.conf, of
 // a page, and how many pages are made at a time. Package client bounds the other answers of
-// its nodes. All numbers are ours (docs/adr/0074).
+// its nodes. So a hostile or broken node cannot take the console away from the other clusters.
+// All numbers are ours.
 
 // These limits are for cluster.conf. 32 nodes and 1,000 services with five resources each
 // have 0.7 MiB, 40,000 parts and 32,000 cells.
@@ -237,8 +238,10 @@ func extraPlaces(doc *xmldoc.Document) int {
 // and their own connections to the nodes. The other users have one admission for pages and one for actions.
 // Nobody has a place while a body is on its way.
 func inTurn(to route) route {
-	serve, ends := to.serve, func(end string) bool { return strings.HasSuffix(to.pattern, end) }
-	gathers, least := ends("/logs") || ends("/doctor"), 1
+	serve := to.serve
+	ends := func(end string) bool { return strings.HasSuffix(to.pattern, end) }
+	gathers := ends("/logs") || ends("/doctor") // These pages keep the answers of all nodes.
+	least := 1
 	if ends("/versions/{name}") {
 		least = admissionPlaces/2 + 1 // old files may be larger than the present one
 	}
@@ -250,7 +253,7 @@ func inTurn(to route) route {
 		if r.scope.onlyViews() {
 			r.Request = r.WithContext(client.AsViewer(r.Context()))
 		}
-		r.scope.state = nil // who waits keeps no old file in memory
+		r.scope.state = nil // A request that waits must not keep an old cluster.conf in memory.
 		leave, err := r.scope.awaitTurn(r.scope.admission(), gathers, least)
 		r.scope.leaveTurn = sync.OnceFunc(leave)
 		defer r.scope.leaveTurn()
@@ -300,8 +303,8 @@ func (r *clusterScope) awaitTurn(d admission, gathers bool, least int) (leave fu
 	return func() { up(); release() }, err
 }
 
-// receiveBody reads the body of a POST into memory. Only who may configure can send more than maxBody. Call release
-// also after an error. If a read fails, the handler gets that error when it reads again.
+// receiveBody reads the body of a POST into memory. Only a user who may configure can send more than maxBody. Call
+// release also after an error. If a read fails, the handler gets that error when it reads again.
 func (r *clusterScope) receiveBody(ctx context.Context) (release func(), err error) {
 	release = func() {}
 	if !r.posted() {

@@ -1,3 +1,6 @@
+// This file describes a change of cluster.conf as calls of ccs, so that it can be replayed on a newer file. It also
+// has the helpers that find and name elements.
+
 package luci
 
 import (
@@ -146,7 +149,8 @@ func (e *editor) fail(err error) { e.err = cmp.Or(e.err, err) }
 
 func (e *editor) record(c command) {
 	if e.err == nil {
-		e.err, e.commands = c.run(e.doc), append(e.commands, c)
+		e.err = c.run(e.doc)
+		e.commands = append(e.commands, c)
 	}
 }
 
@@ -250,8 +254,9 @@ func placeOf(e *xmldoc.Element) string {
 	place, siblings := placeOf(e.Parent)+"/"+e.Name, e.Parent.ChildrenNamed(e.Name)
 	attr, value := identity(e)
 	first := slices.IndexFunc(siblings, func(s *xmldoc.Element) bool { return s.Get(attr) == value })
+	foundByName := attr != "" && siblings[first] == e
 	switch {
-	case attr != "" && siblings[first] == e && !strings.Contains(value, `"`):
+	case foundByName && !strings.Contains(value, `"`):
 		return place + "[@" + attr + `="` + value + `"]`
 	case len(siblings) > 1 || attr != "":
 		return fmt.Sprintf("%s[%d]", place, slices.Index(siblings, e)+1)

@@ -1,3 +1,5 @@
+// This file watches the nodes of each cluster, and keeps luci's copy of its cluster.conf up to date.
+
 package luci
 
 import (
@@ -151,7 +153,7 @@ func (s *fleet) open(name string) *cluster {
 		c.update(func() {
 			c.watchNodes()
 			for _, t := range c.record.Tasks {
-				s.workers.Go(func() { c.resume(t) })
+				s.workers.Go(func() { c.resumeTask(t) })
 			}
 		})
 		s.workers.Go(c.maintainConfig)
@@ -223,7 +225,9 @@ func (c *cluster) maintainConfig() {
 	for c.fetching.take(c.ctx) == nil {
 		_, change := c.changes.peek()
 		state, rest := c.snapshot(), time.Duration(0)
-		if p := state.source(); p != nil && configKey(p.status) != state.confKey && state.refusal() == nil {
+		p := state.source()
+		outdated := p != nil && configKey(p.status) != state.confKey
+		if outdated && state.refusal() == nil {
 			rest = c.refresh(p)
 		}
 		c.dropFinishedSetups()
@@ -289,7 +293,11 @@ func (c *cluster) setConfig(doc *xmldoc.Document, key string) {
 	c.endServiceGrants(doc)
 	c.forgetRemoved(conf)
 	c.s.warn("keep the cluster.conf of "+c.name, c.saveLastSeen(doc))
-	c.update(func() { c.conf, c.confKey, c.refused, c.extraPlaces = conf, key, refusedConf{}, extraPlaces(doc) })
+	c.update(func() {
+		c.conf, c.confKey = conf, key
+		c.refused = refusedConf{}
+		c.extraPlaces = extraPlaces(doc)
+	})
 }
 
 // forgetRemoved stops watching the nodes that a running cluster has removed, by whatever means. A node that luci is
@@ -297,7 +305,11 @@ func (c *cluster) setConfig(doc *xmldoc.Document, key string) {
 func (c *cluster) forgetRemoved(next *config.Config) {
 	s := c.snapshot()
 	gone := slices.DeleteFunc(nodeNames(s.conf.Doc), func(name string) bool { return next.Node(name) != nil })
-	if len(gone) == 0 || !s.status.Member || next.Version <= s.conf.Version {
+	if len(gone) == 0 {
+		return
+	}
+	// The file of a stopped cluster, or an older one, does not prove that the cluster has removed a node.
+	if !s.status.Member || next.Version <= s.conf.Version {
 		return
 	}
 	c.s.warn("forget a node", c.store(func(rec *record) {
@@ -350,6 +362,13 @@ func askContact[In, Out any](r *clusterScope, op rpc.Operation[In, Out], in In) 
 	return out, err
 }
 
+// runsCluster reports whether the node answers, and says that it is a member.
+func (p *peer) runsCluster() bool { return p.status != nil && p.status.Member }
+
+// hasConfig reports whether the node answers, and has a cluster.conf.
+func (p *peer) hasConfig() bool { return p.status != nil && p.status.ConfigVersion > 0 }
+
+// reachable returns why a node cannot be asked, or nil. p may be nil.
 func (p *peer) reachable() error {
 	if p == nil {
 		return errNoNode

@@ -1,3 +1,5 @@
+// This file has the forms of the tab Configure.
+
 package luci
 
 import (
@@ -13,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// configureTab is where the tab Configure leads. Who may not edit can read the file.
+// configureTab is where the tab Configure leads. A user who may not edit gets the history.
 func (r dialogMaker) configureTab() string {
 	if r.may(access.Configure) {
 		return "configure/general"
@@ -145,7 +147,8 @@ func ringDialog(root *xmldoc.Element) *dialog {
 	var rows []*section
 	for _, n := range element(root, "clusternodes").Elements() {
 		row := bind(nameOf(n), nameOf(n)+".", element(n, "altname"), field{Attr: "name", Label: "Alternate Name"})
-		row.Row, rows = true, append(rows, row)
+		row.Row = true
+		rows = append(rows, row)
 	}
 	mode := settings("Rings", root, "totem",
 		field{Attr: "rrp_mode", Label: "Redundant Ring Mode", Options: choices("passive active none")})
@@ -182,7 +185,8 @@ func (r configPages) heuristicRows(disk *xmldoc.Element) (rows []*section) {
 			field{Attr: "interval", Label: "Interval", Kind: number},
 			field{Attr: "score", Label: "Score", Kind: number, Default: "1"},
 			field{Attr: "tko", Label: "TKO", Kind: number})
-		row.Row, rows = true, append(rows, row)
+		row.Row = true
+		rows = append(rows, row)
 	}
 	for _, e := range disk.Elements() {
 		add(fmt.Sprintf("h%.8s.", r.s.sign("", "heuristic "+placeOf(e))), e) // A checksum would confirm a guess.
@@ -242,13 +246,15 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 		})
 	rows := r.heuristicRows(element(root, "quorumd"))
 	d := newDialog("Quorum Disk Configuration", func(e *editor) string {
-		wanted, byLabel, byPath := use.get("quorumd"), device.get("label").on(), device.get("device").on()
+		wanted := use.get("quorumd")
+		byLabel, byPath := device.get("label").on(), device.get("device").on()
+		namesDevice := byLabel || byPath
 		switch {
 		case !wanted.on() && wanted.changed():
 			e.ccs("setquorumd")
 			e.fitVotes()
 			return "Remove the quorum disk"
-		case !wanted.on() && (byLabel || byPath):
+		case !wanted.on() && namesDevice:
 			e.fail(errors.New(`choose "Use a Quorum Disk", or clear the device`))
 		case wanted.on() && byLabel == byPath:
 			e.fail(errors.New("give either the label or the path of the quorum disk"))

@@ -1,3 +1,5 @@
+// This file has the page Doctor, which shows what "haobox doctor" finds on all nodes.
+
 package luci
 
 import (

@@ -1,4 +1,4 @@
-// This file shows how the nodes of a service differ, and lets a user accept that (docs/adr/0190).
+// This file shows how the nodes of a service differ, and lets a user accept that.
 
 package luci
 

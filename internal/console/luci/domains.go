@@ -1,3 +1,5 @@
+// This file has the page and the form for failover domains.
+
 package luci
 
 import (
@@ -11,7 +13,7 @@ import (
 func (r servicePages) domainsPage() error {
 	root := r.changes.draft().Root
 	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
-	users, set := usage(root), resource.Outline(root)
+	users, set := usersByElement(root), resource.Outline(root)
 	p := &page{
 		Title: "Failover Domains", Lead: "A domain defines which nodes a service group prefers.", Tab: "failovers",
 		Search: "Find a domain", Buttons: r.dialogs.addButton("domain"), Cards: []*card{table},
@@ -57,7 +59,8 @@ func (r servicePages) domainDialog(root, domain *xmldoc.Element) (*dialog, error
 			member = xmldoc.NewElement("failoverdomainnode")
 		}
 		row := bind(nameOf(n), nameOf(n)+".", member, box, field{Attr: "priority", Label: "Priority", Kind: number})
-		row.Row, d.Sections = true, append(d.Sections, row)
+		row.Row = true
+		d.Sections = append(d.Sections, row)
 	}
 	if isNew {
 		d.title, d.Button = "Add Failover Domain to Cluster", "Create"

@@ -56,7 +56,7 @@ func (r maintenancePages) drillsPage() error {
 			saw = cell{Text: "Outage of " + c.Outage(), Note: "lost " + fraction(c.Lost, c.Requests) + " requests"}
 		}
 		if i == 0 || r.scope.state.status.Drills[i-1].Service != x.Service {
-			more.Buttons = of(x.Service, r.buttons.offer("Forget", "forget-drills", "name", x.Service))
+			more.Buttons = actingOn(x.Service, r.buttons.offer("Forget", "forget-drills", "name", x.Service))
 		}
 		subject := r.scope.link("services", x.Service)
 		if x.Step == api.DrillSite {
@@ -145,7 +145,7 @@ func (r maintenancePages) drillPage() error {
 	s := r.drillSection()
 	p := &page{Title: "Run a Drill", Lead: "These are real faults. You see the plan before anything happens.",
 		Form: &form{Sections: []*section{s}, Button: "Show the Plan", Back: r.scope.url("drills")}}
-	if !r.read(p.Form) {
+	if !r.readForm(p.Form) {
 		return r.show(p)
 	}
 	q, err := r.drillRequest(s)
@@ -216,5 +216,5 @@ func (x remedyFinder) drillAgain() []button {
 			query = append(query, "step", string(result.Step))
 		}
 	}
-	return of(x.object, x.drillButton("Drill Again", query...))
+	return actingOn(x.object, x.drillButton("Drill Again", query...))
 }

@@ -1,3 +1,5 @@
+// This file serves the dialogs that add, change, move and remove one element of cluster.conf.
+
 package luci
 
 import (
@@ -155,7 +157,7 @@ func (r configPages) editPage() error {
 func (r dialogMaker) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
 	p.Title, p.Form = d.title, &d.form
 	if d.submit == nil || r.PostForm.Has("more") {
-		r.read(p.Form)
+		r.readForm(p.Form)
 		return r.show(p)
 	}
 	return r.serveForm(p, func() (string, error) {
@@ -185,11 +187,14 @@ func (r dialogMaker) rowButtons(dialog string, e *xmldoc.Element) []button {
 // branchButtons adds Up, Down and Remove to the buttons of an element in a tree.
 func (r dialogMaker) branchButtons(e *xmldoc.Element, buttons ...button) []button {
 	siblings := e.Parent.Elements()
-	for i, way := range []string{"up", "down"} {
-		if siblings[i*(len(siblings)-1)] != e {
-			buttons = append(buttons,
-				button{Label: capital(way), Of: nameOf(e), Post: r.scope.url("move", "at", placeOf(e), "way", way)})
-		}
+	move := func(way string) button {
+		return button{Label: capital(way), Of: nameOf(e), Post: r.scope.url("move", "at", placeOf(e), "way", way)}
+	}
+	if e != siblings[0] {
+		buttons = append(buttons, move("up"))
+	}
+	if e != siblings[len(siblings)-1] {
+		buttons = append(buttons, move("down"))
 	}
 	return r.ifPermitted(access.Configure, append(buttons, r.deleteButton(e))...)
 }
@@ -221,8 +226,9 @@ func (r configPages) moveElement() error {
 
 func (r configPages) deleteElement() error {
 	return r.editElement(func(e *editor, at *xmldoc.Element) string {
-		users := usage(e.doc.Root)[describe(at)]
-		if len(users) > 0 && (at.Name == "failoverdomain" || at.Parent.Name == "resources") {
+		users := usersByElement(e.doc.Root)[describe(at)]
+		isShared := at.Name == "failoverdomain" || at.Parent.Name == "resources"
+		if isShared && len(users) > 0 {
 			e.fail(fmt.Errorf("cannot remove %s: it is used by %s", describe(at), list(users)))
 		}
 		switch role := roleOf(at); role {

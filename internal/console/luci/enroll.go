@@ -1,3 +1,6 @@
+// This file makes nodes known to luci: a user accepts their certificates and gives their passwords. It has the pages
+// that create, import, connect and remove a cluster.
+
 package luci
 
 import (
@@ -40,8 +43,8 @@ func forEach(all []*candidate, f func(*candidate) error) error {
 	})...)
 }
 
-// greet reads the certificates. It sends nothing.
-func (s *fleet) greet(ctx context.Context, all []*candidate) error {
+// readCertificates reads the certificates. It sends nothing.
+func (s *fleet) readCertificates(ctx context.Context, all []*candidate) error {
 	if len(all) == 0 {
 		return errors.New("name at least one node")
 	}
@@ -88,7 +91,8 @@ func (s *fleet) isEnrolledElsewhere(n Node, own *cluster) bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return slices.ContainsFunc(c.record.Nodes, func(o Node) bool {
-			return o.Fingerprint == n.Fingerprint && (c != own || o.Name != n.Name)
+			sameNode := c == own && o.Name == n.Name
+			return o.Fingerprint == n.Fingerprint && !sameNode
 		})
 	})
 }
@@ -185,7 +189,7 @@ func (s *fleet) Import(ctx context.Context, nodes []Node, password string) (name
 
 func (s *fleet) importAll(ctx context.Context, nodes []Node, all []*candidate) (name string, err error) {
 	s.scan()
-	if err := s.greet(ctx, all); err != nil {
+	if err := s.readCertificates(ctx, all); err != nil {
 		return "", err
 	}
 	if err := s.authenticate(ctx, "", all, nil); err != nil {
@@ -216,7 +220,9 @@ func (r memberPages) enrolDetails(f *form, all []*candidate) (details []string) 
 	}
 	for _, s := range f.Sections {
 		for _, x := range s.Fields {
-			if !s.Row && x.Kind != secret && x.Name != fenceOptionsField && x.on() {
+			mayHoldSecret := x.Kind == secret || x.Name == fenceOptionsField
+			isChoice := !s.Row && x.on()
+			if isChoice && !mayHoldSecret {
 				details = append(details, x.Name+"="+x.Value)
 			}
 		}
@@ -302,7 +308,7 @@ func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next
 			Help: "It is the password of the user ricci. luci uses it once and does not keep it. " +
 				"Rows without a name are ignored."})
 	p.Form.Sections, p.Form.More = slices.Insert(p.Form.Sections, 1, rows...), "Add Another Node"
-	if !r.read(p.Form) || r.PostForm.Has("more") {
+	if !r.readForm(p.Form) || r.PostForm.Has("more") {
 		return r.show(p)
 	}
 	all, err := candidates(rows, head.get("allSameCheckBox").on())
@@ -311,7 +317,7 @@ func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next
 		err = r.record()
 	}
 	if err == nil {
-		err = r.s.greet(r.Context(), all)
+		err = r.s.readCertificates(r.Context(), all)
 	}
 	if err == nil {
 		if !r.trusted(p, all) {

@@ -1,3 +1,5 @@
+// This file tells browsers that a cluster has changed, so that their pages update themselves.
+
 package luci
 
 import (
@@ -39,7 +41,7 @@ func (g *signal) peek() (int, <-chan struct{}) {
 }
 
 // await waits for a change, but no longer than limit. It returns false if ctx ends.
-func (s *site) await(ctx context.Context, change <-chan struct{}, limit time.Duration) bool {
+func (s *commonState) await(ctx context.Context, change <-chan struct{}, limit time.Duration) bool {
 	over, stop := s.Env.Clock.After(limit)
 	defer stop()
 	select {
@@ -75,7 +77,10 @@ func (r *request) events() error {
 	_ = out.SetReadDeadline(time.Time{})
 	for seen := r.FormValue("since"); ; seen = "" {
 		loggedIn := r.signIn().identify() // It reads the user's permissions again.
-		if !loggedIn || name != "" && !r.user.may(access.View, name) {
+		if !loggedIn {
+			break
+		}
+		if name != "" && !r.user.may(access.View, name) {
 			break
 		}
 		count, change := changes.peek()

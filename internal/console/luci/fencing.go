@@ -1,3 +1,5 @@
+// This file has the pages and forms for fence devices, and for the fence methods of a node.
+
 package luci
 
 import (
@@ -112,12 +114,15 @@ func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 				{Name: "passwd_script"}, {Name: "port"}, {Name: "action"}, {Name: "delay"}},
 		}
 	}
-	known := len(fields) > 0
+	hasDriverFields := len(fields) > 0
 	for _, p := range meta.Params {
 		if isParamOf(p, instance) && !hasField(fields, p.Name) {
 			f := paramField(p)
-			f.Advanced = known || !p.Required &&
-				!slices.ContainsFunc(newerNames, func(o option) bool { return o.Value == p.Name || o.Label == p.Name })
+			isCommon := slices.ContainsFunc(newerNames, func(o option) bool {
+				return o.Value == p.Name || o.Label == p.Name
+			})
+			isMain := p.Required || isCommon
+			f.Advanced = hasDriverFields || !isMain
 			fields = append(fields, f)
 		}
 	}

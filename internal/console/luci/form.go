@@ -1,3 +1,5 @@
+// This file describes forms, and reads and checks what a browser posts.
+
 package luci
 
 import (
@@ -154,7 +156,10 @@ func (s *section) get(name string) *field {
 // attributes returns name=value for each field that is set, without the one named skip.
 func (s *section) attributes(skip string) (words []string) {
 	for _, f := range s.Fields {
-		if f.Attr != "" && f.Attr != skip && f.attribute() != "" {
+		if f.Attr == "" || f.Attr == skip {
+			continue
+		}
+		if f.attribute() != "" {
 			words = append(words, f.Attr+"="+f.attribute())
 		}
 	}
@@ -176,9 +181,9 @@ type form struct {
 	Files bool
 }
 
-// read notes the values that the form begins with, and takes what was posted. It
+// readForm notes the values that the form begins with, and takes what was posted. It
 // reports whether the form was posted without a fault.
-func (r *request) read(f *form) bool {
+func (r *request) readForm(f *form) bool {
 	for _, s := range f.Sections {
 		for i := range s.Fields {
 			x := &s.Fields[i]
@@ -254,7 +259,7 @@ func (f *field) fault() string {
 // serveForm shows the form of a page, and calls submit when it is posted. If that
 // fails, the form comes back with the error and everything that was typed.
 func (r *request) serveForm(p *page, submit func() (next string, err error)) error {
-	if r.read(p.Form) {
+	if r.readForm(p.Form) {
 		next, err := submit()
 		if err == nil {
 			return r.redirect(next)
@@ -269,14 +274,15 @@ func (r *request) serveForm(p *page, submit func() (next string, err error)) err
 func (r *request) typedValues() []*card {
 	c := &card{Title: "What You Typed", Head: []string{"Field", "Value"}}
 	for _, name := range slices.Sorted(maps.Keys(r.PostForm)) {
-		if value := r.PostForm.Get(name); value != "" && r.PostForm.Has("was."+name) &&
-			value != r.PostForm.Get("was."+name) {
-			if r.PostForm.Get("was."+name) == masked ||
-				strings.HasPrefix(r.PostForm.Get("was."+name), secrets.Prefix) {
-				value = masked
-			}
-			c.add(cell{Text: name}, cell{Text: config.EditableValue("", name, value)})
+		value, was := r.PostForm.Get(name), r.PostForm.Get("was."+name)
+		changed := r.PostForm.Has("was."+name) && value != was
+		if value == "" || !changed {
+			continue
 		}
+		if was == masked || strings.HasPrefix(was, secrets.Prefix) {
+			value = masked
+		}
+		c.add(cell{Text: name}, cell{Text: config.EditableValue("", name, value)})
 	}
 	if c.Rows == nil {
 		return nil
@@ -285,12 +291,17 @@ func (r *request) typedValues() []*card {
 }
 
 func (r *request) reject(f *form, err error) {
-	r.status, r.failure, f.Error = http.StatusUnprocessableEntity, err, sentence(err)
+	r.status, r.failure = http.StatusUnprocessableEntity, err
+	f.Error = sentence(err)
 }
 
 // confirmed reports whether the user has answered the question of confirm.
 func (r *request) confirmed(word string) bool {
-	return r.PostForm.Has("confirmed") && (r.api != nil || strings.TrimSpace(r.PostForm.Get("word")) == word)
+	if !r.PostForm.Has("confirmed") {
+		return false
+	}
+	// A program need not type the word.
+	return r.api != nil || strings.TrimSpace(r.PostForm.Get("word")) == word
 }
 
 // confirm asks before a posted action is done. If word is set, the user has to type it.
@@ -318,7 +329,8 @@ func (r *request) hideSecrets(x *field) {
 	if x.forViewers != "" && !r.may(access.Configure) {
 		x.Value = x.forViewers
 	}
-	if x.Attr != "name" && x.Kind == "" && x.Options == nil && !x.Fixed {
+	isFreeText := x.Kind == "" && x.Options == nil && !x.Fixed
+	if isFreeText && x.Attr != "name" {
 		x.Value = r.scope.state.conf.Redactor().OnlyPasswords().Text(x.Value)
 	}
 }

@@ -39,9 +39,15 @@ func (r *clusterScope) permits(op rpc.Spec, in any) bool {
 	if p, ok := in.(privileged); ok {
 		needs = append(needs, p.Permissions()...)
 	}
-	return !slices.ContainsFunc(needs, func(p access.Permission) bool {
-		return !r.may(p) || p == access.RunSomeService && !r.mayRunTarget(targetOf(in))
-	})
+	for _, p := range needs {
+		if !r.may(p) {
+			return false
+		}
+		if p == access.RunSomeService && !r.mayRunTarget(targetOf(in)) {
+			return false
+		}
+	}
+	return true
 }
 
 // mayRunTarget reports whether the user may run each service group that a node could take a name for.
@@ -51,7 +57,10 @@ func (r *clusterScope) mayRunTarget(name string) bool {
 		return r.may(access.RunServices)
 	}
 	if doc := r.state.conf.Doc; findService(doc, "vm:"+name) != nil {
-		return r.mayRunService("vm:"+name) && (findService(doc, name) == nil || r.mayRunService(name))
+		if !r.mayRunService("vm:" + name) {
+			return false
+		}
+		return findService(doc, name) == nil || r.mayRunService(name)
 	}
 	return r.mayRunService(status.Short(name))
 }
@@ -109,7 +118,8 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 		return forwarder{c, []*peer{state.peer(a.Recipient())}, op.ReadOnly}
 	}
 	nodes := slices.DeleteFunc(slices.Clone(state.peers), func(p *peer) bool {
-		return p.status == nil || p != state.contact && state.status.Member && !state.member(p.Name)
+		leftOut := p != state.contact && state.outsideCluster(p.Name)
+		return p.status == nil || leftOut
 	})
 	rank := func(p *peer) int {
 		switch {
@@ -130,7 +140,10 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 func (s *fleet) runsOn(p *peer) bool {
 	short := func(name string) string { name, _, _ = strings.Cut(strings.ToLower(name), "."); return name }
 	host, err := s.Env.Hostname()
-	return err == nil && (short(p.Name) == short(host) || short(p.Host) == short(host) || p.Host == "localhost")
+	if err != nil {
+		return false
+	}
+	return short(p.Name) == short(host) || short(p.Host) == short(host) || p.Host == "localhost"
 }
 
 // maxAttempts bounds how many nodes get one request, so that it cannot cost luci the answers of all. Our choice.
@@ -141,7 +154,11 @@ func (f forwarder) Call(ctx context.Context, r rpc.Request, progress func(string
 	err = rpc.Unreachable(errNoNode)
 	for _, p := range f.nodes[:min(len(f.nodes), maxAttempts)] {
 		reply, err = f.callNode(ctx, p, r, progress)
-		if err == nil || ctx.Err() != nil || !f.readOnly && !errors.Is(err, rpc.ErrUnreachable) {
+		if err == nil || ctx.Err() != nil {
+			break
+		}
+		safeToRepeat := f.readOnly || errors.Is(err, rpc.ErrUnreachable)
+		if !safeToRepeat {
 			break
 		}
 	}
@@ -158,7 +175,8 @@ func (f forwarder) callNode(ctx context.Context, p *peer, r rpc.Request, progres
 		go func() { f.c.awaitLoss(call, p.Name); cancel() }()
 	}
 	reply, err := p.client.Call(call, r, progress)
-	if err != nil && call.Err() != nil && ctx.Err() == nil {
+	nodeWasLost := call.Err() != nil && ctx.Err() == nil
+	if err != nil && nodeWasLost {
 		err = fmt.Errorf("the result is unknown: node %s failed before it answered; see History and Logs", p.Name)
 	}
 	return reply, err
@@ -170,7 +188,7 @@ func (c *cluster) awaitLoss(ctx context.Context, name string) {
 	for {
 		_, change := c.changes.peek()
 		state := c.snapshot()
-		lost := state.peer(name).reachable() != nil && state.status.Member && !state.member(name)
+		lost := state.peer(name).reachable() != nil && state.outsideCluster(name)
 		if lost || !c.s.await(ctx, change, maintenanceInterval) {
 			return
 		}

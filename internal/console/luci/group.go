@@ -1,3 +1,5 @@
+// This file has luci's groups, and grants permissions to users and groups in the words of the command line.
+
 package luci
 
 import (
@@ -35,8 +37,8 @@ func checkEntry(name string) error {
 		return checkName("user", name)
 	}
 	_, group, _ := strings.Cut(name, ":")
-	if group == "" || len(url.PathEscape(name)) > 200 ||
-		strings.ContainsFunc(group, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	fitsFileName := group != "" && len(url.PathEscape(name)) <= 200
+	if !fitsFileName || strings.ContainsFunc(group, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return fmt.Errorf("%q cannot be the name of a group: it is empty, too long, or contains a control character",
 			group)
 	}
@@ -150,15 +152,22 @@ func readWord(word string) (cluster, p string) {
 
 // holds reports whether a user has the permission that a word of Grant names, in whatever way.
 func (u *user) holds(word string) bool {
+	if access.OfRole(word) != nil {
+		return false // A role is not a permission.
+	}
 	cluster, p := readWord(word)
+	if u.may(access.Permission(p), cluster) {
+		return true
+	}
 	_, single := access.Permission(p).Service()
-	return access.OfRole(word) == nil &&
-		(u.may(access.Permission(p), cluster) || single && u.may(access.RunServices, cluster))
+	return single && u.may(access.RunServices, cluster)
 }
 
 func (s *accountStore) grantWord(u *user, word string, give bool) error {
 	cluster, p := readWord(word)
 	service, single := access.Permission(p).Service()
+	isPerCluster := single || labelOf(clusterPermissions, p) != ""
+	givesOneService := single && give
 	switch {
 	case cluster == "" && labelOf(globalPermissions, p) != "":
 		u.Global = access.With(u.Global, access.Permission(p), give)
@@ -168,11 +177,11 @@ func (s *accountStore) grantWord(u *user, word string, give bool) error {
 		return fmt.Errorf("%s does not have the role %s", u.Name, word)
 	case access.OfRole(word) != nil:
 		u.Role = ""
-	case cluster == "" || labelOf(clusterPermissions, p) == "" && !single:
+	case cluster == "" || !isPerCluster:
 		return fmt.Errorf("%q is not a permission; luci(8) lists them", word)
 	case !slices.Contains(s.stored("clusters"), cluster):
 		return fmt.Errorf("luci has no cluster %q; add it first", cluster)
-	case single && give && !s.hasService(cluster, service):
+	case givesOneService && !s.hasService(cluster, service):
 		return fmt.Errorf("the cluster %s has no service group %q", cluster, service)
 	default:
 		u.Clusters[cluster] = access.With(u.Clusters[cluster], access.Permission(p), give)

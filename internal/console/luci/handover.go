@@ -1,4 +1,4 @@
-// This file lets a command give a cluster to the luci that is running (docs/adr/0131). Only that process writes the
+// This file lets a command give a cluster to the luci that is running. Only that process writes the
 // file of a cluster that it knows, so the command leaves the nodes in a file of its own.
 
 package luci

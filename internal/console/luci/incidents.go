@@ -1,4 +1,4 @@
-// This file shows one incident for each cause, with one safe button (docs/adr/0131).
+// This file shows one incident for each cause, with one safe button.
 
 package luci
 
@@ -66,10 +66,13 @@ func (s *snapshot) groupProblems(own []problem) {
 func (x incident) explains(p problem) bool {
 	switch p.kind {
 	case kindSilent:
-		return x.group.Has(statuspage.KindNodeOffline, p.object) || x.kind == kindSilent && x.object == ""
+		noNodeAnswers := x.kind == kindSilent && x.object == ""
+		return noNodeAnswers || x.group.Has(statuspage.KindNodeOffline, p.object)
 	case kindDrifted:
-		return x.group.Has(statuspage.KindConfigNotInForce, p.object) || x.group.Has(statuspage.KindConfigsDiffer, "") ||
-			x.group.Has(statuspage.KindConfigActivating, p.object) || x.kind == kindDrifted
+		nodeIsBehind := x.group.Has(statuspage.KindConfigNotInForce, p.object) ||
+			x.group.Has(statuspage.KindConfigActivating, p.object)
+		nodesDiffer := x.kind == kindDrifted || x.group.Has(statuspage.KindConfigsDiffer, "")
+		return nodeIsBehind || nodesDiffer
 	}
 	return false
 }
@@ -81,7 +84,8 @@ func (s *snapshot) describeIncident(group statuspage.Incident) incident {
 	if group.Fault != nil && cause.Text == group.Cause.Text {
 		cause.Text = capital(cause.Text) // The other texts may begin with a name.
 	}
-	x, redact := incident{problem: s.describe(cause), group: group}, s.conf.Redactor().Text
+	x := incident{problem: s.describe(cause), group: group}
+	redact := s.conf.Redactor().Text
 	for i, e := range group.Effects {
 		if i == maxEffects {
 			x.Effects = append(x.Effects, fmt.Sprintf("and %d more", len(group.Effects)-i))

@@ -1,3 +1,5 @@
+// This file begins and ends the logins of browsers.
+
 package luci
 
 import (
@@ -23,7 +25,7 @@ const (
 	wrongPause = time.Second
 )
 
-// login is a browser that has shown who it is. Server.mu guards usedAt, unconfirmedSince and notices.
+// login is a browser that has shown who it is. accountStore.mu guards usedAt, unconfirmedSince and notices.
 type login struct {
 	*origin
 	// id names the login on the page Logins. It opens nothing.
@@ -51,8 +53,8 @@ func (r *request) loginKey() (key [sha256.Size]byte) {
 	return key
 }
 
-// background reports whether a page asks by itself, which does not keep a login alive.
-func (r *request) background() bool {
+// isBackground reports whether a page asks by itself, which does not keep a login alive.
+func (r *request) isBackground() bool {
 	return r.Header.Get(updateHeader) != "" || r.URL.Path == "/events"
 }
 
@@ -61,7 +63,7 @@ func (r signIn) identify() bool {
 	r.s.mu.Lock()
 	l := r.s.logins[r.loginKey()]
 	valid := l != nil && !r.s.expired(l)
-	if valid && !r.background() {
+	if valid && !r.isBackground() {
 		l.usedAt = r.s.now()
 	}
 	r.s.mu.Unlock()
@@ -118,7 +120,7 @@ func (r signIn) checkPassword(name, password string) (*user, error) {
 	if err != nil {
 		return nil, err
 	}
-	u, right, failure := r.s.verify(r.Context(), name, password)
+	u, right, failure := r.s.verifyPassword(r.Context(), name, password)
 	done()
 	if failure != nil {
 		r.s.warn("check the system password of "+name, failure)
@@ -140,7 +142,7 @@ type loginView struct{ Name, Next, Resume, Error, OIDC string }
 func (r signIn) askLogin() error {
 	next := r.URL.RequestURI()
 	switch {
-	case r.background():
+	case r.isBackground():
 		http.Error(r.w, "log in again", http.StatusUnauthorized)
 		return nil
 	case r.posted():
@@ -167,8 +169,11 @@ func (r signIn) showLogin(v loginView) error {
 
 // localPath returns an address on this server, or else "/".
 func localPath(to string) string {
-	if _, err := url.Parse(to); err != nil || !strings.HasPrefix(to, "/") || strings.HasPrefix(to, "//") ||
-		strings.Contains(to, `\`) {
+	if _, err := url.Parse(to); err != nil || !strings.HasPrefix(to, "/") {
+		return "/"
+	}
+	// Browsers take "//host" for another server, and read a backslash as a slash.
+	if strings.HasPrefix(to, "//") || strings.Contains(to, `\`) {
 		return "/"
 	}
 	return to
@@ -184,8 +189,9 @@ func (r signIn) loginPage() error {
 	u, err := r.checkPassword(v.Name, r.PostFormValue("password"))
 	if err != nil {
 		r.status, v.Error = http.StatusTooManyRequests, sentence(err)
-		if !errors.Is(err, errGuessing) { // or anybody could fill the disk
-			r.status, r.action, r.failure = http.StatusUnauthorized, "Log in as "+v.Name, err
+		if !errors.Is(err, errGuessing) { // Guesses beyond the limit are not logged, or anybody could fill the disk.
+			r.status, r.failure = http.StatusUnauthorized, err
+			r.action = "Log in as " + v.Name
 			if _, err := r.s.user(v.Name); err != nil {
 				r.action = "Log in as an unknown user" // the name may be a password in the wrong field
 			}
@@ -203,8 +209,8 @@ func (r signIn) loginPage() error {
 		Action: v.Next, Hidden: url.Values{"resume": {v.Resume}}, Button: "Send the Form", Back: "/"}})
 }
 
-// resume puts back the form that askLogin has sealed.
-func (r signIn) resume() (err error) {
+// resumeForm puts back the form that askLogin has sealed.
+func (r signIn) resumeForm() (err error) {
 	if !r.PostForm.Has("resume") {
 		return nil
 	}
@@ -219,11 +225,11 @@ func (r signIn) resume() (err error) {
 
 // seal encrypts a text that a page carries for luci, with a key that lives as long as
 // the process. Only unseal with the same purpose opens it.
-func (s *site) seal(purpose, text string) string {
+func (s *commonState) seal(purpose, text string) string {
 	return base64.RawURLEncoding.EncodeToString(s.cipher.Seal(nil, nil, []byte(text), []byte(purpose)))
 }
 
-func (s *site) unseal(purpose, sealed string) (string, bool) {
+func (s *commonState) unseal(purpose, sealed string) (string, bool) {
 	raw, err := base64.RawURLEncoding.DecodeString(sealed)
 	if err == nil {
 		raw, err = s.cipher.Open(nil, nil, raw, []byte(purpose))

@@ -143,7 +143,7 @@ func TestLogin_SavedForm(t *testing.T) {
 	// Some handlers read the query and the form as one.
 	r := &request{s: c.Server, Request: &http.Request{URL: must(url.Parse("/x")), Form: url.Values{},
 		PostForm: url.Values{"resume": {c.seal("form /x", "do=start")}}}}
-	check(t, r.signIn().resume())
+	check(t, r.signIn().resumeForm())
 	if r.FormValue("do") != "start" {
 		t.Errorf("the form is %v", r.Form)
 	}

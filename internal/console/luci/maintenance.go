@@ -21,18 +21,18 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-func (s *snapshot) disarmed() bool { return s.countProblems(statuspage.KindMaintenance) > 0 }
+func (s *snapshot) inMaintenance() bool { return s.countProblems(statuspage.KindMaintenance) > 0 }
 
 // clusterButtons are those at the top of the overview.
 func (r buttonMaker) clusterButtons() []button {
 	var all []button
-	if r.scope.state.status.Member && !r.scope.state.disarmed() {
+	if r.scope.state.status.Member && !r.scope.state.inMaintenance() {
 		all = r.offer("Maintenance Mode", "disarm")
 	}
 	return slices.Concat(all, r.offer("Drills", "drills"), r.offer("Support Report", "report"))
 }
 
-func (r maintenancePages) disarmPage() error {
+func (r maintenancePages) maintenancePage() error {
 	longest := int(api.MaxMaintenance / time.Minute)
 	s := &section{Fields: []field{
 		{Name: "minutes", Label: "Minutes", Kind: number, Required: true, Value: "60",
@@ -49,20 +49,20 @@ func (r maintenancePages) disarmPage() error {
 		Form: &form{Sections: []*section{s}, Button: "Start Maintenance", Danger: true, Back: r.scope.url(""),
 			Intro: "Services keep running as they are, even without quorum. The cluster does not check, start or " +
 				"stop them, and no node is fenced. A node that is still missing at the end is fenced then."}}
-	if !r.read(p.Form) {
+	if !r.readForm(p.Form) {
 		return r.show(p)
 	}
 	minutes, _ := strconv.Atoi(s.get("minutes").Value)
 	length, reason := phrase.Count(minutes, "minute"), r.scope.redact(s.get("reason").Value)
 	return press(r.scope, maintenance.TurnOn, order[maintenance.Mode]{
-		title: strings.TrimSuffix("Maintenance mode for "+length+": "+quoted(reason, maxQuoted),
-			": "), doing: "starting maintenance mode",
-		done: func(maintenance.Mode) { r.notify(good, "The cluster is in maintenance mode for %s.", length) },
+		title: strings.TrimSuffix("Maintenance mode for "+length+": "+quoted(reason, maxQuoted), ": "),
+		doing: "starting maintenance mode",
+		done:  func(maintenance.Mode) { r.notify(good, "The cluster is in maintenance mode for %s.", length) },
 	}, maintenance.TurnOnRequest{Seconds: minutes * 60, Reason: reason})
 }
 
-// arm asks first if that will get a node fenced.
-func (r maintenancePages) arm() error {
+// endMaintenance asks first if that will get a node fenced.
+func (r maintenancePages) endMaintenance() error {
 	missing := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(n string) bool {
 		return !r.scope.state.unfenced(n)
 	})
@@ -119,7 +119,7 @@ func (r maintenancePages) reportPage() error {
 	for _, name := range nodeNames(r.scope.state.conf.Doc) {
 		get := cell{Note: "luci cannot reach it"}
 		if r.scope.state.peer(name).reachable() == nil {
-			get = cell{Buttons: of(name, r.buttons.offer("Download", "report.tar.gz", "name", name))}
+			get = cell{Buttons: actingOn(name, r.buttons.offer("Download", "report.tar.gz", "name", name))}
 		}
 		table.add(r.scope.link("nodes", name), r.scope.state.nodeState(name), get)
 	}

@@ -124,7 +124,13 @@ func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Do
 		for _, a := range slices.Clone(e.Attrs) {
 			if value, known := values[e.Name+" "+a.Name+" "+a.Value]; known {
 				e.SetAttr(a.Name, value)
-			} else if strings.Contains(a.Value, masked) && (maskTag.MatchString(a.Value) || !plain[a.Value]) {
+				continue
+			}
+			if !strings.Contains(a.Value, masked) {
+				continue
+			}
+			// Without a tag, the asterisks may be a value that the file has always had.
+			if maskTag.MatchString(a.Value) || !plain[a.Value] {
 				lost = unknownMask(fmt.Sprintf("%.40s of <%.40s> in line %d", a.Name, e.Name, e.Pos().Line))
 			}
 		}

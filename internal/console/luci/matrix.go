@@ -88,14 +88,14 @@ func (r overviewPages) viewURL(name, value string) string {
 
 // matrix is made once for each configuration, when somebody first looks.
 func (r overviewPages) matrix() *explain.Matrix {
-	r.scope.c.matrixMu.Lock()
-	defer r.scope.c.matrixMu.Unlock()
-	if r.scope.c.matrixOf != r.scope.state.conf {
-		r.scope.c.matrix, r.scope.c.matrixOf = explain.NewMatrix(r.scope.state.conf.Doc, resource.Builtin()),
-			r.scope.state.conf
-		sortBySite(r.scope.c.matrix, r.scope.state.conf)
+	c, conf := r.scope.c, r.scope.state.conf
+	c.matrixMu.Lock()
+	defer c.matrixMu.Unlock()
+	if c.matrixOf != conf {
+		c.matrix, c.matrixOf = explain.NewMatrix(conf.Doc, resource.Builtin()), conf
+		sortBySite(c.matrix, conf)
 	}
-	return r.scope.c.matrix
+	return c.matrix
 }
 
 // matrixView returns one page of the matrix. moves are those of a what-if.
@@ -175,7 +175,10 @@ func (r overviewPages) matrixColumns(m *explain.Matrix) (columns []matrixColumn)
 func commonDomain(nodes []explain.Column) (domain string) {
 	for i, n := range nodes {
 		host, rest, _ := strings.Cut(n.Name, ".")
-		if strings.Trim(host, digits) == "" || i > 0 && "."+rest != domain { // an address has no domain
+		if strings.Trim(host, digits) == "" {
+			return "" // An address has no domain.
+		}
+		if i > 0 && "."+rest != domain {
 			return ""
 		}
 		domain = "." + rest
@@ -259,9 +262,9 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 		}
 		node := m.Columns[i].Name
 		c, what := matrixCell{Class: "free", Choice: ordinal(place.Choice)}, place.String()
-		switch x, isInstance := copyOn(v, node); {
+		switch x, isInstance := instanceOn(v, node); {
 		case isInstance:
-			r.fillCopyCell(&c, x, moves, out.State.Href)
+			r.fillInstanceCell(&c, x, moves, out.State.Href)
 		case node == move.To:
 			c.Class, c.Text = "arrives", "Would start"
 		case node == move.From:
@@ -281,7 +284,8 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 		if m.Compact {
 			c.Choice = strings.TrimRight(c.Choice, "stndrh")
 			if c.Text != "" {
-				c.Text, c.Choice, what = "", "", strings.ToLower(c.Text)+", "+what
+				what = strings.ToLower(c.Text) + ", " + what
+				c.Text, c.Choice = "", ""
 			}
 		}
 		c.Label = r.chargePage(row.Name + " on " + node + ": " + what)

@@ -1,7 +1,6 @@
 package luci
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,10 +25,14 @@ func (r memberPages) addNodesPage() error {
 		Form: &form{Sections: []*section{{}, choices, particulars}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		o, err := r.withParticulars(setup{}.with(choices), particulars)
-		if err := cmp.Or(err, belongTo("", all)); err != nil {
+		if err != nil {
 			return "", err
 		}
-		if len(all) > 1 && len(o.Guest)+len(o.AltNames)+len(o.FenceOptions) > 0 {
+		if err := belongTo("", all); err != nil {
+			return "", err
+		}
+		hasParticulars := o.Guest != "" || len(o.AltNames) > 0 || len(o.FenceOptions) > 0
+		if len(all) > 1 && hasParticulars {
 			return "", errors.New("a guest name, names on rings and fence options are for one node; add one at a time")
 		}
 		for _, n := range all {
@@ -53,7 +56,7 @@ func (r memberPages) submitNodes(b basis, doc *xmldoc.Document) error {
 	if err := r.record(diffLines(b.doc, doc)...); err != nil {
 		return err
 	}
-	return r.changes.submitAndTell(submission{basis: b, next: doc, wait: longWait,
+	return r.changes.submitAndNotify(submission{basis: b, next: doc, wait: longWait,
 		options: api.ApplyOptions{Force: force, Reason: "luci: " + r.action}})
 }
 
@@ -104,7 +107,7 @@ func (r memberPages) removeNodes(names []string) error {
 	}
 	c, peers := r.scope.c, r.scope.state.peers
 	i := slices.IndexFunc(peers, func(p *peer) bool {
-		return p.status != nil && p.status.Member && !slices.Contains(names, p.Name)
+		return p.runsCluster() && !slices.Contains(names, p.Name)
 	})
 	if i < 0 {
 		return errors.New("none of the remaining members answers; start one, or stop the cluster on all nodes")
@@ -130,7 +133,8 @@ func (r memberPages) removeNodes(names []string) error {
 			if errors.Is(err, lifecycle.ErrIncomplete) {
 				incomplete <- out
 			}
-			if (err == nil || out.Left != nil) && slices.Contains(names, out.Node) {
+			removed := err == nil || out.Left != nil // With steps left to do, the node is still out of the cluster.
+			if removed && slices.Contains(names, out.Node) {
 				c.s.warn("forget a node", c.store(func(rec *record) { rec.forget([]string{out.Node}) }))
 			}
 		},

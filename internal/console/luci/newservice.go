@@ -209,7 +209,7 @@ func (f *serviceForm) fieldFor(line string) (best *field) {
 func (r servicePages) newServicePage() error {
 	f := r.newServiceForm()
 	p := &page{Title: "Add a Service", Tab: "services", Form: &f.form}
-	if !r.read(p.Form) {
+	if !r.readForm(p.Form) {
 		return r.show(p)
 	}
 	if !slices.ContainsFunc(f.Sections[1].Fields, func(x field) bool { return x.on() }) && !f.get("promote").on() {

@@ -1,7 +1,8 @@
+// This file has the pages of the tab Nodes, and the actions on a node.
+
 package luci
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,8 +82,11 @@ func (r *clusterScope) selectedNodes() ([]string, error) {
 func (r nodePages) nodeAction() error {
 	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == r.FormValue("do") })
 	names, err := r.scope.selectedNodes()
-	if i < 0 || err != nil {
-		return cmp.Or(err, error(errNotFound))
+	if err != nil {
+		return err
+	}
+	if i < 0 {
+		return errNotFound
 	}
 	v, word := nodeVerbs[i], ""
 	if v.destroysData() {
@@ -102,7 +106,8 @@ func (r nodePages) nodeAction() error {
 		if v.destroysData() && v.event == "" {
 			p.Notices, p.Form.Intro = append(signs, notice{bad, v.warning}), ""
 		}
-		if len(names) == 1 && r.scope.state.member(names[0]) && v.event != "" {
+		isOneMember := len(names) == 1 && r.scope.state.member(names[0])
+		if isOneMember && v.event != "" {
 			plan, _ := r.buttons.planCard("What Will Happen", v.event+" "+names[0])
 			p.Cards = []*card{plan}
 		}
@@ -173,7 +178,8 @@ func pressOnNodes[In, Out any](
 	var inputs []In
 	how := &again{Path: "node-action", Query: []string{"do", v.name}}
 	for _, name := range names {
-		inputs, how.Query = append(inputs, input(name)), append(how.Query, "name", name)
+		inputs = append(inputs, input(name))
+		how.Query = append(how.Query, "name", name)
 	}
 	return press(r, op, order[Out]{
 		title: v.label + ": " + strings.Join(names, ", "), doing: doing, button: v.label, tab: "nodes", again: how,
@@ -195,7 +201,7 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 		}
 		_, _, silent := p.client.Greet(ctx)
 		alive[i] = silent == nil
-		if alive[i] && p.status != nil && p.status.Member {
+		if alive[i] && p.runsCluster() {
 			return fmt.Errorf("%s is not off: it has just answered luci, and the cluster is running there; "+
 				"power it off first", name)
 		}
@@ -271,8 +277,8 @@ func (r nodePages) nodePage() error {
 		if v.Node == name {
 			services.add(r.scope.link("services", v.Name), r.scope.state.serviceState(v.Name))
 		}
-		if c, has := copyOn(v, name); has {
-			services.add(r.scope.link("services", v.Name), r.scope.state.copyState(c))
+		if c, has := instanceOn(v, name); has {
+			services.add(r.scope.link("services", v.Name), r.scope.state.instanceState(c))
 		}
 	}
 	domains := &card{Title: "Failover Domains", Half: true, Head: []string{"Name", "Priority"}}

@@ -103,7 +103,8 @@ func (s *accountStore) provider() (*provider, error) {
 	rp, o := &s.relying, s.OIDC
 	rp.discovering.Lock()
 	defer rp.discovering.Unlock()
-	if rp.found != nil || rp.discoveryErr != nil && s.now().Sub(rp.triedAt) < providerPause {
+	failedJustNow := rp.discoveryErr != nil && s.now().Sub(rp.triedAt) < providerPause
+	if rp.found != nil || failedJustNow {
 		return rp.found, rp.discoveryErr
 	}
 	client := &http.Client{Transport: httpsOnly{o.Transport}, Timeout: providerLimit,
@@ -191,14 +192,15 @@ func (r signIn) finishOIDC() error {
 	var f flow
 	if c, err := r.Cookie(flowCookie); err == nil {
 		text, _ := r.s.unseal("oidc", c.Value)
-		_ = json.Unmarshal([]byte(text), &f) // or it has no state
+		_ = json.Unmarshal([]byte(text), &f) // After a failure f has no state, and is refused.
 	}
-	if f.State == "" || subtle.ConstantTimeCompare([]byte(f.State), []byte(r.FormValue("state"))) != 1 ||
-		r.s.now().Sub(f.Began) > flowLimit {
+	// Without this check, another site could log the browser in with an attacker's account.
+	begunHere := f.State != "" && subtle.ConstantTimeCompare([]byte(f.State), []byte(r.FormValue("state"))) == 1
+	if !begunHere || r.s.now().Sub(f.Began) > flowLimit {
 		return r.refuseOIDC(f, errNoFlow)
 	}
 	r.setFlow("", -1)
-	u, err := r.redeem(f)
+	u, err := r.redeemCode(f)
 	if err != nil {
 		return r.refuseOIDC(f, err)
 	}
@@ -209,8 +211,8 @@ func (r signIn) finishOIDC() error {
 	return r.show(&page{Title: "Welcome", Buttons: []button{{Label: "Continue", Style: "primary", Href: f.Next}}})
 }
 
-// redeem turns the provider's answer into a user who may log in.
-func (r signIn) redeem(f flow) (*user, error) {
+// redeemCode turns the provider's answer into a user who may log in.
+func (r signIn) redeemCode(f flow) (*user, error) {
 	s := r.s
 	if r.Form.Has("error") {
 		return nil, fmt.Errorf("the provider says %s %s", r.FormValue("error"), r.FormValue("error_description"))
@@ -299,8 +301,11 @@ func (p *provider) idToken(ctx context.Context, token *oauth2.Token) (*oidc.IDTo
 		return nil, fmt.Errorf("check the ID token: %w", err)
 	}
 	var c struct{ Azp string }
-	if id.Claims(&c) != nil || id.Subject == "" ||
-		c.Azp != p.options.ClientID && (c.Azp != "" || len(id.Audience) > 1) {
+	hasSubject := id.Claims(&c) == nil && id.Subject != ""
+	// The claim azp names the client. A token for a single audience may leave it out.
+	needsAzp := c.Azp != "" || len(id.Audience) > 1
+	forOtherClient := needsAzp && c.Azp != p.options.ClientID
+	if !hasSubject || forOtherClient {
 		return nil, errors.New("the ID token has no subject, or was issued for another client")
 	}
 	return id, nil
@@ -374,8 +379,11 @@ func (p *provider) renewal(subject, refresh string) func(context.Context) (Accou
 		}
 		refresh = cmp.Or(token.RefreshToken, refresh)
 		id, err := p.idToken(ctx, token)
-		if err != nil || id != nil && id.Subject != subject {
+		if err != nil {
 			return Account{}, err
+		}
+		if id != nil && id.Subject != subject {
+			return Account{}, nil // The token is for somebody else, so the login ends.
 		}
 		_, account, err := p.describe(ctx, subject, id, token)
 		return account, err

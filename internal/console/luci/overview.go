@@ -1,3 +1,5 @@
+// This file has the lists of clusters, and the overview of one cluster with its what-if questions.
+
 package luci
 
 import (
@@ -16,8 +18,8 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// visible returns the clusters that the user may see, the worst first.
-func (r *request) visible() (all []*snapshot) {
+// visibleClusters returns the clusters that the user may see, the worst first.
+func (r *request) visibleClusters() (all []*snapshot) {
 	for _, c := range r.s.allClusters() {
 		if r.user.may(access.View, c.name) {
 			all = append(all, c.snapshot())
@@ -57,11 +59,14 @@ func goodIf(ok bool, otherwise level) level {
 }
 
 func (r overviewPages) homePage() error {
-	all := r.visible()
+	all := r.visibleClusters()
 	p, shown := r.clustersPage("Homebase", all)
 	var healthy, joined, nodes, running, services int
 	for _, s := range all {
-		joined, nodes, running, services = joined+s.Joined, nodes+len(s.Nodes), running+s.Running, services+s.Services
+		joined += s.Joined
+		nodes += len(s.Nodes)
+		running += s.Running
+		services += s.Services
 		if s.Level == good {
 			healthy++
 		}
@@ -78,7 +83,7 @@ func (r overviewPages) homePage() error {
 }
 
 func (r overviewPages) managePage() error {
-	p, shown := r.clustersPage("Manage Clusters", r.visible())
+	p, shown := r.clustersPage("Manage Clusters", r.visibleClusters())
 	table := &card{
 		Head: []string{"Cluster Name", "Status", "Votes", "Expected Votes", "Minimum Quorum", "Nodes Joined", ""},
 	}
@@ -187,12 +192,14 @@ func (r overviewPages) whatIfCard() (*card, map[string]plannedMove) {
 		return nil, nil
 	}
 	title := cmp.Or(service, node) + " " + labelOf(questions, verb)
-	others := questions[3:6]
+	others := questions[3:6] // These are about a running service.
 	open := r.scope.link("services", service)
 	var do []button
 	switch {
 	case service == "":
-		others, open, do = questions[:3], r.scope.link("nodes", node), r.buttons.nodeButtons(node, buttonVerbs[verb])
+		others = questions[:3] // These are about nodes.
+		open = r.scope.link("nodes", node)
+		do = r.buttons.nodeButtons(node, buttonVerbs[verb])
 	case verb == "enable":
 		title = strings.TrimSuffix(title+" on "+node, " on ")
 		others = nil
@@ -231,7 +238,8 @@ func (s *snapshot) planNotices(plan api.Plan) (out []notice) {
 	}
 	for _, v := range s.status.Services {
 		lost := a.Event.Kind != whatif.Leave && v.Node != "" && !slices.Contains(a.Survivors, v.Node)
-		if lost && v.Failover != nil && !v.Failover.Lossless {
+		mayLoseData := v.Failover != nil && !v.Failover.Lossless
+		if lost && mayLoseData {
 			out = append(out, notice{busy, s.conf.Redactor().Text(v.Name + ": " + v.Failover.Text + ".")})
 		}
 	}
@@ -298,8 +306,8 @@ func (r buttonMaker) planCard(title, event string) (*card, map[string]plannedMov
 		slices.SortStableFunc(c.Rows, func(a, b []cell) int {
 			return cmp.Compare(b[2].Level.urgency(), a[2].Level.urgency())
 		})
-		c.Rows, c.Help = c.Rows[:most],
-			fmt.Sprintf("%s The table explains %s moves.", c.Help, fraction(most, len(c.Rows)))
+		c.Help = fmt.Sprintf("%s The table explains %s moves.", c.Help, fraction(most, len(c.Rows)))
+		c.Rows = c.Rows[:most]
 	}
 	return c, moves
 }

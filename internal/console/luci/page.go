@@ -1,3 +1,5 @@
+// This file has the parts that pages are made of, and renders them.
+
 package luci
 
 import (
@@ -99,7 +101,7 @@ type cell struct {
 	Warning string
 	// Brief is Text without the nodes, for a place that shows them otherwise. It is "" if Text names none.
 	Brief string
-	// Primary marks the badge of a promoted copy.
+	// Primary marks the badge of a promoted instance.
 	Primary bool
 }
 
@@ -188,11 +190,11 @@ func (r *request) frame(p *page) *frame {
 		return f
 	}
 	f.Admin = r.may(access.Administer)
-	all := r.visible()
+	all := r.visibleClusters()
 	f.Clusters = all[:min(len(all), maxSidebar)]
 	// The links stay in their places when a cluster gets worse.
 	slices.SortFunc(f.Clusters, func(a, b *snapshot) int { return cmp.Compare(a.Name, b.Name) })
-	if !r.background() {
+	if !r.isBackground() {
 		r.s.mu.Lock()
 		f.Flash, r.login.notices = r.login.notices, nil
 		r.s.mu.Unlock()
@@ -202,8 +204,9 @@ func (r *request) frame(p *page) *frame {
 	}
 	f.Cluster, f.Tasks = &r.scope.state.summary, as[taskList](r).shownTasks()
 	f.Events = address("/events", "cluster", r.scope.c.name, "since", strconv.Itoa(r.scope.state.count))
-	// Its link would drop what is typed.
-	if n := len(as[configChanges](r).pending()); n > 0 && p.Tab != "review" && p.Form == nil {
+	// A page with a form has no link to the review, because that would drop what is typed.
+	linksToReview := p.Tab != "review" && p.Form == nil
+	if n := len(as[configChanges](r).pending()); n > 0 && linksToReview {
 		f.Pending = phrase.Count(n, "change")
 	}
 	f.Tabs = tabs(r.scope.url(""), p.Tab,
@@ -245,9 +248,10 @@ func (r *request) show(p *page) error {
 	if err := r.s.templates.ExecuteTemplate(&out, "frame", f); err != nil {
 		return err
 	}
-	// it holds a place of the admission
+	// A slow browser must not keep its place in the cluster's admission for long.
 	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
-	if r.background() && r.status == http.StatusOK && r.user != nil {
+	isLiveUpdate := r.isBackground() && r.user != nil
+	if isLiveUpdate && r.status == http.StatusOK {
 		r.sendUpdate(out.Bytes())
 		return nil
 	}
@@ -303,11 +307,11 @@ const pageSize = 100
 
 // paginate returns the part of a list that the request asks for.
 func paginate[T any](r *request, p *page, all []T) []T {
-	from, to := r.window(p, len(all))
+	from, to := r.pageRange(p, len(all))
 	return all[from:to]
 }
 
-func (r *request) window(p *page, total int) (from, to int) {
+func (r *request) pageRange(p *page, total int) (from, to int) {
 	if total <= pageSize {
 		return 0, total
 	}
@@ -343,14 +347,16 @@ func (r *request) searchPage(p *page, all []*xmldoc.Element) (out []*xmldoc.Elem
 func sentence(err error) string {
 	text := strings.TrimSuffix(config.WithoutPasswords(err.Error()), ".") + "."
 	word, _, _ := strings.Cut(text, " ")
-	if word == "luci" || word == "ricci" || word == root || strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" {
+	isKnownName := slices.Contains([]string{"luci", "ricci", root}, word)
+	if isKnownName || strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" {
 		return text
 	}
 	return capital(text)
 }
 
 func capital(text string) string {
-	if text == "" || text[0] < 'a' || text[0] > 'z' {
+	beginsInLowerCase := text != "" && 'a' <= text[0] && text[0] <= 'z'
+	if !beginsInLowerCase {
 		return text
 	}
 	return strings.ToUpper(text[:1]) + text[1:]

@@ -77,12 +77,13 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	if err := r.record(switchesOf(inputs[0])...); err != nil {
 		return err
 	}
-	c, answers, results := r.c, r.formAnswers(o.word), []Out(nil)
+	c, answers := r.c, r.formAnswers(o.word)
+	var results []Out
 	j, err := c.startJob(t, func(ctx context.Context, j *job) error {
 		for i := t.Step; i < len(inputs); i++ {
 			j.begin(i)
 			on := o.on
-			if p := c.snapshot().peer(targetOf(inputs[i])); o.onTarget && p != nil && p.reachable() == nil {
+			if p := c.snapshot().peer(targetOf(inputs[i])); o.onTarget && p.reachable() == nil {
 				on = p
 			}
 			out, err := op.Run(ctx, c.endpoint(rpc.Spec(op), on, inputs[i]), inputs[i],
@@ -137,8 +138,12 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 // leavePage drops the failed task that the user has tried again, and returns to the page of the button.
 func (r *clusterScope) leavePage(how *again, tab string) error {
 	for _, old := range r.state.tasks {
-		if old.ID == r.FormValue("again") && old.Error != "" && old.Again != nil && how != nil &&
-			old.Again.Path == how.Path && as[taskList](r.request).tryAgainButton(old) != nil {
+		if old.ID != r.FormValue("again") || old.Error == "" {
+			continue
+		}
+		// The ID comes from the browser. It must not let a user drop a task that only others may try again.
+		sameAction := old.Again != nil && how != nil && old.Again.Path == how.Path
+		if sameAction && as[taskList](r.request).tryAgainButton(old) != nil {
 			r.s.warn("forget a task", r.c.dropTask(old.ID))
 		}
 	}
@@ -212,7 +217,10 @@ const maxQuestions = 100
 // ask is rpc.Dialog.Ask.
 func (a *formAnswers) ask(q rpc.Question) error {
 	q.Word = cmp.Or(q.Word, a.required)
-	if q.Word != "" && q.Word == a.word && q.ID == cmp.Or(a.asked, q.ID) && len(a.Confirmed) < maxQuestions {
+	typedItsWord := q.Word != "" && q.Word == a.word
+	meantThisQuestion := a.asked == "" || a.asked == q.ID
+	answered := typedItsWord && meantThisQuestion
+	if answered && len(a.Confirmed) < maxQuestions {
 		a.Confirmed = append(a.Confirmed, q.ID)
 		return nil
 	}

@@ -206,7 +206,7 @@ var situations = []struct {
 		{"cluster.stop", "", "", "", "may still be running"},
 		{"cluster.destroy", "", "", "", "may still be running"},
 	}},
-	{"disarmed", func(n machine) { n.Run("haobox", "cluster", "maintenance", "on", "--for", "1h") }, []refused{
+	{"in maintenance", func(n machine) { n.Run("haobox", "cluster", "maintenance", "on", "--for", "1h") }, []refused{
 		{"service.start", onWeb, "service start web", pressWeb + "start", "maintenance mode"},
 		{"service.stop", onWeb, "", "", "maintenance mode"},
 		{"service.add", addNew, "", "", "maintenance mode"},

@@ -1,4 +1,5 @@
-// This file gives each problem its buttons (docs/adr/0093).
+// This file gives each problem its buttons. luci chooses them by the kind of the problem, so that a hostile node
+// cannot offer an action of its own.
 
 package luci
 
@@ -84,13 +85,13 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindDiskNotVoting: all(onNode("restart-qdiskd"), form("Edit Quorum Disk", "qdisk"), f.doctor),
 		statuspage.KindMaintenance:   page("End Maintenance", "arm"),
 		statuspage.KindLocked:        page("Unlock", "unlock"),
-		statuspage.KindWaitPerson:    f.endMaintenance,
+		statuspage.KindWaitPerson:    f.endMaintenanceOrLock,
 
 		statuspage.KindNodeOffline:   all(onNode("start"), f.openNode),
 		statuspage.KindNodeEstranged: all(history, logs),
 		statuspage.KindNodeStandby:   onNode("standby-off"),
 		statuspage.KindStandbyQuorum: nodes,
-		statuspage.KindNodeUnfenced:  all(f.arm, f.editDevices, f.addMissingFencing, fences, f.confirmOff),
+		statuspage.KindNodeUnfenced:  all(f.endMaintenance, f.editDevices, f.addMissingFencing, fences, f.confirmOff),
 		statuspage.KindWaitFencing:   all(fences, f.confirmOff),
 		statuspage.KindRGManagerDown: all(f.startRGManager, logs),
 		statuspage.KindFencedDown:    all(onNode("start-fenced"), logs),
@@ -141,7 +142,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindNotReady:         all(f.openNode, logs),
 
 		statuspage.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "stop"), f.why),
-		statuspage.KindServiceDown:    all(f.revive, f.why),
+		statuspage.KindServiceDown:    all(f.reviveService, f.why),
 		statuspage.KindServiceFailing: all(f.why, logs),
 		statuspage.KindUnhealthy:      all(f.why, onService("Restart", "restart"), logs),
 		statuspage.KindUnreachable:    all(f.why, f.doctor),
@@ -210,8 +211,8 @@ func (r buttonMaker) here() string {
 	return r.URL.RequestURI()
 }
 
-// of names what buttons act on, for screen readers.
-func of(name string, buttons []button) []button {
+// actingOn names what buttons act on, for screen readers.
+func actingOn(name string, buttons []button) []button {
 	for i := range buttons {
 		buttons[i].Of = name
 	}
@@ -250,9 +251,13 @@ func (x remedyFinder) moveElsewhere() (out []button) {
 	const most = 2
 	state := x.scope.state
 	v := state.services[x.object]
+	if !v.Serves() || v.Instances != nil { // The instances of a clone never move.
+		return nil
+	}
 	for _, n := range state.conf.Nodes {
-		if v.Serves() && v.Instances == nil && n.Name != v.Node && state.active(n.Name) && len(out) < most {
-			for _, b := range of(x.object, x.serviceButtons(x.object, n.Name, "move")) {
+		couldTakeIt := n.Name != v.Node && state.active(n.Name)
+		if couldTakeIt && len(out) < most {
+			for _, b := range actingOn(x.object, x.serviceButtons(x.object, n.Name, "move")) {
 				b.Label = "Move to " + n.Name
 				out = append(out, b)
 			}
@@ -264,7 +269,10 @@ func (x remedyFinder) moveElsewhere() (out []button) {
 // nodeRemedy leaves out what the node itself would have to do while it does not answer.
 func (x remedyFinder) nodeRemedy(verb string) []button {
 	byOthers := slices.Contains([]string{"standby-off", "fence", "confirm", "idle"}, verb)
-	if x.scope.state.conf.Node(x.object) == nil || !byOthers && x.scope.state.peer(x.object).reachable() != nil {
+	if x.scope.state.conf.Node(x.object) == nil {
+		return nil
+	}
+	if !byOthers && x.scope.state.peer(x.object).reachable() != nil {
 		return nil
 	}
 	buttons := x.nodeButtons(x.object, verb)
@@ -272,11 +280,11 @@ func (x remedyFinder) nodeRemedy(verb string) []button {
 		buttons[0].Label = "Start the Cluster on " + x.object
 		return buttons
 	}
-	return of(x.object, buttons)
+	return actingOn(x.object, buttons)
 }
 
 func (x remedyFinder) serviceRemedy(label, verb, name string) []button {
-	buttons := of(name, x.serviceButtons(name, "", verb))
+	buttons := actingOn(name, x.serviceButtons(name, "", verb))
 	for i := range buttons {
 		buttons[i].Label = label
 	}
@@ -287,8 +295,8 @@ func (x remedyFinder) serviceRemedy(label, verb, name string) []button {
 func (x remedyFinder) startMissing() []button {
 	query, names := []string{"do", "start"}, []string{}
 	for _, p := range x.scope.state.peers {
-		if p.status != nil && !p.status.Member && p.status.ConfigVersion > 0 &&
-			x.scope.state.conf.Node(p.Name) != nil {
+		couldStart := p.hasConfig() && !p.runsCluster()
+		if couldStart && x.scope.state.conf.Node(p.Name) != nil {
 			query, names = append(query, "name", p.Name), append(names, p.Name)
 		}
 	}
@@ -301,25 +309,30 @@ func (x remedyFinder) startMissing() []button {
 	return x.offer("Start the Cluster on "+phrase.Count(len(names), "Node"), "node-action", query...)
 }
 
-func (x remedyFinder) arm() []button {
-	if !x.scope.state.disarmed() {
+func (x remedyFinder) endMaintenance() []button {
+	if !x.scope.state.inMaintenance() {
 		return nil
 	}
 	return x.offer("End Maintenance", "arm")
 }
 
-func (x remedyFinder) endMaintenance() []button {
-	if x.scope.state.disarmed() && x.scope.state.countProblems(statuspage.KindLocked) == 0 {
-		return x.arm()
+// endMaintenanceOrLock is for a service that waits until a person ends one of these.
+func (x remedyFinder) endMaintenanceOrLock() []button {
+	if x.scope.state.inMaintenance() && x.scope.state.countProblems(statuspage.KindLocked) == 0 {
+		return x.endMaintenance()
 	}
-	return append(x.arm(), x.offer("Unlock", "unlock")...)
+	return append(x.endMaintenance(), x.offer("Unlock", "unlock")...)
 }
 
 // confirmOff is offered only for a node that answers neither the cluster nor luci.
 func (x remedyFinder) confirmOff() []button {
 	state := x.scope.state
 	p := state.peer(x.object)
-	if !state.unfenced(x.object) || !state.node(x.object).Silent || p != nil && p.status != nil {
+	if !state.unfenced(x.object) {
+		return nil
+	}
+	answersLuci := p != nil && p.status != nil
+	if answersLuci || !state.node(x.object).Silent {
 		return nil
 	}
 	return x.nodeRemedy("confirm")
@@ -348,14 +361,19 @@ func (x remedyFinder) editDevices() (out []button) {
 	root, fault := x.scope.state.conf.Doc.Root, x.scope.state.node(x.object).FenceFault
 	node := named(element(root, "clusternodes"), x.object)
 	for _, d := range element(root, "fencedevices").Elements() {
-		if node == nil || len(out) >= most || len(instancesOf(node, nameOf(d))) == 0 ||
-			fault != nil && fault.Device != nameOf(d) {
+		if len(out) >= most {
+			break
+		}
+		usedByNode := node != nil && len(instancesOf(node, nameOf(d))) > 0
+		otherHasFailed := fault != nil && fault.Device != nameOf(d)
+		if !usedByNode || otherHasFailed {
 			continue
 		}
+		passwordRejected := fault != nil && fault.Reason == statuspage.FaultPassword
 		for _, a := range d.Attrs {
 			name, isNamed := secrets.Named(a.Value)
-			if isNamed && fault != nil && fault.Reason == statuspage.FaultPassword {
-				out = append(out, of(nameOf(d), x.offer("Set the Password", "secret", "name", name))...)
+			if isNamed && passwordRejected {
+				out = append(out, actingOn(nameOf(d), x.offer("Set the Password", "secret", "name", name))...)
 			}
 		}
 		out = append(out, button{Label: "Edit " + nameOf(d), Href: x.scope.url("edit/fence", "at", placeOf(d))})
@@ -391,11 +409,11 @@ func (x remedyFinder) addFencing() []button {
 }
 
 func (x remedyFinder) prove() []button {
-	return of(x.object, x.offer("Check Now", "fence-check", "node", x.object))
+	return actingOn(x.object, x.offer("Check Now", "fence-check", "node", x.object))
 }
 
 func (x remedyFinder) proveAgain() []button {
-	return of(x.object, x.offer("Check Again", "fence-check", "node", x.object, "insist", "1"))
+	return actingOn(x.object, x.offer("Check Again", "fence-check", "node", x.object, "insist", "1"))
 }
 
 func (x remedyFinder) activate() []button {
@@ -411,15 +429,15 @@ func (x remedyFinder) activateNewer() []button {
 }
 
 func (x remedyFinder) restoreFile() []button {
-	return of(x.object, x.offer("Restore the File", "restore-file", "name", x.object))
+	return actingOn(x.object, x.offer("Restore the File", "restore-file", "name", x.object))
 }
 
 func (x remedyFinder) testAlerts() []button {
-	return of(x.object, x.offer("Send a Test", "test-alerts", "node", x.object))
+	return actingOn(x.object, x.offer("Send a Test", "test-alerts", "node", x.object))
 }
 
-// revive leaves a service alone that the cluster is recovering.
-func (x remedyFinder) revive() []button {
+// reviveService leaves a service alone that the cluster is recovering.
+func (x remedyFinder) reviveService() []button {
 	switch v := x.scope.state.row(x.object); {
 	case slices.Contains(v.Flags, "frozen"):
 		return x.serviceRemedy("Thaw", "thaw", x.object)

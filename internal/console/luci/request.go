@@ -57,7 +57,10 @@ const (
 func (r *request) posted() bool { return r.Method == http.MethodPost }
 
 // acts reports whether the request may change something.
-func (r *request) acts() bool { return r.posted() && (r.api == nil || !r.api.readOnly) }
+func (r *request) acts() bool {
+	onlyReads := r.api != nil && r.api.readOnly
+	return r.posted() && !onlyReads
+}
 
 func (r *request) handle(to route) {
 	h := r.w.Header()
@@ -92,7 +95,7 @@ func (r *request) dispatch(to route) error {
 		r.Request = r.WithContext(ctx)
 	}
 	r.Request = r.WithContext(client.WithUser(r.Context(), r.user.Name))
-	if err := r.signIn().resume(); err != nil {
+	if err := r.signIn().resumeForm(); err != nil {
 		return err
 	}
 	if err := r.recordArrival(to); err != nil {

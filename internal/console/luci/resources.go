@@ -1,3 +1,5 @@
+// This file has the tab Resources, and makes the form of a resource from its agent's metadata.
+
 package luci
 
 import (
@@ -102,7 +104,13 @@ var subtreeFields = []field{
 
 // ruleFields makes the fields of a resource type from its metadata.
 func ruleFields(rule *resource.Rule) (fields []field) {
-	required := func(p *resource.Param) bool { return p.Primary || p.Required && !p.HasDefault && p.Inherit == "" }
+	required := func(p *resource.Param) bool {
+		if p.Primary {
+			return true
+		}
+		hasFallback := p.HasDefault || p.Inherit != ""
+		return p.Required && !hasFallback
+	}
 	for _, f := range knownParams {
 		if p := rule.Param(f.Attr); p != nil && p.Inherit == "" {
 			f.Default, f.Required = p.Default, required(p)
@@ -171,7 +179,8 @@ func asAttributes(typed *section) *section {
 
 // primary is the field that names a resource.
 func primary(rule *resource.Rule, s *section) *field {
-	if s.get("ref").on() || rule == nil || len(rule.Params) == 0 {
+	hasParams := rule != nil && len(rule.Params) > 0
+	if s.get("ref").on() || !hasParams {
 		return s.get("ref")
 	}
 	return s.get(rule.Params[0].Name)
@@ -240,7 +249,8 @@ func (r servicePages) installedTypes(rules resource.Rules) (menu []option) {
 
 // addResourceDialog adds a global resource, or one below a service or a resource.
 func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, error) {
-	title, global, rules := "Add Resource to Cluster", []*xmldoc.Element(nil), r.scope.rules()
+	title, rules := "Add Resource to Cluster", r.scope.rules()
+	var global []*xmldoc.Element
 	if parent != root {
 		title, global = "Add Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
 	}
@@ -315,9 +325,9 @@ func (r servicePages) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
 	}, typed, subtree), nil
 }
 
-// usage lists the service groups that use each failover domain and global resource. The
+// usersByElement lists the service groups that use each failover domain and global resource. The
 // keys are those of describe.
-func usage(root *xmldoc.Element) map[string][]string {
+func usersByElement(root *xmldoc.Element) map[string][]string {
 	users, set := map[string][]string{}, resource.Outline(root)
 	for _, group := range element(root, "rm").Elements() {
 		var keys []string
@@ -338,7 +348,7 @@ func usage(root *xmldoc.Element) map[string][]string {
 
 func (r servicePages) resourcesPage() error {
 	root := r.changes.draft().Root
-	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usage(root)
+	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usersByElement(root)
 	p := &page{
 		Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.",
 		Tab: "resources", Search: "Find a resource", Buttons: r.dialogs.addButton("resource"), Cards: []*card{table},

@@ -1,4 +1,4 @@
-// This file shows copies and roles, and promotes on a person's word.
+// This file shows clones, their instances and their roles, and promotes an instance when a user asks for it.
 
 package luci
 
@@ -19,10 +19,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// groupOf returns the service group that a name stands for: "pg" for its copy "pg@n1", and any other name as it is.
+// groupOf returns the service group that a name stands for: "pg" for its instance "pg@n1". Any other name
+// stays as it is.
 func groupOf(conf *config.Config, name string) string {
 	at := strings.LastIndex(name, "@")
-	if at < 0 || conf.Node(name[at+1:]) == nil || findService(conf.Doc, name) != nil {
+	endsInNode := at >= 0 && conf.Node(name[at+1:]) != nil
+	if !endsInNode || findService(conf.Doc, name) != nil {
 		return name
 	}
 	if e := findService(conf.Doc, name[:at]); e != nil && conf.Outline().At(e).Instances() != 0 {
@@ -31,7 +33,7 @@ func groupOf(conf *config.Config, name string) string {
 	return name
 }
 
-// row returns the state of a service group, or of one copy.
+// row returns the state of a service group, or of one instance.
 func (s *snapshot) row(name string) statuspage.ServiceRow {
 	for _, c := range s.services[groupOf(s.conf, name)].Instances {
 		if c.Name == name {
@@ -41,8 +43,8 @@ func (s *snapshot) row(name string) statuspage.ServiceRow {
 	return s.services[name]
 }
 
-// copyOn returns the copy of a service group on a node.
-func copyOn(v statuspage.ServiceRow, node string) (statuspage.Instance, bool) {
+// instanceOn returns the instance of a clone on a node.
+func instanceOn(v statuspage.ServiceRow, node string) (statuspage.Instance, bool) {
 	i := slices.IndexFunc(v.Instances, func(c statuspage.Instance) bool { return c.Node == node })
 	if i < 0 {
 		return statuspage.Instance{}, false
@@ -50,9 +52,11 @@ func copyOn(v statuspage.ServiceRow, node string) (statuspage.Instance, bool) {
 	return v.Instances[i], true
 }
 
-func (s *snapshot) copyState(c statuspage.Instance) cell {
+func (s *snapshot) instanceState(c statuspage.Instance) cell {
 	out := cell{Level: levelOf(c.Level), Text: capital(c.Word()), Note: s.conf.Redactor().Text(c.Why)}
-	if !c.Started() && out.Level != bad && (c.Unneeded || c.State == api.ServiceDisabled.String()) {
+	unwanted := c.Unneeded || c.State == api.ServiceDisabled.String()
+	stoppedOnPurpose := unwanted && !c.Started()
+	if stoppedOnPurpose && out.Level != bad {
 		out.Level = idle
 	}
 	if c.Started() && c.Health.InDoubt() {
@@ -64,7 +68,7 @@ func (s *snapshot) copyState(c statuspage.Instance) cell {
 	return out
 }
 
-// primariesOf returns the nodes of the promoted copies of a service group.
+// primariesOf returns the nodes of the promoted instances of a clone.
 func primariesOf(v statuspage.ServiceRow) (nodes []string) {
 	for _, c := range v.Instances {
 		if c.Role == api.RolePromoted {
@@ -74,7 +78,7 @@ func primariesOf(v statuspage.ServiceRow) (nodes []string) {
 	return nodes
 }
 
-// roleOver returns the running service group that promotes one of the copies of a group, or an empty row.
+// roleOver returns the running service group that promotes an instance of a clone, or an empty row.
 func (s *snapshot) roleOver(group string) statuspage.ServiceRow {
 	for _, v := range s.status.Services {
 		if v.Failover != nil && slices.Contains(v.Promotes, group) {
@@ -84,22 +88,31 @@ func (s *snapshot) roleOver(group string) statuspage.ServiceRow {
 	return statuspage.ServiceRow{}
 }
 
-// canSwitchOver reports whether a role could move to the node of a copy now.
+// canSwitchOver reports whether a role could move to the node of an instance now.
 func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Instance) bool {
-	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
 	f := role.Failover
-	if f == nil || len(f.To) == 0 || to.Follower == nil && !f.Lossless && !slices.Contains(f.To, to.Node) {
+	if f == nil || len(f.To) == 0 {
+		return false
+	}
+	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
+	canCatchUp := to.Follower != nil || f.Lossless
+	if !canCatchUp && !slices.Contains(f.To, to.Node) {
+		return false
+	}
+	isLocalStandby := to.Role == api.RoleUnpromoted && !to.Remote
+	if !isLocalStandby || !s.active(to.Node) {
+		return false
+	}
+	if slices.Contains(role.Flags, "frozen") || slices.Contains(to.Flags, "frozen") {
 		return false
 	}
 	unfit := func(kind api.ProblemKind) bool { return s.hasProblem(kind, to.Name) }
-	return to.Role == api.RoleUnpromoted && !to.Remote && s.active(to.Node) &&
-		!slices.Contains(role.Flags, "frozen") && !slices.Contains(to.Flags, "frozen") &&
-		!slices.ContainsFunc([]api.ProblemKind{
-			statuspage.KindDiskStalled, statuspage.KindStandbyUnfit, statuspage.KindNotStreaming,
-		}, unfit)
+	return !slices.ContainsFunc([]api.ProblemKind{
+		statuspage.KindDiskStalled, statuspage.KindStandbyUnfit, statuspage.KindNotStreaming,
+	}, unfit)
 }
 
-// switchoverButton is "haobox service move" for the role of a copy.
+// switchoverButton is "haobox service move" for the role of an instance.
 func (r servicePages) switchoverButton(role statuspage.ServiceRow, to statuspage.Instance) []button {
 	if !r.scope.state.canSwitchOver(role, to) {
 		return nil
@@ -125,8 +138,8 @@ func (s *snapshot) failoverNotices(role statuspage.ServiceRow) []notice {
 	return []notice{{l, capital(role.Failover.Text) + "."}}
 }
 
-// copiesCard is controlCard for a service group with copies.
-func (r servicePages) copiesCard(name string) *card {
+// instancesCard is controlCard for a clone.
+func (r servicePages) instancesCard(name string) *card {
 	v, role := r.scope.state.services[name], r.scope.state.roleOver(name)
 	c := &card{Title: "Instances", Head: []string{"Node", "Status", "Replication", ""},
 		Help:    "An instance never moves. These Start and Stop buttons act on all instances.",
@@ -143,16 +156,16 @@ func (r servicePages) copiesCard(name string) *card {
 			verbs = []string{"restart", "stop", "freeze"}
 		}
 		buttons := slices.Concat(r.switchoverButton(role, x),
-			of(x.Name, r.buttons.serviceButtons(x.Name, "", verbs...)),
+			actingOn(x.Name, r.buttons.serviceButtons(x.Name, "", verbs...)),
 			r.promoteButton(x.Name, x.Node))
 		buttons = append(buttons, button{Label: "Why", Of: x.Name, Href: r.scope.link("services", x.Name).Href})
-		c.add(r.scope.link("nodes", x.Node), r.scope.state.copyState(x), cell{Text: capital(x.Lag())},
+		c.add(r.scope.link("nodes", x.Node), r.scope.state.instanceState(x), cell{Text: capital(x.Lag())},
 			cell{Buttons: buttons})
 	}
 	return c
 }
 
-// dataCards show the copies that a service group promotes, and whether a failover is possible.
+// dataCards show the clones that a service group promotes, and whether a failover is possible.
 func (r servicePages) dataCards(name string) (out []*card) {
 	v := r.scope.state.services[name]
 	for _, group := range v.Promotes {
@@ -160,7 +173,7 @@ func (r servicePages) dataCards(name string) (out []*card) {
 			Help: switchoverHelp, Notices: r.scope.state.failoverNotices(v),
 			Buttons: []button{{Label: "Details", Of: group, Href: r.scope.link("services", group).Href}}}
 		for _, x := range r.scope.state.services[group].Instances {
-			c.add(r.scope.link("nodes", x.Node), r.scope.state.copyState(x), cell{Text: capital(x.Lag())},
+			c.add(r.scope.link("nodes", x.Node), r.scope.state.instanceState(x), cell{Text: capital(x.Lag())},
 				cell{Buttons: r.switchoverButton(v, x)})
 		}
 		out = append(out, c)
@@ -174,7 +187,7 @@ func (s *snapshot) hasProblem(kind api.ProblemKind, object string) bool {
 	})
 }
 
-// promoteButton is only for a service group that waits for an eligible copy.
+// promoteButton is only for a service group that waits for an eligible instance.
 func (r servicePages) promoteButton(name, node string) []button {
 	if !r.scope.mayRunService(name) || !r.scope.state.hasProblem(statuspage.KindWaitEligible, name) {
 		return nil
@@ -212,7 +225,7 @@ func (r servicePages) knownDataCard(name string) *card {
 	return c
 }
 
-// addDatabaseDialog adds the copies of a PostgreSQL and their role in one change: neither is valid alone.
+// addDatabaseDialog adds the clone of a PostgreSQL and its role in one change: neither is valid alone.
 func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Service Name", Required: true, Help: "The primary runs where this service group runs."},
@@ -227,15 +240,15 @@ func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	d.Intro = "The database needs the role haobox, as postgres.sh(8) shows. After you have applied this, promote " +
 		`the node that has the data. On that node, "haobox service add --postgres" does all of it for you.`
 	d.submit = func(e *editor) string {
-		name, copies := s.get("name").Value, s.get("copies").Value
+		name, clone := s.get("name").Value, s.get("copies").Value
 		e.fail(checkName("service group", name))
-		e.fail(checkName("service group", copies))
+		e.fail(checkName("service group", clone))
 		e.fail(secrets.CheckName(s.get("login").Value))
-		e.ccs("addservice", copies, "copies=all")
-		e.ccs("addsubservice", copies, "postgres", "name="+name, "data="+s.get("data").Value,
+		e.ccs("addservice", clone, "copies=all")
+		e.ccs("addsubservice", clone, "postgres", "name="+name, "data="+s.get("data").Value,
 			"password="+secrets.Prefix+s.get("login").Value, "rebuild=1")
 		e.ccs("addservice", name, "recovery=relocate")
-		e.ccs("addsubservice", name, "promote", "service="+copies)
+		e.ccs("addsubservice", name, "promote", "service="+clone)
 		if address := s.get("address").Value; address != "" {
 			e.ccs("addsubservice", name, "promote:ip", "address="+address, "__independent_subtree=1")
 		}
@@ -250,7 +263,8 @@ func (e *editor) removePromoted(role *xmldoc.Element) {
 	for _, x := range descendants(role) {
 		group := findService(e.doc, status.Short(cmp.Or(x.Get("ref"), x.Get("service"))))
 		isPostgres := func(y *xmldoc.Element) bool { return y.Name == "postgres" }
-		if x.Name == "promote" && group != nil && slices.ContainsFunc(descendants(group), isPostgres) {
+		promotesGroup := x.Name == "promote" && group != nil
+		if promotesGroup && slices.ContainsFunc(descendants(group), isPostgres) {
 			e.ccs("rmservice", nameOf(group))
 		}
 	}
@@ -288,9 +302,11 @@ func (r nodePages) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 	}, s), nil
 }
 
-// fillCopyCell shows the copy of a service group in a cell of the matrix.
-func (r overviewPages) fillCopyCell(c *matrixCell, x statuspage.Instance, moves map[string]plannedMove, href string) {
-	state := r.scope.state.copyState(x)
+// fillInstanceCell shows an instance of a clone in a cell of the matrix.
+func (r overviewPages) fillInstanceCell(
+	c *matrixCell, x statuspage.Instance, moves map[string]plannedMove, href string,
+) {
+	state := r.scope.state.instanceState(x)
 	switch move, moving := moves[x.Name]; {
 	case moving && move.To == "":
 		c.Class, c.Text = "leaves", "Would stop"
@@ -311,8 +327,8 @@ func (r overviewPages) fillCopyCell(c *matrixCell, x statuspage.Instance, moves 
 			c.Class += " promoted"
 		case api.RoleUnpromoted:
 			c.Class = "replica " + string(state.Level)
-			if role := r.scope.state.roleOver(groupOf(r.scope.state.conf, x.Name)); r.scope.state.canSwitchOver(role,
-				x) {
+			role := r.scope.state.roleOver(groupOf(r.scope.state.conf, x.Name))
+			if r.scope.state.canSwitchOver(role, x) {
 				c.Href = r.whatIf("relocate", role.Name, x.Node)
 			}
 		}

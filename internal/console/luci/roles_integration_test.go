@@ -67,7 +67,7 @@ func TestRoles_Promote(t *testing.T) {
 		sees("data@n2 is running on n2").click("Stop: data@n1", "Stop")
 	c.finished()
 	if nodes[0].Runs("box") || !nodes[1].Runs("promoted") {
-		t.Error("the button of one copy has not stopped just that copy")
+		t.Error("the button of one instance has not stopped just that instance")
 	}
 }
 

@@ -1,5 +1,5 @@
 // Package luci is the web console: one HTTPS server for many clusters. It talks to
-// ricci on the nodes through package client. The design is in docs/adr/0043.
+// ricci on the nodes through package client. Its rules are in docs/rules/security.md.
 //
 // Where to look:
 //
@@ -23,7 +23,7 @@
 //	events.go update.go            how a page follows its cluster
 //	fencing.go services.go configure.go nodes.go   the tabs and their forms
 //
-// Package machine puts a Server together from sysaccount, hostcert and statedir.
+// Package lucihost puts a Server together from sysaccount, hostcert and lucistate.
 package luci
 
 import (
@@ -69,7 +69,7 @@ type Options struct {
 
 // Server is the console. It is safe for concurrent use.
 type Server struct {
-	*site
+	*commonState
 	*accountStore
 	*fleet
 	templates *template.Template
@@ -77,8 +77,8 @@ type Server struct {
 	room      gate.Room
 }
 
-// site is what all parts of luci share: its state folder, its audit log and its lifetime.
-type site struct {
+// commonState is what all parts of luci share: its state folder, its audit log and its lifetime.
+type commonState struct {
 	Options
 	auditLog *auditLog
 	cipher   cipher.AEAD
@@ -90,7 +90,7 @@ type site struct {
 
 // accountStore has the users, groups, logins and tokens. It knows clusters only by their names.
 type accountStore struct {
-	*site
+	*commonState
 	guesses gate.Guesses
 	// hashingKnown is hashing for known browsers, which strangers cannot fill.
 	hashing, hashingKnown slots
@@ -106,7 +106,7 @@ type accountStore struct {
 
 // fleet has the clusters that luci watches.
 type fleet struct {
-	*site
+	*commonState
 	// accounts lose their permissions for what no longer exists.
 	accounts *accountStore
 	// changes fires when any cluster changes.
@@ -143,24 +143,25 @@ func must[T any](v T, err error) T {
 // New returns a server that does nothing until one of its methods is called.
 func New(o Options) *Server {
 	key := sha256.Sum256([]byte(rand.Text()))
-	shared := &site{
+	shared := &commonState{
 		Options: o, auditLog: newAuditLog(), cipher: must(cipher.NewGCMWithRandomNonce(must(aes.NewCipher(key[:])))),
 	}
 	accounts := &accountStore{
-		site: shared, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing),
+		commonState: shared, hashing: make(slots, strangersHashing), hashingKnown: make(slots, knownHashing),
 		relying: relyingParty{exchanges: make(slots, maxExchanges), usedNonces: map[string]time.Time{}},
 		logins:  map[[sha256.Size]byte]*login{},
 	}
 	s := &Server{
-		site: shared, accountStore: accounts,
-		fleet:     &fleet{site: shared, accounts: accounts, clusters: map[string]*cluster{}},
+		commonState: shared, accountStore: accounts,
+		fleet:     &fleet{commonState: shared, accounts: accounts, clusters: map[string]*cluster{}},
 		templates: must(template.ParseFS(embedded, "templates/*.html")),
 	}
-	s.room.Shared, s.browserKey = o.Proxies.Has, sync.OnceValues(s.loadBrowserKey)
+	s.room.Shared = o.Proxies.Has
+	s.browserKey = sync.OnceValues(s.loadBrowserKey)
 	return s
 }
 
-func (s *site) now() time.Time { return s.Env.Clock.Now() }
+func (s *commonState) now() time.Time { return s.Env.Clock.Now() }
 
 // Serve watches the clusters and answers browsers on l, with TLS, until ctx
 // ends; then it returns nil. Call it once, and not after Import.

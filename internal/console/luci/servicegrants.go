@@ -1,3 +1,5 @@
+// This file has the permissions to run a single service group.
+
 package luci
 
 import (

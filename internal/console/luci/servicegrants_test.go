@@ -73,8 +73,8 @@ func TestServiceGrants_End(t *testing.T) {
 	}
 }
 
-// TestServiceGrants_Copies: a grant covers the copies of its service group, once luci knows the configuration.
-func TestServiceGrants_Copies(t *testing.T) {
+// TestServiceGrants_Instances: a grant covers the instances of its clone, once luci knows the configuration.
+func TestServiceGrants_Instances(t *testing.T) {
 	d := newAuditor(t)
 	conf := strings.Replace(sample("c", "n1"), `domain="dom"`, `copies="all"`, 1)
 	known := &snapshot{conf: config.Decode(must(config.Parse("", []byte(conf))))}

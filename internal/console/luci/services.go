@@ -1,3 +1,5 @@
+// This file has the pages, actions and forms of the tab Service Groups.
+
 package luci
 
 import (
@@ -38,7 +40,8 @@ func findService(doc *xmldoc.Document, name string) *xmldoc.Element {
 
 // serviceButtons act on one service group, or with "" on the ticked ones.
 func (r buttonMaker) serviceButtons(name, node string, verbs ...string) (out []button) {
-	if !r.scope.mayRunService(name) && (name != "" || !r.may(access.RunSomeService)) {
+	mayRunTicked := name == "" && r.may(access.RunSomeService)
+	if !mayRunTicked && !r.scope.mayRunService(name) {
 		return nil
 	}
 	for _, verb := range verbs {
@@ -80,13 +83,16 @@ func (r servicePages) serviceAction() error {
 	var placements []service.Placement
 	for _, name := range names {
 		in := service.Request{Service: exactName(r.scope.state.conf.Doc, name)}
-		requests, placements = append(requests, in), append(placements, service.Placement{Request: in, Node: node})
+		requests = append(requests, in)
+		placements = append(placements, service.Placement{Request: in, Node: node})
 	}
 	shown := func(doing string) order[service.Result] {
 		return order[service.Result]{title: title, doing: doing, button: capital(verb), tab: "services",
 			again: &again{Path: "service-action", Query: []string{"do", verb, "node", node}, Services: names},
 			done: func(v service.Result) {
-				if !v.Changed && v.Node != "" && (verb == "start" || verb == "move") {
+				wasRunning := !v.Changed && v.Node != ""
+				placesIt := verb == "start" || verb == "move"
+				if placesIt && wasRunning {
 					r.notify(idle, "%.255s is already running on %.255s.", v.Name, v.Node)
 				}
 			}}
@@ -173,7 +179,8 @@ func (r servicePages) servicePage() error {
 	if _, known := r.scope.state.services[name]; known {
 		uptime, log := r.observedCards(name)
 		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name), uptime, log})
-		if asked := r.PathValue("name"); r.scope.state.row(asked).Instances == nil { // each copy has a story of its own
+		// A clone as a whole has no such card, because each instance has a story of its own.
+		if asked := r.PathValue("name"); r.scope.state.row(asked).Instances == nil {
 			p.Cards = append(p.Cards, r.whyCard(asked))
 		}
 	}
@@ -192,7 +199,7 @@ func (r servicePages) moveVerb(name string) string {
 func (r servicePages) controlCard(name string) *card {
 	v, verbs := r.scope.state.services[name], []string{"start", "stop", "freeze"}
 	if v.Instances != nil {
-		return r.copiesCard(name)
+		return r.instancesCard(name)
 	}
 	if slices.Contains(v.Flags, "frozen") {
 		verbs = []string{"thaw"}

@@ -4,7 +4,6 @@
 package luci
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -133,7 +132,10 @@ func (s *snapshot) unfinished() []task {
 
 // settingUp reports whether a node has a setup that runs or has failed. With "", any node counts.
 func (s *snapshot) settingUp(node string) bool {
-	return slices.ContainsFunc(s.tasks, func(t task) bool { return t.Setup != nil && t.Node == cmp.Or(node, t.Node) })
+	return slices.ContainsFunc(s.tasks, func(t task) bool {
+		selected := node == "" || t.Node == node
+		return t.Setup != nil && selected
+	})
 }
 
 // dropFinishedSetups ends the mark of nodes that somebody has finished by hand, or has deleted.
@@ -163,13 +165,14 @@ func (r buttonMaker) setupButtons(t task) []button {
 
 // giveUpButton deletes a cluster that has never run. Of one that runs, it deletes the node.
 func (r buttonMaker) giveUpButton(t task) []button {
-	if r.scope.state.Joined == 0 && r.scope.state.canBeGivenUp() && r.may(access.ChangeNodes) {
+	hasNeverRun := r.scope.state.Joined == 0 && r.scope.state.canBeGivenUp()
+	if hasNeverRun && r.may(access.ChangeNodes) {
 		return r.offer("Give Up", "give-up")
 	}
 	if r.scope.state.conf.Node(t.Node) == nil && r.may(access.ChangeNodes) {
-		return of(t.Node, r.offer("Give Up", "dismiss", "task", t.ID))
+		return actingOn(t.Node, r.offer("Give Up", "dismiss", "task", t.ID))
 	}
-	return of(t.Node, r.offer("Give Up", "delete-nodes", "name", t.Node))
+	return actingOn(t.Node, r.offer("Give Up", "delete-nodes", "name", t.Node))
 }
 
 // canBeGivenUp reports whether Create has failed, and nobody has begun to use the cluster.
@@ -182,7 +185,7 @@ func (s *snapshot) canBeGivenUp() bool {
 func (r memberPages) setupPage() error {
 	only := r.URL.Query().Get("name")
 	failed := slices.DeleteFunc(r.scope.state.unfinished(), func(t task) bool {
-		return t.Node != cmp.Or(only, t.Node)
+		return only != "" && t.Node != only
 	})
 	p := &page{Title: "Finish the Setup", Tab: "nodes", Lead: "No node's setup has failed."}
 	if len(failed) == 0 {
@@ -226,8 +229,8 @@ func (r memberPages) setupPage() error {
 	})
 }
 
-// abandon forgets a machine whose setup has failed before it got into cluster.conf.
-func (r *clusterScope) abandon(t task) error {
+// giveUpNode forgets a machine whose setup has failed before it got into cluster.conf.
+func (r *clusterScope) giveUpNode(t task) error {
 	if !r.may(access.ChangeNodes) {
 		return errForbidden
 	}

@@ -59,7 +59,8 @@ func (j *job) prepare(ctx context.Context, p *peer) (err error) {
 	}
 	for pause := firstPoll; j.c.s.await(ctx, nil, pause); pause = min(pause*5/4, retryPause) {
 		progress, err := p.client.Progress(ctx, j.task.Batch)
-		if errors.Is(err, ricci.BatchUnknown) || !progress.Done && j.c.s.now().Sub(j.task.Began) > taskLimit {
+		overdue := !progress.Done && j.c.s.now().Sub(j.task.Began) > taskLimit
+		if errors.Is(err, ricci.BatchUnknown) || overdue {
 			return fmt.Errorf("the result is unknown: node %s has not reported it; see its log", p.Name)
 		}
 		if err != nil {
@@ -119,7 +120,8 @@ func (j *job) makeMember(ctx context.Context, p *peer) error {
 func (j *job) inviter() (*peer, error) {
 	state := j.c.snapshot()
 	for _, p := range state.peers {
-		if p.Name != j.task.Node && p.status != nil && p.status.Member && p.status.Quorate {
+		hasQuorum := p.runsCluster() && p.status.Quorate
+		if p.Name != j.task.Node && hasQuorum {
 			return p, nil
 		}
 	}
@@ -134,7 +136,7 @@ func (j *job) inviter() (*peer, error) {
 		return p, err
 	}
 	for _, p := range state.peers { // A node that is already in cluster.conf can be invited without quorum.
-		if p.Name != j.task.Node && p.status != nil && p.status.ConfigVersion > 0 {
+		if p.Name != j.task.Node && p.hasConfig() {
 			return p, nil
 		}
 	}

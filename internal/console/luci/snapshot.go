@@ -80,7 +80,8 @@ func (c *cluster) snapshot() *snapshot {
 	s.refused = c.refused
 	var all []*status.Status
 	for _, p := range c.peers {
-		s.peers, all = append(s.peers, p.withoutLists()), append(all, p.status)
+		s.peers = append(s.peers, p.withoutLists())
+		all = append(all, p.status)
 	}
 	if best := status.Best(all); best != nil {
 		s.contact, s.status = s.peers[slices.Index(all, best)], best
@@ -115,13 +116,14 @@ func (s *snapshot) summarize(name string) {
 		}
 	}
 	for _, e := range serviceGroups(s.conf.Doc) {
-		s.Services, s.words = s.Services+1, append(s.words, nameOf(e))
+		s.Services++
+		s.words = append(s.words, nameOf(e))
 	}
 	var unfenced []string
 	for _, n := range s.conf.Nodes {
 		state := s.nodeState(n.Name)
-		s.Nodes, s.words = append(s.Nodes, notice{state.Level, fmt.Sprintf("%.64s: %s", n.Name, state.Text)}),
-			append(s.words, n.Name)
+		s.Nodes = append(s.Nodes, notice{state.Level, fmt.Sprintf("%.64s: %s", n.Name, state.Text)})
+		s.words = append(s.words, n.Name)
 		if s.member(n.Name) {
 			s.Joined++
 		}
@@ -130,9 +132,10 @@ func (s *snapshot) summarize(name string) {
 			unfenced = append(unfenced, n.Name)
 		}
 	}
-	// The status says that only where the daemons run.
-	if len(unfenced) > 0 && s.conf.Version > 0 && !s.settingUp("") &&
-		s.countProblems(statuspage.KindFencingMissing) == 0 {
+	// The cluster reports missing fencing only while its daemons run, so luci does it for a stopped one.
+	isSetUp := s.conf.Version > 0 && !s.settingUp("")
+	unreported := len(unfenced) > 0 && s.countProblems(statuspage.KindFencingMissing) == 0
+	if isSetUp && unreported {
 		s.problem(busy, statuspage.KindFencingMissing, unfenced[0],
 			"There is no fencing for %s, so services cannot fail over from there. "+
 				"Add a fence device, then a fence method on each node's page.", list(unfenced))
@@ -196,21 +199,28 @@ func (s *snapshot) checkContact(name string) {
 			"If it was reinstalled, connect it again.", name)
 	case p.err != nil:
 		s.problem(busy, kindSilent, name, "luci cannot reach node %s. The node's page says why.", name)
-	case p.status != nil && s.confKey != "" && s.refusal() == nil && !s.settingUp(name):
+	case p.status != nil && s.canCompareVersion(name):
 		s.checkVersion(p)
 	}
+}
+
+// canCompareVersion reports whether luci has the cluster's present cluster.conf, and the node should have it too.
+func (s *snapshot) canCompareVersion(node string) bool {
+	return s.confKey != "" && s.refusal() == nil && !s.settingUp(node)
 }
 
 // checkVersion reports a node that does not have the cluster's configuration, or does not use it.
 func (s *snapshot) checkVersion(p *peer) {
 	name := p.Name
+	hasYetToJoin := s.status.Member && !p.status.Member
+	usesAVersion := p.status.Member && p.status.RunningVersion > 0
 	switch {
-	case s.status.Member && !p.status.Member && p.status.ConfigVersion < s.conf.Version:
+	case hasYetToJoin && p.status.ConfigVersion < s.conf.Version:
 		return // It gets the cluster's version when it joins.
 	case p.status.ConfigVersion != s.conf.Version:
 		s.problem(busy, kindDrifted, name, "Node %s has version %d of the configuration, not %d.",
 			name, p.status.ConfigVersion, s.conf.Version)
-	case p.status.Member && p.status.RunningVersion > 0 && p.status.RunningVersion != s.conf.Version:
+	case usesAVersion && p.status.RunningVersion != s.conf.Version:
 		s.problem(busy, kindDrifted, name,
 			"Node %s has version %d of the configuration, but is still using version %d.",
 			name, s.conf.Version, p.status.RunningVersion)
@@ -245,12 +255,15 @@ func (s *snapshot) onEach(names []string, f func(i int, p *peer) error) []error 
 // source is the answering node with the newest cluster.conf, or nil.
 func (s *snapshot) source() *peer {
 	best := s.contact
+	if best == nil {
+		return nil
+	}
 	for _, p := range s.peers {
-		if best != nil && p.status != nil && p.status.ConfigVersion > best.status.ConfigVersion {
+		if p.status != nil && p.status.ConfigVersion > best.status.ConfigVersion {
 			best = p
 		}
 	}
-	if best == nil || best.status.ConfigVersion == 0 {
+	if best.status.ConfigVersion == 0 {
 		return nil
 	}
 	return best
@@ -267,12 +280,15 @@ func (s *snapshot) node(name string) statuspage.Node {
 
 func (s *snapshot) member(name string) bool { return s.node(name).State == "online" }
 
-// active is a member that takes services.
+// outsideCluster reports whether the cluster is running, and the node is not one of its members.
+func (s *snapshot) outsideCluster(name string) bool { return s.status.Member && !s.member(name) }
+
+// active reports whether a node is a member that takes services.
 func (s *snapshot) active(name string) bool {
 	return s.member(name) && !slices.Contains(s.status.Standby, name)
 }
 
-// unfenced is a node that has failed and is not known to be off.
+// unfenced reports whether a node has failed and is not known to be off.
 func (s *snapshot) unfenced(name string) bool {
 	return s.node(name).Fencing == string(api.NodeVictim)
 }

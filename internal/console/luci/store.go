@@ -1,3 +1,5 @@
+// This file reads and writes the JSON files of luci's state folder.
+
 package luci
 
 import (
@@ -12,11 +14,11 @@ import (
 )
 
 // file is where a user, a cluster or its last cluster.conf is kept: one JSON file each.
-func (s *site) file(folder, name string) string {
+func (s *commonState) file(folder, name string) string {
 	return path.Join(s.Dir, folder, url.PathEscape(name)+".json")
 }
 
-func (s *site) load(folder, name string, to any) error {
+func (s *commonState) load(folder, name string, to any) error {
 	text, err := s.Env.FS.ReadFile(s.file(folder, name))
 	if err != nil {
 		return err
@@ -27,7 +29,7 @@ func (s *site) load(folder, name string, to any) error {
 	return nil
 }
 
-func (s *site) save(folder, name string, value any) error {
+func (s *commonState) save(folder, name string, value any) error {
 	text, err := json.MarshalIndent(value, "", "\t")
 	if err != nil {
 		return err
@@ -39,7 +41,7 @@ func (s *site) save(folder, name string, value any) error {
 }
 
 // stored returns the names in a folder, sorted.
-func (s *site) stored(folder string) (names []string) {
+func (s *commonState) stored(folder string) (names []string) {
 	entries, err := s.Env.FS.ReadDir(path.Join(s.Dir, folder))
 	if !errors.Is(err, fs.ErrNotExist) {
 		s.warn("list "+folder, err)
@@ -54,7 +56,7 @@ func (s *site) stored(folder string) (names []string) {
 }
 
 // warn logs an error that no user is waiting for. It ignores nil.
-func (s *site) warn(attempt string, err error) {
+func (s *commonState) warn(attempt string, err error) {
 	if err != nil {
 		s.Env.Log.Warn(attempt + ": " + err.Error())
 	}

@@ -1,3 +1,6 @@
+// This file keeps clients that have not logged in from using up luci's connections and password checks. It also finds
+// the real client behind a reverse proxy.
+
 package luci
 
 import (
@@ -17,7 +20,7 @@ import (
 // placeKey is the key of the *gate.Conn in the context of a request.
 type placeKey struct{}
 
-// withPlace takes a connection of TLS that lies on one of the Room.
+// withPlace puts the connection's place in the gate.Room into the context. c is TLS on top of that place.
 func withPlace(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, placeKey{}, c.(interface{ NetConn() net.Conn }).NetConn())
 }
@@ -42,7 +45,8 @@ func (s *Server) classifyConnection(next http.Handler) http.Handler {
 			place.Stranger(gate.Address(r.RemoteAddr))
 		}
 		// http.CrossOriginProtection compares only the host, because it does not know the scheme.
-		if r.posted() && scheme == "https" && strings.HasPrefix(r.Header.Get("Origin"), "http:") {
+		fromInsecurePage := scheme == "https" && strings.HasPrefix(r.Header.Get("Origin"), "http:")
+		if r.posted() && fromInsecurePage {
 			http.Error(w, "this form comes from a page without HTTPS", http.StatusForbidden)
 			return
 		}

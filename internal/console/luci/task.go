@@ -65,12 +65,12 @@ func (rec *record) addTask(t task) error {
 	return nil
 }
 
-// resume takes over a task that an earlier luci has left.
-func (c *cluster) resume(t task) {
+// resumeTask takes over a task that an earlier luci has left.
+func (c *cluster) resumeTask(t task) {
 	if t.isRunningSetup() {
 		_ = runSetup(client.WithUser(c.ctx, t.User), &job{c: c, id: t.ID, task: t}) // The task keeps the error.
 	} else if t.Error == "" {
-		c.abandon(t)
+		c.endInheritedTask(t)
 	}
 }
 
@@ -103,7 +103,10 @@ func (r taskList) shownTasks() (all []shownTask) {
 }
 
 func (r taskList) tryAgainButton(t task) []button {
-	if t.Again == nil || t.isDrill() && !r.may(access.RunServices) {
+	if t.Again == nil {
+		return nil
+	}
+	if t.isDrill() && !r.may(access.RunServices) {
 		return nil
 	}
 	query := append(slices.Clone(t.Again.Query), "again", t.ID)
@@ -113,7 +116,7 @@ func (r taskList) tryAgainButton(t task) []button {
 		}
 		query = append(query, "name", name)
 	}
-	return of(t.Title, r.buttons.offer("Try Again", t.Again.Path, query...))
+	return actingOn(t.Title, r.buttons.offer("Try Again", t.Again.Path, query...))
 }
 
 func (r taskList) mayDismiss(t task) bool { return t.User == r.user.Name || r.may(access.RunNodes) }
@@ -125,7 +128,7 @@ func (r taskList) dismissTask() error {
 		}
 		r.action = "Dismiss: " + t.Title
 		if t.Setup != nil {
-			return r.scope.abandon(t)
+			return r.scope.giveUpNode(t)
 		}
 		if !r.mayDismiss(t) {
 			return errForbidden

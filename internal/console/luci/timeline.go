@@ -1,3 +1,5 @@
+// This file has the page Timeline, which shows the cluster's events as a diagram and as a list.
+
 package luci
 
 import (
@@ -65,7 +67,7 @@ func (r overviewPages) timelinePage() error {
 	entries := status.Fold(slices.DeleteFunc(events, func(e status.Mark) bool {
 		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
 	}))
-	from, to := r.window(p, len(entries))
+	from, to := r.pageRange(p, len(entries))
 	entries = entries[len(entries)-to : len(entries)-from]
 	marks, ids := make([]mark, len(entries)), map[string]bool{}
 	for i, e := range entries {
@@ -126,8 +128,12 @@ func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []st
 	}
 	for _, ofNode := range []bool{true, false} { // what happened to a node itself matters more
 		for i, m := range slices.Backward(marks) {
-			if (entries[i].Service == "") == ofNode && len(lanes) < maxLanes && slices.Contains(nodes, m.Lane) &&
-				!slices.Contains(lanes, m.Lane) {
+			isOfNode := entries[i].Service == ""
+			if isOfNode != ofNode {
+				continue
+			}
+			lacksLane := slices.Contains(nodes, m.Lane) && !slices.Contains(lanes, m.Lane)
+			if lacksLane && len(lanes) < maxLanes {
 				lanes = append(lanes, m.Lane)
 			}
 		}
@@ -136,7 +142,9 @@ func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []st
 	last := &moment{}
 	for i, m := range marks {
 		e := entries[i]
-		if gap := e.Time.Sub(last.began); i == 0 || e.Kind != last.kind || gap > time.Second {
+		gap := e.Time.Sub(last.began)
+		sameMoment := i > 0 && e.Kind == last.kind && gap <= time.Second
+		if !sameMoment {
 			last = &moment{
 				Time: e.Time.Local().Format(time.TimeOnly), After: m.Day, Marks: map[string][]mark{}, kind: e.Kind,
 				began: e.Time,

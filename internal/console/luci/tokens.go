@@ -1,4 +1,5 @@
-// This file has the tokens of the API: how they are made, checked and ended. See docs/adr/0091.
+// This file has the tokens of the API: how they are made, checked and ended. A token has no rights of its own:
+// each request gets those that its user has at that moment.
 
 package luci
 
@@ -143,8 +144,9 @@ func (s *accountStore) newToken(
 	u *user, parent *token, in webapi.TokenRequest, record func(action string) error,
 ) (webapi.NewToken, error) {
 	days := cmp.Or(in.Days, defaultTokenDays)
+	validName := in.Name != "" && len(in.Name) <= maxTokenName && !strings.ContainsFunc(in.Name, unicode.IsControl)
 	switch {
-	case in.Name == "" || len(in.Name) > maxTokenName || strings.ContainsFunc(in.Name, unicode.IsControl):
+	case !validName:
 		return webapi.NewToken{}, fmt.Errorf("a token needs a name of up to %d characters", maxTokenName)
 	case days < 1 || days > maxTokenDays:
 		return webapi.NewToken{}, fmt.Errorf("a token lasts from 1 to %d days", maxTokenDays)
@@ -194,7 +196,8 @@ func (r signIn) bearerToken() (*token, error) {
 		return nil, errNoToken
 	}
 	id, _, _ := strings.Cut(strings.TrimPrefix(secret, tokenPrefix), "_")
-	state, from, sum := &r.s.tokens, gate.Address(r.RemoteAddr), sha256.Sum256([]byte(secret))
+	from, sum := gate.Address(r.RemoteAddr), sha256.Sum256([]byte(secret))
+	state := &r.s.tokens
 	state.mu.Lock() // Right tokens that come at the same time must not use up the guesses.
 	defer state.mu.Unlock()
 	attempt := gate.Attempt{Account: "token " + id, From: from}
@@ -236,7 +239,8 @@ func (r signIn) identifyByToken() error {
 	if err != nil {
 		return err
 	}
-	if o.by == bySystem && (!o.account.Open || o.account.Stamp != t.Stamp) {
+	accountChanged := !o.account.Open || o.account.Stamp != t.Stamp
+	if o.by == bySystem && accountChanged {
 		r.s.endToken(t, errors.New("its account can no longer log in, or has a new password"))
 		return errWrongToken
 	}
@@ -261,7 +265,8 @@ func (s *accountStore) originOf(ctx context.Context, u *user) (*origin, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.logins {
-		if l.user == u.Name && l.salt == u.Salt && !s.expired(l) {
+		ofThisUser := l.user == u.Name && l.salt == u.Salt
+		if ofThisUser && !s.expired(l) {
 			l.usedAt = s.now()
 			return l.origin, nil
 		}
@@ -345,7 +350,7 @@ func (r accountPages) tokensPage() error {
 	p := &page{Title: "Tokens", Form: &form{Sections: []*section{s}, Button: "Make Token"},
 		Lead: `A token lets a program, or "haobox --server", act on your behalf. ` +
 			"Changing your password revokes all your tokens."}
-	if r.read(p.Form) {
+	if r.readForm(p.Form) {
 		days, _ := strconv.Atoi(s.get("days").Value) // The form has checked it.
 		made, err := r.makeToken(
 			webapi.TokenRequest{Name: s.get("name").Value, Days: days, Limit: s.get("limit").Value})
@@ -401,11 +406,13 @@ func (s *accountStore) AddToken(
 			return fmt.Errorf("luci has no user %s who logs in with a password; add one with --set-password", name)
 		}
 		o, err := s.originOf(ctx, u)
-		if err == nil && o.by == bySystem && !o.account.Open {
-			err = fmt.Errorf("the system account %s is missing, or may not log in", name)
+		if err != nil {
+			return err
 		}
-		refused := s.admit(u, o)
-		if err = cmp.Or(err, refused); err != nil {
+		if o.by == bySystem && !o.account.Open {
+			return fmt.Errorf("the system account %s is missing, or may not log in", name)
+		}
+		if err := s.admit(u, o); err != nil {
 			return err
 		}
 		made, err = s.newToken(u, nil, in, func(action string) error {

@@ -18,7 +18,8 @@ import (
 )
 
 // This file hands changes of the configuration to the cluster. A member carries each one out as the transaction of
-// "haobox config apply", and luci follows it as a task. See docs/adr/0116.
+// "haobox config apply", and luci follows it as a task. luci activates nothing itself, so the preflight and the
+// rollback are the same as on the command line.
 
 // basis is the configuration on which a change builds, and the node that is to get the change.
 type basis struct {
@@ -52,7 +53,8 @@ func (b basis) check(ctx context.Context, doc *xmldoc.Document) (api.Change, err
 	ctx, cancel := context.WithTimeout(ctx, checkLimit)
 	defer cancel()
 	return clusterops.ApplyConfig.Call(ctx, b.node.client, clusterops.Application{
-		XML: clusterops.XMLOf(doc), Base: config.VersionOf(b.doc), ChangeOptions: clusterops.ChangeOptions{Check: true},
+		XML: clusterops.XMLOf(doc), Base: config.VersionOf(b.doc),
+		ChangeOptions: clusterops.ChangeOptions{Check: true},
 	})
 }
 
@@ -72,9 +74,9 @@ func contentSum(doc *xmldoc.Document) string {
 	return fmt.Sprintf("%x", sha256.Sum256(config.Dump(doc)))
 }
 
-// conclude notes the end of a task. A change may be active although its task has failed: a new service has not
+// concludeChange notes the end of a task. A change may be active although its task has failed: a new service has not
 // started, or the answer is lost. Its user must not be asked to apply it again.
-func (c *cluster) conclude(t task, result error) {
+func (c *cluster) concludeChange(t task, result error) {
 	if t.Transaction == nil {
 		return
 	}
@@ -84,13 +86,13 @@ func (c *cluster) conclude(t task, result error) {
 	c.reload(t.Node)
 	applied := result == nil || contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum
 	c.s.warn("note the end of a change", c.store(func(rec *record) {
-		rec.settle(t.User, t.Transaction.Changes, applied)
+		rec.settlePending(t.User, t.Transaction.Changes, applied)
 	}))
 }
 
-// abandon ends the task of a job that an earlier luci has left. The cluster finishes a change by itself, so luci gives
-// it the time of a preflight to become active.
-func (c *cluster) abandon(t task) {
+// endInheritedTask ends the task of a job that an earlier luci has left. The cluster finishes a change by itself, so
+// luci gives it the time of a preflight to become active.
+func (c *cluster) endInheritedTask(t task) {
 	ctx, cancel := context.WithTimeout(c.ctx, checkLimit)
 	defer cancel()
 	for t.Transaction != nil {
@@ -99,7 +101,7 @@ func (c *cluster) abandon(t task) {
 			break
 		}
 	}
-	c.conclude(t, errRestarted)
+	c.concludeChange(t, errRestarted)
 	c.finishTask(t, errRestarted)
 }
 
@@ -108,8 +110,8 @@ func (rec *record) forget(names []string) {
 	rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
 }
 
-// settle drops some pending changes of a user, or unless drop is set marks them as failed. The others stay.
-func (rec *record) settle(user string, ids []string, drop bool) {
+// settlePending drops some pending changes of a user, or unless drop is set marks them as failed. The others stay.
+func (rec *record) settlePending(user string, ids []string, drop bool) {
 	var left []change
 	for _, c := range rec.Pending[user] {
 		meant := slices.Contains(ids, c.ID)
@@ -159,7 +161,7 @@ func (r configChanges) submit(s submission) (api.Change, error) {
 	j, err := c.startJob(t, func(ctx context.Context, j *job) (err error) {
 		change, err = clusterops.ApplyConfig.Run(ctx, c.endpoint(rpc.Spec(clusterops.ApplyConfig), s.node, in), in,
 			rpc.Dialog{User: t.User, Progress: func(line string) { j.progress(hide.Text(line)) }})
-		c.conclude(t, err)
+		c.concludeChange(t, err)
 		return withoutSecretsOf(err, s.doc, s.next)
 	})
 	if err != nil {
@@ -207,7 +209,8 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
 	file := clusterops.XMLOf(doc)
 	store := func(p *peer, replaces int) error {
-		_, err := clusterops.StoreConfig.Call(r.Context(), p.client, clusterops.StoreRequest{XML: file, Replaces: replaces})
+		in := clusterops.StoreRequest{XML: file, Replaces: replaces}
+		_, err := clusterops.StoreConfig.Call(r.Context(), p.client, in)
 		return err
 	}
 	if err := store(s.node, config.VersionOf(s.doc)); err != nil {
@@ -226,13 +229,13 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	r.scope.c.reload(s.node.Name)
 	r.s.warn("note the end of a change", r.scope.c.store(func(rec *record) {
 		rec.Stored = change.Version
-		rec.settle(r.user.Name, s.changes, true)
+		rec.settlePending(r.user.Name, s.changes, true)
 	}))
 	return change, nil
 }
 
-// submitAndTell is submit for a page.
-func (r configChanges) submitAndTell(s submission) error {
+// submitAndNotify is submit for a page.
+func (r configChanges) submitAndNotify(s submission) error {
 	change, err := r.submit(s)
 	switch {
 	case err != nil:

@@ -1,3 +1,5 @@
+// This file shows and revokes whom the nodes trust, and wipes nodes that were deleted.
+
 package luci
 
 import (
@@ -95,8 +97,15 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	state := r.scope.c.snapshot()
 	var first *peer
 	for _, name := range by {
-		if p := state.peer(name); p.reachable() == nil &&
-			(first == nil || !state.member(first.Name) && state.member(name)) {
+		p := state.peer(name)
+		if p.reachable() != nil {
+			continue
+		}
+		if state.member(name) { // A member is best, because it can pass the revocation on.
+			first = p
+			break
+		}
+		if first == nil {
 			first = p
 		}
 	}

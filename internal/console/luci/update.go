@@ -16,7 +16,7 @@ import (
 )
 
 // This file sends a live page as its difference from the one that the browser has. The unit is a line of HTML,
-// so a template gives each thing that changes by itself a line of its own (docs/adr/0092).
+// so a template gives each thing that changes by itself a line of its own.
 
 // updateHeader marks the request of a page that updates itself. It holds the tag of the last update, or any other
 // word for none.
@@ -90,7 +90,8 @@ func (s *sentPages) update(known string, html []byte) update {
 	for i := 0; i < len(lines); {
 		first := i
 		if from := where[sums[i]] - 1; from >= 0 {
-			for i < len(lines) && from+i-first < len(old) && old[from+i-first] == sums[i] {
+			end := min(len(lines), first+len(old)-from) // One of the two pages ends there.
+			for i < end && old[from+i-first] == sums[i] {
 				i++
 			}
 			u.Parts = append(u.Parts, [2]int{from, from + i - first})

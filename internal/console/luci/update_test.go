@@ -147,7 +147,9 @@ func TestUpdate_Bytes(t *testing.T) {
 		{"nothing has changed", func(*status.Status) {}, 500},
 		{"one service moves", func(s *status.Status) { s.Services[7].Node = "n9" }, 1500},
 		{"one service fails", func(s *status.Status) {
-			s.Services[7] = statuspage.ServiceRow{Name: "s7", State: "failed", Level: api.LevelBad, Reason: "stop failed"}
+			s.Services[7] = statuspage.ServiceRow{
+				Name: "s7", State: "failed", Level: api.LevelBad, Reason: "stop failed",
+			}
 		}, 3000},
 		{"one node is lost", loseN3, goal / 3},
 		{"quorum is lost", func(s *status.Status) {
@@ -173,16 +175,19 @@ func TestMatrix_FilterAndSort(t *testing.T) {
 	c := newConsole(t)
 	c.large()(loseN3)
 	b := c.as(root)
-	for query, want := range map[string]string{
-		"":                         "100: s3 s19 s35",
-		"sort=name":                "100: s0 s1 s2",
-		"sort=node":                "100: s0 s16 s32",
-		"sort=name&from=100":       "100: s100 s101 s102",
-		"only=problems":            "13: s3 s19 s35",
-		"q=n1":                     "13: s1 s17 s33",
-		"q=10.0.0.19&sort=name":    "11: s19 s190 s191",
-		"q=s19&only=problems":      "2: s19 s195",
-		"q=n1&only=problems&form=": "0: ",
+	for query, want := range map[string]struct {
+		rows  int
+		first []string
+	}{
+		"":                         {100, []string{"s3", "s19", "s35"}},
+		"sort=name":                {100, []string{"s0", "s1", "s2"}},
+		"sort=node":                {100, []string{"s0", "s16", "s32"}},
+		"sort=name&from=100":       {100, []string{"s100", "s101", "s102"}},
+		"only=problems":            {13, []string{"s3", "s19", "s35"}},
+		"q=n1":                     {13, []string{"s1", "s17", "s33"}},
+		"q=10.0.0.19&sort=name":    {11, []string{"s19", "s190", "s191"}},
+		"q=s19&only=problems":      {2, []string{"s19", "s195"}},
+		"q=n1&only=problems&form=": {0, nil},
 	} {
 		var names []string
 		for _, th := range tags(b.open("/cluster/c/?"+query).doc, "th") {
@@ -190,8 +195,9 @@ func TestMatrix_FilterAndSort(t *testing.T) {
 				names = append(names, textOf(th.FirstChild))
 			}
 		}
-		if got := fmt.Sprint(len(names), ": ", strings.Join(names[:min(3, len(names))], " ")); got != want {
-			t.Errorf("?%s shows %q, want %q", query, got, want)
+		first := names[:min(3, len(names))]
+		if len(names) != want.rows || !slices.Equal(first, want.first) {
+			t.Errorf("?%s shows %d rows that begin with %q, want %+v", query, len(names), first, want)
 		}
 	}
 	b.open("/cluster/c/?q=s19").click("Only Problems (2)", "Name", "Roomy").

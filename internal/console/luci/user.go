@@ -1,3 +1,5 @@
+// This file has the record of a user, with its password and permissions.
+
 package luci
 
 import (
@@ -64,7 +66,7 @@ type user struct {
 	// Rounds is not 0 if the password was set in FIPS mode. Hash is then from PBKDF2, with so many rounds.
 	Rounds int `json:"pbkdf2_rounds,omitempty"`
 
-	// origin and groups belong to one login. Server.admit sets them.
+	// origin and groups belong to one login. accountStore.admit sets them.
 	origin *origin
 	groups []*user
 	// limit is that of the request's token: a role, or "".
@@ -131,7 +133,9 @@ func (u *user) hasPassword(password string) bool {
 // command line.
 func checkName(what, name string) error {
 	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-:@"
-	if name == "" || len(name) > 200 || name[0] == '-' || name[0] == '.' || strings.Trim(name, allowed) != "" {
+	wellFormed := name != "" && len(name) <= 200 && strings.Trim(name, allowed) == ""
+	optionOrHidden := strings.HasPrefix(name, "-") || strings.HasPrefix(name, ".")
+	if !wellFormed || optionOrHidden {
 		return fmt.Errorf("%q cannot be the name of a %s: use letters, digits and _ . - : "+
 			"@, and begin with a letter or digit", name, what)
 	}

@@ -28,7 +28,7 @@ type lastSeen struct {
 func lastSeenFolder(cluster string) string { return "versions/" + url.PathEscape(cluster) + ".d" }
 
 // readLastSeen returns the file that luci has seen last of a cluster.
-func (s *site) readLastSeen(cluster string) (*xmldoc.Document, error) {
+func (s *commonState) readLastSeen(cluster string) (*xmldoc.Document, error) {
 	newest := 0
 	for _, name := range s.stored(lastSeenFolder(cluster)) {
 		n, _ := strconv.Atoi(name)
@@ -105,7 +105,8 @@ func (r *clusterScope) history() ([]api.Revision, error) {
 // revision returns a version of the history. If the node lacks the one that pages show, it returns that.
 func (r *clusterScope) revision(n int) (*xmldoc.Document, error) {
 	doc, err := r.state.contact.config(r.Context(), n)
-	if err != nil && n > 0 && n == r.state.conf.Version {
+	isShown := n > 0 && n == r.state.conf.Version
+	if err != nil && isShown {
 		return r.state.conf.Doc, nil
 	}
 	return doc, err

@@ -1,7 +1,8 @@
 //go:build linux
 
 // Package hostcert keeps the certificate that luci shows to browsers: it makes one, renews it, and
-// follows a file that the administrator replaces. See docs/adr/0076.
+// follows a file that the administrator replaces. What it makes is never an authority, because a browser that
+// trusts one would accept any server that its key signs for.
 package hostcert
 
 import (
@@ -52,7 +53,7 @@ type Certificate struct {
 	addresses func() []netip.Addr
 
 	mu sync.Mutex
-	// pair is in use, and text is its file. refused is the last complaint, so that strangers cannot repeat it.
+	// pair is in use, and text is its file. lastRefusal is the last complaint, so that strangers cannot fill the log.
 	pair        *tls.Certificate
 	text        []byte
 	lastRefusal string
@@ -138,7 +139,8 @@ func (h *Certificate) Refresh(ctx context.Context, asked bool) error {
 	h.lastRefusal = ""
 	err := h.load()
 	_, noEntry := h.env.FS.Lstat(h.file) // a link that leads nowhere is the administrator's
-	if errors.Is(noEntry, fs.ErrNotExist) || err == nil && h.outdated(head, found) {
+	needsRenewal := err == nil && h.outdated(head, found)
+	if errors.Is(noEntry, fs.ErrNotExist) || needsRenewal {
 		err = h.generate(head, all)
 		if err == nil {
 			err = h.load()
@@ -164,7 +166,9 @@ func (h *Certificate) names(ctx context.Context) (chosen, found []string) {
 		full = strings.TrimSuffix(full, ".")
 	}
 	// The name service does not get to put another machine's name into the certificate.
-	if short, _, _ := strings.Cut(full, "."); certifiable(full) && (full == name || strings.EqualFold(short, name)) {
+	short, _, _ := strings.Cut(full, ".")
+	isOwnName := full == name || strings.EqualFold(short, name)
+	if isOwnName && certifiable(full) {
 		found = append(found, full, short)
 	}
 	return append([]string{name}, h.given...), found
@@ -177,9 +181,16 @@ func (h *Certificate) outdated(head string, names []string) bool {
 	if !bytes.HasPrefix(h.text, []byte(selfMade)) || !bytes.Equal(leaf.RawIssuer, leaf.RawSubject) {
 		return false
 	}
-	return leaf.IsCA || !bytes.HasPrefix(h.text, []byte(head)) ||
-		now.Before(leaf.NotBefore) || leaf.NotAfter.Sub(now) <= lifetime/3 ||
-		slices.ContainsFunc(names, func(name string) bool { return leaf.VerifyHostname(name) != nil })
+	if leaf.IsCA {
+		return true // Its key could sign for other servers.
+	}
+	if !bytes.HasPrefix(h.text, []byte(head)) {
+		return true // The administrator has chosen other names.
+	}
+	if now.Before(leaf.NotBefore) || leaf.NotAfter.Sub(now) <= lifetime/3 {
+		return true
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return leaf.VerifyHostname(name) != nil })
 }
 
 func (h *Certificate) generate(head string, names []string) error {
@@ -206,8 +217,11 @@ func (h *Certificate) generate(head string, names []string) error {
 // load puts the file into use, unless it is broken. The caller holds h.mu.
 func (h *Certificate) load() error {
 	text, err := h.env.FS.ReadFile(h.file)
-	if err != nil || h.pair != nil && bytes.Equal(text, h.text) {
+	if err != nil {
 		return err
+	}
+	if h.pair != nil && bytes.Equal(text, h.text) {
+		return nil
 	}
 	pair, err := parsePair(text)
 	if err != nil {
@@ -250,7 +264,8 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 func (h *Certificate) reportRefusal(err error) {
 	last := h.lastRefusal
 	h.lastRefusal = fmt.Sprint(err)
-	if err != nil && h.pair != nil && h.lastRefusal != last {
+	keepsOldOne := err != nil && h.pair != nil
+	if keepsOldOne && h.lastRefusal != last {
 		h.log(slog.LevelWarn, "cannot use the certificate %s: %v; luci keeps the old one; %s",
 			h.file, err, Advice)
 	}

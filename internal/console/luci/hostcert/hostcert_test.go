@@ -5,9 +5,9 @@ package hostcert
 import (
 	"context"
 	"crypto/x509"
-	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,9 +61,16 @@ func (s *site) write(t *testing.T, text string) {
 func TestCertificate_SignsNothing(t *testing.T) {
 	s := newSite(t)
 	leaf := s.shown()
-	const want = "[box alias.example console.example localhost box.example.com] [198.51.100.1 127.0.0.1 ::1 192.0.2.1]"
-	if got := fmt.Sprint(leaf.DNSNames, leaf.IPAddresses); got != want {
-		t.Errorf("the names are %s, want %s", got, want)
+	names := []string{"box", "alias.example", "console.example", "localhost", "box.example.com"}
+	if !slices.Equal(leaf.DNSNames, names) {
+		t.Errorf("the names are %s, want %s", leaf.DNSNames, names)
+	}
+	var addresses []string
+	for _, ip := range leaf.IPAddresses {
+		addresses = append(addresses, ip.String())
+	}
+	if want := []string{"198.51.100.1", "127.0.0.1", "::1", "192.0.2.1"}; !slices.Equal(addresses, want) {
+		t.Errorf("the addresses are %s, want %s", addresses, want)
 	}
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), CurrentTime: s.env.Clock.Now()}
 	o.Roots.AddCert(leaf)

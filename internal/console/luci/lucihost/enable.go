@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has "haobox cluster luci enable" and "haobox cluster luci disable" (docs/adr/0131).
+// This file has "haobox cluster luci enable" and "haobox cluster luci disable".
 
 package lucihost
 
@@ -182,9 +182,12 @@ func (o OnNode) Disable(ctx context.Context) (trust.Report, error) {
 	}
 	id := trust.ID(own)
 	known, err := o.List(ctx, rpc.None{})
-	trusted := slices.ContainsFunc(known.Trusts, func(t trust.Trust) bool { return t.ID == id })
-	if err != nil || !trusted && known.Missed == nil {
+	if err != nil {
 		return trust.Report{}, err
+	}
+	trusted := slices.ContainsFunc(known.Trusts, func(t trust.Trust) bool { return t.ID == id })
+	if !trusted && known.Missed == nil {
+		return trust.Report{}, nil // All nodes have answered, and none trusts this luci.
 	}
 	return o.Revoke(ctx, trust.RevocationRequest{IDs: []string{id}})
 }

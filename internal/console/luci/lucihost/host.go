@@ -59,7 +59,7 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 		debug.SetGCPercent(40) // with the default, 1,000 clusters take 300 MiB
 	}
 	if env.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(240 << 20) // garbage must not take luci beyond 300 MiB (docs/adr/0074)
+		debug.SetMemoryLimit(240 << 20) // Garbage must not take luci beyond 300 MiB.
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {

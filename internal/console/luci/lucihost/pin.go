@@ -15,7 +15,8 @@ import (
 )
 
 // Pin fills in each node's Fingerprint before the password is read: from given, or by asking on a terminal.
-// Scripts send nothing but the password, so they can only be warned (docs/adr/0069).
+// Otherwise whoever answers at a node's address would get the password. A script cannot be asked, because its input
+// has nothing but the password, so it only gets a warning.
 func Pin(
 	ctx context.Context, server *luci.Server, given client.Fingerprints, q *prompt.Prompter, nodes []luci.Node,
 ) error {

@@ -50,7 +50,10 @@ type files map[string][]byte
 // isState reports whether a name in the folder belongs to the state. Names that begin with a dot do not:
 // they are the lock, files that are being written, and states from before a restore.
 func isState(name string) bool {
-	return fs.ValidPath(name) && len(name) <= maxName && name != "lost+found" && !strings.Contains("/"+name, "/.")
+	if !fs.ValidPath(name) || len(name) > maxName {
+		return false
+	}
+	return name != "lost+found" && !strings.Contains("/"+name, "/.")
 }
 
 // isLog reports whether a file belongs to the audit log, which only grows.
@@ -81,11 +84,15 @@ func snapshot(dir fs.FS) (files, error) {
 	for range maxPasses {
 		now, changed, size := map[string]fs.FileInfo{}, false, budget{}
 		err := fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
-			if name != "." && !isState(name) && e.IsDir() {
+			foreign := name != "." && !isState(name)
+			if foreign && e.IsDir() {
 				return fs.SkipDir
 			}
-			if err != nil || e.IsDir() || !isState(name) {
+			if err != nil {
 				return err
+			}
+			if e.IsDir() || !isState(name) {
+				return nil
 			}
 			info, err := fs.Stat(dir, name) // host.pem may be a link
 			if err == nil && !info.Mode().IsRegular() {
@@ -95,7 +102,8 @@ func snapshot(dir fs.FS) (files, error) {
 				err = size.add(name, info.Size())
 			}
 			if old := seen[name]; err == nil && !unchanged(old, info) {
-				changed = changed || !isLog(name) || !os.SameFile(old, info)
+				logHasGrown := isLog(name) && os.SameFile(old, info)
+				changed = changed || !logHasGrown
 				all[name], err = fs.ReadFile(dir, name)
 			}
 			if err == nil {
@@ -161,10 +169,11 @@ func unpack(from io.Reader) (files, error) {
 			return nil, err
 		}
 		name := strings.TrimPrefix(h.Name, "./")
-		switch _, twice := all[name]; {
-		case h.Typeflag == tar.TypeDir && (name == "" || isState(path.Clean(name))):
-			// somebody has packed it again with tar
-			continue
+		_, twice := all[name]
+		inStateFolder := name == "" || isState(path.Clean(name))
+		switch {
+		case h.Typeflag == tar.TypeDir && inStateFolder:
+			continue // A backup has folders if somebody has packed it again with tar.
 		case name != formatFile && !isState(name):
 			return nil, fmt.Errorf("%.100q is not a name in luci's directory", h.Name)
 		case h.Typeflag != tar.TypeReg:

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package lucistate looks after luci's state folder as a whole: its owner, its lock, backup and restore.
-// See docs/adr/0076.
+// A restore is atomic, and never shortens the audit log, so that it cannot be used to hide an action.
 package lucistate
 
 import (
@@ -95,14 +95,14 @@ func asUser(uid, gid int, f func() error) error {
 	if os.Getuid() != 0 || uid == os.Geteuid() {
 		return f()
 	}
-	take := func(uid, gid int) error {
+	switchTo := func(uid, gid int) error {
 		return errors.Join(syscall.Seteuid(0), syscall.Setgroups(nil), syscall.Setegid(gid), syscall.Seteuid(uid))
 	}
 	oldUser, oldGroup := os.Geteuid(), os.Getegid()
-	err := take(uid, gid)
+	err := switchTo(uid, gid)
 	if err == nil {
 		err = f()
 	}
-	restoreErr := take(oldUser, oldGroup)
+	restoreErr := switchTo(oldUser, oldGroup)
 	return cmp.Or(err, restoreErr)
 }

@@ -44,7 +44,7 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 	if err != nil {
 		return nil, err
 	}
-	take := func(kind int) error {
+	lock := func(kind int) error {
 		switch err := syscall.Flock(int(f.Fd()), kind|syscall.LOCK_NB); {
 		case err != syscall.EWOULDBLOCK:
 			return err
@@ -53,13 +53,13 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 		}
 		return errors.New("a restore is running; try again when it has ended")
 	}
-	err = take(how)
-	if err == nil && (exists(dir+decided) || exists(dir+arriving)) {
-		err = take(syscall.LOCK_EX)
+	err = lock(how)
+	if err == nil && restoreUnfinished(dir) {
+		err = lock(syscall.LOCK_EX)
 		if err == nil {
 			env.Log.Warn("finishing a restore that was interrupted")
 			_, err = finishRestore(env, dir)
-			lockErr := take(how)
+			lockErr := lock(how)
 			err = cmp.Or(err, lockErr)
 		}
 	}
@@ -72,6 +72,9 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 		f.Close()
 	}, nil
 }
+
+// restoreUnfinished reports whether a restore was decided, and has not been completed.
+func restoreUnfinished(dir string) bool { return exists(dir+decided) || exists(dir+arriving) }
 
 // Restore replaces the state in dir by the backup in file, or on standard input for "-".
 // Root opens the file, and does all else as the folder's owner.
@@ -119,9 +122,10 @@ func prepareRestore(env platform.Env, folder string, all files) error {
 	logs := files{}
 	for _, e := range entries {
 		name := dir + "/" + e.Name()
+		isStateFolder := e.IsDir() && isState(e.Name())
 		if err == nil && isLog(e.Name()) {
 			logs[e.Name()], err = os.ReadFile(name)
-		} else if e.IsDir() && isState(e.Name()) && unix.Access(name, unix.W_OK) != nil {
+		} else if isStateFolder && unix.Access(name, unix.W_OK) != nil {
 			return fmt.Errorf("cannot move %s away; give it to the owner of the state directory", name)
 		}
 	}
@@ -165,9 +169,10 @@ func (all files) mergeLogs(logs files) {
 		if !isLog(name) {
 			continue
 		}
-		if lines := slices.DeleteFunc(slices.Collect(bytes.Lines(text)), func(line []byte) bool {
+		lines := slices.DeleteFunc(slices.Collect(bytes.Lines(text)), func(line []byte) bool {
 			return has[string(line)] || !bytes.HasSuffix(line, []byte("\n")) // luci was just writing it
-		}); len(lines) > 0 {
+		})
+		if len(lines) > 0 {
 			all[name] = slices.Concat(lines...)
 		} else {
 			delete(all, name)

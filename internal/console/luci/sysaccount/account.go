@@ -17,7 +17,8 @@ import (
 // takes "0" for root; only the real name counts, or a lock in luci would not.
 func (s System) entry(ctx context.Context, database nss.Database, user string) (nss.Entry, error) {
 	e, err := nss.Ask(ctx, s.Env.Runner, database, user, passwordLimit)
-	if errors.Is(err, nss.ErrNotFound) || err == nil && e.Name() != user {
+	foundByAlias := err == nil && e.Name() != user
+	if errors.Is(err, nss.ErrNotFound) || foundByAlias {
 		return nil, nil
 	}
 	return e, err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -35,16 +36,17 @@ func TestAccount(t *testing.T) {
 		}
 		return res, err
 	}}
-	for user, want := range map[string]string{
-		"ann": "true [domain admins web] known", "ANN": "false [] known", "gone": "false [] known",
-		"empty":   "false [] known",
-		"expired": "false [] known", "-s": "false [] known",
-		"odd": "false [] unknown", "killed": "false [] unknown", "slow": "false [] unknown",
+	for user, want := range map[string]struct {
+		open, unknown bool
+		groups        []string
+	}{
+		"ann": {open: true, groups: []string{"domain admins", "web"}},
+		"ANN": {}, "gone": {}, "empty": {}, "expired": {}, "-s": {},
+		"odd": {unknown: true}, "killed": {unknown: true}, "slow": {unknown: true},
 	} {
 		a, err := System{env.Env}.check(t.Context(), question{About: aboutRules, User: user})
-		if got := fmt.Sprint(a.Open, a.Groups,
-			map[bool]string{true: " known", false: " unknown"}[err == nil]); got != want {
-			t.Errorf("%s: got %s (%v), want %s", user, got, err, want)
+		if a.Open != want.open || !slices.Equal(a.Groups, want.groups) || (err != nil) != want.unknown {
+			t.Errorf("%s: got %+v, %v; want %+v", user, a, err, want)
 		}
 	}
 }

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package sysaccount checks the passwords and accounts of the system for luci: with PAM, NSS or /etc/shadow.
-// Only root can do that, so luci asks a process that systemd starts for it. See docs/adr/0075.
+// Only root can do that, so luci asks a process that systemd starts for it.
 package sysaccount
 
 import (
@@ -87,9 +87,20 @@ func (s System) ask(q question) (a luci.Account, err error) {
 	return a, nil
 }
 
+// valid reports whether a question can be passed on to the system's programs.
 func (q question) valid() bool {
-	return q.User != "" && q.User[0] != '-' && (q.Password != "") == (q.About == aboutPassword) &&
-		len(q.Password) <= shadow.MaxPassword && !strings.ContainsRune(q.User+q.Password, 0)
+	if q.User == "" || q.User[0] == '-' { // The name must not look like an option.
+		return false
+	}
+	hasPassword, needsPassword := q.Password != "", q.About == aboutPassword
+	if hasPassword != needsPassword {
+		return false
+	}
+	if len(q.Password) > shadow.MaxPassword {
+		return false
+	}
+	// A program in C would read only the part before a NUL.
+	return !strings.ContainsRune(q.User, 0) && !strings.ContainsRune(q.Password, 0)
 }
 
 // check answers a question. It needs root.

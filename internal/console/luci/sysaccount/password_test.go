@@ -67,18 +67,18 @@ func TestPassword(t *testing.T) {
 		}
 	}()
 	longest := "right" + strings.Repeat("<", shadow.MaxPassword-len("right"))
-	for pair, want := range map[[2]string]string{
-		{"ann", "right"}:                     "true",
-		{"ann", longest}:                     "true",
-		{"ann", "wrong"}:                     "false",
-		{"ann", ""}:                          "false",
-		{"", "right"}:                        "false",
-		{"ann", "right\x00x"}:                "false",
-		{"ann", longest + "x"}:               "false",
-		{"ann", strings.Repeat(longest, 10)}: "false",
-		{"expired", "right"}:                 "false",
-		{"slow", "right"}:                    "false, unknown",
-		{"broken", "right"}:                  "false, unknown",
+	for pair, want := range map[[2]string]struct{ right, unknown bool }{
+		{"ann", "right"}:                     {right: true},
+		{"ann", longest}:                     {right: true},
+		{"ann", "wrong"}:                     {},
+		{"ann", ""}:                          {},
+		{"", "right"}:                        {},
+		{"ann", "right\x00x"}:                {},
+		{"ann", longest + "x"}:               {},
+		{"ann", strings.Repeat(longest, 10)}: {},
+		{"expired", "right"}:                 {},
+		{"slow", "right"}:                    {unknown: true},
+		{"broken", "right"}:                  {unknown: true},
 	} {
 		q := question{aboutPassword, pair[0], pair[1]}
 		open := func(a luci.Account, err error) (bool, error) { return a.Open, err }
@@ -88,12 +88,8 @@ func TestPassword(t *testing.T) {
 			"as this user":  func() (bool, error) { return s.Password(t.Context(), q.User, q.Password) },
 		} {
 			right, err := try()
-			got := fmt.Sprint(right)
-			if err != nil {
-				got += ", unknown"
-			}
-			if got != want {
-				t.Errorf("%.20q %s: got %t, %v; want %s", q, way, right, err, want)
+			if right != want.right || (err != nil) != want.unknown {
+				t.Errorf("%.20q %s: got %t, %v; want %+v", q, way, right, err, want)
 			}
 		}
 	}
@@ -138,13 +134,15 @@ func TestPassword_ByPAM(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		answers map[string]string
-		want    string
+		right   bool
+		// failure is the beginning of the error, or "" for none.
+		failure string
 	}{
-		{map[string]string{pamService: "OK"}, "true <nil>"},
-		{map[string]string{pamService: "OK", pamAccountService: "OK"}, "true <nil>"},
-		{map[string]string{pamService: "NO", pamAccountService: "OK"}, "false <nil>"},
-		{map[string]string{pamService: "OK", pamAccountService: "NO"}, "false PAM lets expired use"},
-		{map[string]string{pamService: "OK", pamAccountService: ""}, "false saslauthd has ended"},
+		{map[string]string{pamService: "OK"}, true, ""},
+		{map[string]string{pamService: "OK", pamAccountService: "OK"}, true, ""},
+		{map[string]string{pamService: "NO", pamAccountService: "OK"}, false, ""},
+		{map[string]string{pamService: "OK", pamAccountService: "NO"}, false, "PAM lets expired use"},
+		{map[string]string{pamService: "OK", pamAccountService: ""}, false, "saslauthd has ended"},
 	} {
 		env := withPAM(t)
 		env.Runner.Programs["saslauthd"] = saslauthd(tc.answers)
@@ -153,9 +151,11 @@ func TestPassword_ByPAM(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		got := fmt.Sprint(System{env.Env}.checkPassword(t.Context(), "expired", "right"))
-		if !strings.HasPrefix(got, tc.want) {
-			t.Errorf("%v: got %s, want %s", tc.answers, got, tc.want)
+		right, err := System{env.Env}.checkPassword(t.Context(), "expired", "right")
+		if right != tc.right || (err != nil) != (tc.failure != "") {
+			t.Errorf("%v: got %t, %v; want %t, %q", tc.answers, right, err, tc.right, tc.failure)
+		} else if err != nil && !strings.HasPrefix(err.Error(), tc.failure) {
+			t.Errorf("%v: got the error %q, want %q", tc.answers, err, tc.failure)
 		}
 	}
 }
