@@ -132,10 +132,9 @@ func service(now time.Time, st *api.Status, n *resource.Node) Service {
 	return s
 }
 
-// Merge makes one view of this node's and those of others, by their names: a
-// member of the quorate part knows the members and services, and each node best how
-// it is itself. Where that leaves a choice, the newest configuration counts. Views of
-// another cluster do not.
+// Merge combines this node's view with those of the others, which are keyed by node name. The members and services
+// come from a node with quorum, and among several from the one with the newest configuration. Each node's uptime comes
+// from that node itself. Views of another cluster are ignored.
 func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
 	best := own
 	for _, n := range own.Nodes { // in the same order on every node
@@ -143,7 +142,7 @@ func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
 		if o == nil || o.Name != own.Name {
 			continue
 		}
-		if o.Quorate && !best.Quorate || o.Quorate == best.Quorate && o.Version > best.Version {
+		if o.knowsBetterThan(best) {
 			best = o
 		}
 	}
@@ -154,7 +153,9 @@ func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
 			n.Online = true
 			for _, self := range o.Nodes {
 				if self.Name == n.Name {
-					n.Uptime, n.Member = self.Uptime, n.Member || self.Member && o.Quorate
+					n.Uptime = self.Uptime
+					inQuoratePart := self.Member && o.Quorate
+					n.Member = n.Member || inQuoratePart
 				}
 			}
 		}
@@ -166,6 +167,14 @@ func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
 		all.Nodes[i] = n
 	}
 	return &all
+}
+
+// knowsBetterThan compares two views: quorum counts first, and then the newer configuration.
+func (c *Cluster) knowsBetterThan(other *Cluster) bool {
+	if c.Quorate != other.Quorate {
+		return c.Quorate
+	}
+	return c.Version > other.Version
 }
 
 func seconds(d time.Duration) string { return strconv.Itoa(int(d / time.Second)) }
@@ -231,7 +240,8 @@ func (c *Cluster) Message(from string) []byte {
 // ParseMessage reads a Message.
 func ParseMessage(e *xmldoc.Element) (from string, view *Cluster, err error) {
 	c := e.Child("cluster")
-	if e.Name != "clumond" || e.Get("type") != "clusterupdate" || c == nil {
+	isUpdate := e.Name == "clumond" && e.Get("type") == "clusterupdate"
+	if !isUpdate || c == nil {
 		return "", nil, errors.New("it is not a clusterupdate")
 	}
 	return e.Get("from"), Parse(c), nil

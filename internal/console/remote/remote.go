@@ -94,15 +94,22 @@ func parseURL(text string) (*url.URL, error) {
 		text = "https://" + text
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.RawQuery != "" ||
-		strings.Trim(u.Path, "/") != "" {
-		// The text may have a password in it.
+	if err != nil || !namesOnlyServer(u) {
+		// The error does not quote the text, which may have a password in it.
 		return nil, errors.New("the address of luci must look like https://luci.example.org:8084")
 	}
 	if bare {
 		u.Host = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), defaultPort))
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+// namesOnlyServer reports whether a URL is https://HOST[:PORT], without a user, a path or a query.
+func namesOnlyServer(u *url.URL) bool {
+	if u.Scheme != "https" || u.Hostname() == "" {
+		return false
+	}
+	return u.User == nil && u.RawQuery == "" && strings.Trim(u.Path, "/") == ""
 }
 
 // tlsConfig makes the handshake fail unless the server is luci, so that no token goes to anybody else.
@@ -145,10 +152,13 @@ func (c *Cluster) Open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if c.Name == "" && len(all) == 1 {
+		c.Name = all[0].Name
+		return nil
+	}
 	var names []string
 	for _, s := range all {
-		if s.Name == c.Name || c.Name == "" && len(all) == 1 {
-			c.Name = s.Name
+		if s.Name == c.Name {
 			return nil
 		}
 		names = append(names, s.Name)
@@ -240,7 +250,8 @@ func (c *Cluster) explain(method string, err error) error {
 		err = wrapped.Err
 	}
 	op, isOp := errors.AsType[*net.OpError](err)
-	if method == http.MethodGet || isOp && op.Op == "dial" {
+	neverSent := isOp && op.Op == "dial"
+	if method == http.MethodGet || neverSent {
 		return rpc.Unreachable(fmt.Errorf("ask luci at %s: %w", c.base, err))
 	}
 	return fmt.Errorf(`the result is unknown, because luci at %s did not answer: %w; see "haobox status"`, c.base, err)

@@ -35,7 +35,11 @@ var ErrNoEntry = errors.New("no entry in /etc/shadow")
 // Password reports whether the password is right, also that of an account that has expired: ask Open, too.
 // An error means that this is unknown.
 func Password(ctx context.Context, runner platform.Runner, user, password string) (bool, error) {
-	if password == "" || len(password) > MaxPassword || strings.ContainsRune(password, 0) {
+	if password == "" {
+		return false, nil
+	}
+	// The helper would check only the beginning of such a password.
+	if len(password) > MaxPassword || strings.ContainsRune(password, 0) {
 		return false, nil
 	}
 	return ask(ctx, runner, user, "nonull", password)

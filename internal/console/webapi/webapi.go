@@ -1,5 +1,5 @@
 // Package webapi has the JSON types that luci's API adds to those of package api. luci serves them, package remote
-// uses them, and their comments are the descriptions in conf/openapi.json. The design is in docs/adr/0091.
+// uses them, and their comments are the descriptions in conf/openapi.json.
 //
 // A tag "form" names the field of luci's page that gets the value. A tag "enum" lists the values that are allowed.
 package webapi

@@ -1,7 +1,8 @@
 //go:build linux
 
 // Package modclusterdhost runs modclusterd on a real machine: it answers the clients on this node, and
-// exchanges views with the other nodes. The design is in docs/adr/0074.
+// exchanges views with the other nodes. It faces the network, so it has no privileges, and learns about its own node
+// only from ricci's worker.
 package modclusterdhost
 
 import (
@@ -40,7 +41,8 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 	m := newMonitor(env)
 	m.Options = o
 	detached, ready := proc.Detached()
-	if !m.Foreground && !detached && env.Getenv("NOTIFY_SOCKET") == "" {
+	inBackground := detached || env.Getenv("NOTIFY_SOCKET") != "" // systemd sets that variable.
+	if !m.Foreground && !inBackground {
 		code, err := proc.Detach(args)
 		if err != nil {
 			return exit.Errorf(1, "modclusterd: %w", err)
