@@ -50,9 +50,11 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	}
 	name := base(argv[0])
 	a, ok := Find(name)
-	if (!ok || a.Name == haobox.Name) && len(argv) > 1 {
+	calledAsApplet := ok && a.Name != haobox.Name
+	if !calledAsApplet && len(argv) > 1 {
 		if inner, found := Find(base(argv[1])); found && !isHaoboxCommand(inner, argv[1:]) {
-			a, ok, argv = inner, true, argv[1:]
+			a, ok = inner, true
+			argv = argv[1:]
 			name = base(argv[0])
 		}
 	}
@@ -64,7 +66,8 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	}
 	sensitive.UseAgentsOf(env.FS)
 	err := a.Run(ctx, env, append([]string{name}, argv[1:]...))
-	if a.Class == applet.Tool && errors.Is(err, fs.ErrPermission) && localnode.CheckRoot(env) != nil {
+	toolWasDenied := a.Class == applet.Tool && errors.Is(err, fs.ErrPermission)
+	if toolWasDenied && localnode.CheckRoot(env) != nil {
 		return exit.Errorf(exit.Status(err, io.Discard), "%w; %s", err, localnode.RootAdvice)
 	}
 	return err
@@ -73,7 +76,8 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 // isHaoboxCommand reports whether words that begin with a name of an applet are a command of haobox. "haobox service"
 // is; only a link of that name is the applet.
 func isHaoboxCommand(a *applet.Applet, words []string) bool {
-	if a.Name == words[0] && (len(words) == 1 || strings.HasPrefix(words[1], "-")) {
+	noSubcommand := len(words) == 1 || strings.HasPrefix(words[1], "-")
+	if a.Name == words[0] && noSubcommand {
 		return false // Agents are called like this, and have no time to build the tree of commands.
 	}
 	return haobox.IsCommand(words[0])

@@ -56,7 +56,7 @@ func TestApplets_Table(t *testing.T) {
 }
 
 // TestApplets_Folders: a folder of applets is named exactly like its command, or holds
-// a family of small ones (docs/adr/0001).
+// a family of small ones.
 func TestApplets_Folders(t *testing.T) {
 	folders, err := os.ReadDir("applets")
 	if err != nil {

@@ -159,10 +159,16 @@ func (t *tool) commandFlags() (flags []cli.Flag) {
 
 // checkOptions refuses options that do not go with the command, which may be nil.
 func (t *tool) checkOptions(command *edit.Command) error {
-	for _, only := range [][2]string{{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"},
-		{"noenable", "start"}, {"nodisable", "stop"}} {
-		if t.has(only[0]) && (command == nil || strings.TrimSuffix(command.Name, "all") != only[1]) {
-			return fmt.Errorf("--%s needs --%s", only[0], only[1])
+	given := ""
+	if command != nil {
+		given = strings.TrimSuffix(command.Name, "all") // startall and stopall have the options of start and stop.
+	}
+	for _, only := range []struct{ option, command string }{
+		{"nodeid", "addnode"}, {"votes", "addnode"}, {"nounfence", "addfenceinst"},
+		{"noenable", "start"}, {"nodisable", "stop"},
+	} {
+		if t.has(only.option) && given != only.command {
+			return fmt.Errorf("--%s needs --%s", only.option, only.command)
 		}
 	}
 	if t.has("activate") && !t.has("sync") {
@@ -272,20 +278,22 @@ type store struct {
 	close func()
 }
 
-// open goes to the configuration of -f or -h. Who changes that of -f has it alone.
+// open goes to the configuration of -f or -h. A command that changes the file of -f locks it.
 func (t *tool) open(c *edit.Command) (*store, error) {
 	file := t.set["file"]
 	sends := c != nil && c.Name == "setconf"
-	if sends && (file == "" || !t.has("host")) {
+	hasFileAndHost := file != "" && t.has("host")
+	if sends && !hasFileAndHost {
 		return nil, fail("ccs: --setconf needs both -f FILE and -h HOST")
 	}
-	// Whatever there is, it is to go.
-	replaces := c != nil && c.Name == "createcluster" && t.has("ignore")
+	creates := c != nil && c.Name == "createcluster"
+	replaces := creates && t.has("ignore") // The old configuration need not even be readable then.
 	if file == "" {
 		return t.openHost(replaces)
 	}
 	p := &store{name: file, close: func() {}}
-	if c != nil && (c.Edits() || c.Name == "createcluster") {
+	edits := c != nil && c.Edits()
+	if edits || creates {
 		release, err := configapply.Lock(t.ctx, t.env, file)
 		if err != nil {
 			return nil, fail("ccs: %v", err)
@@ -367,7 +375,7 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 	return doc, nil
 }
 
-// change is an edit, and what there is to say of it before it is written.
+// change applies an edit to a copy of old, validates the result, and prints the warnings. It writes nothing.
 func (t *tool) change(
 	c *edit.Command, old *xmldoc.Document, args []string,
 ) (now *xmldoc.Document, message string, err error) {

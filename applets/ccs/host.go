@@ -168,10 +168,11 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	all := nodes(doc)
 	v := configapply.CheckOn(t.ctx, t.ricci(doc), all, doc)
 	silent := t.report(v.Errors)
+	needsAllNodes := t.has("activate") && !t.has("ignore")
 	switch {
 	case v.Refusal() != nil:
 		return nil, fail("ccs: nothing was changed, because %v", v.Refusal())
-	case silent > 0 && t.has("activate") && !t.has("ignore"):
+	case silent > 0 && needsAllNodes:
 		return nil,
 			fail("ccs: nothing was changed, because %d of %d nodes could not be reached: fix that, "+
 				"or use -i to continue without them", silent, len(all))

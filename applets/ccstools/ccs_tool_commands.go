@@ -172,7 +172,8 @@ func (t *toolCmd) create(c *cli.Context) error {
 		return exit.Errorf(toolExitFailed, "%s already exists", file)
 	}
 	nodes, err := strconv.Atoi(cmp.Or(c.String("nodes"), "0"))
-	if err != nil || nodes < 0 || nodes > 255 {
+	inRange := nodes >= 0 && nodes <= 255
+	if err != nil || !inRange {
 		return exit.Errorf(toolExitFailed, "ccs_tool create: -n needs a number of nodes from 0 to 255, not '%s'",
 			c.String("nodes"))
 	}

@@ -80,12 +80,13 @@ func (t *tool) readOperands(c *cli.Context) error {
 
 // checkOptions refuses an incomplete or contradictory command line.
 func (t *tool) checkOptions() error {
+	joinsWithoutWaiting := t.command == "join" && !t.has("w") && !t.has("q")
 	switch {
 	case t.command == "":
 		return t.die("no operation specified")
 	case len(t.names) > maxList || len(t.format) > maxList:
 		return t.die("at most %d nodes and fields can be given", maxList)
-	case t.has("t") && t.command == "join" && !t.has("w") && !t.has("q"):
+	case t.has("t") && joinsWithoutWaiting:
 		return t.die("timeout is only appropriate with wait")
 	}
 	return nil

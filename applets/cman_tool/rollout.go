@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file turns the commands that change this node into calls of packages rollout and membership.
+// This file turns the commands that change this node into calls of packages configapply and membership.
 
 package cmantool
 

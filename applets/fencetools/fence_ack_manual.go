@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file is fence_ack_manual(8): a person vouches for a node
-// being off that cannot be fenced.
+// This file is fence_ack_manual(8): a person confirms that a node
+// which cannot be fenced is off.
 
 package fencetools
 
@@ -48,7 +48,12 @@ takes your word for it, and its services are started elsewhere.
 {{options .Flags 2 5}}`
 
 func runAck(ctx context.Context, env platform.Env, args []string) error {
-	misuse := func(c *cli.Context) error { return cmp.Or(cmdline.ShowHelp(c), exit.With(ackExitError)) }
+	misuse := func(c *cli.Context) error {
+		if err := cmdline.ShowHelp(c); err != nil {
+			return err
+		}
+		return exit.With(ackExitError)
+	}
 	help := cmdline.HelpFlag("-h", "show help")
 	if !slices.Equal(args[1:], []string{"--help"}) {
 		help.Instead = misuse // the original's -h fails
@@ -63,7 +68,8 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 		},
 		Action: func(c *cli.Context) error {
 			node := c.Args().First()
-			if c.NArg() != 1 || node == "" || strings.HasPrefix(node, "-") {
+			isName := node != "" && !strings.HasPrefix(node, "-")
+			if c.NArg() != 1 || !isName {
 				return misuse(c)
 			}
 			return confirmAndAcknowledge(ctx, env, node)

@@ -190,18 +190,18 @@ func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error 
 	if t.forced {
 		return nil
 	}
-	tell := func(what string) {
+	announce := func(what string) {
 		if t.verbose {
 			t.print("Checking if %s", what)
 		}
 	}
-	tell("cman is running")
+	announce("cman is running")
 	e, err := localnode.Observe(ctx, t.env, conf, corosync.Config{Limit: ondemand.CallLimit})
 	if err != nil {
 		return t.unable(checkExitNoCman, "cman is not running")
 	}
 	defer e.Close()
-	tell("node is quorate")
+	announce("node is quorate")
 	st, err := e.Status(ctx)
 	if err != nil {
 		return t.unable(checkExitNoCman, "cman is not running")
@@ -209,16 +209,16 @@ func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error 
 	if !st.Quorate {
 		return t.unable(checkExitNotReady, "node is not quorate")
 	}
-	tell("node is in fence domain")
+	announce("node is in fence domain")
 	in, err := api.NewClient(t.env.FS).FenceDomain(ctx)
 	if err != nil || !in.Joined {
 		return t.unable(checkExitNotReady, "node is not part of the fence domain")
 	}
-	tell("node is fence master")
+	announce("node is fence master")
 	if in.Master != cluster.NodeID(e.Local().ID) {
 		return t.unable(checkExitNotReady, "node is not fence master")
 	}
-	tell("real fencing is in progress")
+	announce("real fencing is in progress")
 	if len(in.Victims) > 0 {
 		return t.unable(checkExitNotReady, "real fencing operation in progress")
 	}

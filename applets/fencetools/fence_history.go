@@ -120,16 +120,15 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	}
 	events, err := history.Source{Daemon: api.Fenced, Client: client, Files: env.FS, Conf: conf}.Events(c.Context,
 		api.EventQuery{})
+	needsFenced := events == nil || c.Bool("follow")
 	switch {
-	case err != nil && (events == nil || c.Bool("follow")):
+	case err != nil && needsFenced:
 		return exit.Errorf(historyExitFailed, "fence_history: ask fenced: %w", err)
 	case err != nil:
 		fmt.Fprintf(env.Stderr, "fence_history: other nodes may know more than this one has saved: %v\n", err)
 	}
 	past, node := history.Ops(events), c.String("node")
-	if node != "" && conf != nil &&
-		!slices.ContainsFunc(past, func(op api.FenceOp) bool { return strings.EqualFold(node, op.Name) }) &&
-		!slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(node, n.Name) }) {
+	if node != "" && isUnknownNode(node, conf, past) {
 		fmt.Fprintf(env.Stderr, "fence_history: neither cluster.conf nor the history has a node '%s'\n", node)
 	}
 	if !c.Bool("json") && !c.Bool("follow") {
@@ -151,6 +150,16 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 		return exit.Errorf(historyExitFailed, "fence_history: ask fenced: %w", err)
 	}
 	return exit.Errorf(historyExitFailed, "fence_history: fenced has exited")
+}
+
+// isUnknownNode reports whether neither the configuration nor the history has a node. It is false if conf is nil.
+func isUnknownNode(node string, conf *config.Config, past []api.FenceOp) bool {
+	if conf == nil {
+		return false
+	}
+	wasFenced := slices.ContainsFunc(past, func(op api.FenceOp) bool { return strings.EqualFold(node, op.Name) })
+	configured := slices.ContainsFunc(conf.Nodes, func(n config.Node) bool { return strings.EqualFold(node, n.Name) })
+	return !wasFenced && !configured
 }
 
 const historyHeader = "END\tNODE\tRESULT\tHOW\tBY\tTOOK\tTRIES\tDEVICE\tAGENT\tREASON\n"

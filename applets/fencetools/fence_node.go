@@ -146,7 +146,8 @@ func (t *nodeCmd) parseNode(words []string) error {
 
 // printEntries prints what each device did.
 func (t *nodeCmd) printEntries(r ondemand.NodeResult) {
-	if t.verbose == 0 && (t.mode != method.ModeStatus || r.Result.OK || r.Undefined) {
+	statusFailed := t.mode == method.ModeStatus && !r.Result.OK && !r.Undefined
+	if t.verbose == 0 && !statusFailed {
 		return
 	}
 	for _, e := range r.Result.Entries {

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file is fence_qdisk. It only asks this node's qdiskd, which has the disk and does the work: docs/adr/0094.
+// This file is fence_qdisk. It only asks this node's qdiskd, which has the disk and does the work.
 
 package fencetools
 
@@ -103,7 +103,8 @@ func awaitGuarantee(ctx context.Context, clock platform.Clock, c api.Client, nod
 	for range platform.Poll(ctx, clock, qdiskStartPause, limit) {
 		err = c.CheckFenceByDisk(ctx, node)
 		var answer *unixhttp.Error
-		starting := api.IsNotRunning(err) || errors.As(err, &answer) && answer.Status == http.StatusServiceUnavailable
+		notReady := errors.As(err, &answer) && answer.Status == http.StatusServiceUnavailable
+		starting := api.IsNotRunning(err) || notReady
 		if !starting {
 			break
 		}

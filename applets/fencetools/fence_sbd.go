@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file is our fence_sbd. It has sbd(8) write the poison pill: docs/adr/0113.
+// This file is our fence_sbd. It has sbd(8) write the poison pill, and never touches a disk itself.
 
 package fencetools
 

@@ -42,8 +42,8 @@ var Tool = applet.Applet{
 
 const (
 	toolExitError = 1
-	// toolPause between two looks, and every how many of them something is said:
-	// fence_tool(8).
+	// toolPause is the time between two checks of a wait, and reportEvery is the number
+	// of checks between two messages. Both are from fence_tool(8).
 	toolPause   = time.Second
 	reportEvery = 10
 )
@@ -128,8 +128,8 @@ func (t *toolCmd) die(format string, args ...any) error {
 	return exit.Errorf(toolExitError, "%s: %w", t.name, fmt.Errorf(format, args...))
 }
 
-// unreachable is an error about somebody who does not answer: the line of the
-// original, and below it why.
+// unreachable returns the error for a daemon that does not answer. It has the
+// line of the original, and below that the reason.
 func (t *toolCmd) unreachable(what string, err error) error {
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, cluster.ErrDenied) {
 		return t.die("%s: permission denied; run the command as root", what)
@@ -149,7 +149,8 @@ func (t *toolCmd) pollUntil(seconds int, waiting string, look func() bool) bool 
 		if look() {
 			return true
 		}
-		if seconds >= 0 && n >= seconds || t.env.Clock.Sleep(t.ctx, toolPause) != nil {
+		timeIsUp := seconds >= 0 && n >= seconds
+		if timeIsUp || t.env.Clock.Sleep(t.ctx, toolPause) != nil {
 			return false
 		}
 		if (n+1)%reportEvery == 0 {

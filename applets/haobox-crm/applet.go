@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package haoboxcrm has the commands of Pacemaker that OCF agents call. They answer from rgmanager, in the forms
-// that Pacemaker 2.1.5 was seen to print, and refuse all that agents do not need (docs/adr/0103).
+// that Pacemaker 2.1.5 was seen to print, and refuse all that agents do not need.
 package haoboxcrm
 
 import (
@@ -80,7 +80,11 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}
 	action := app.Action
 	app.Action = func(c *cli.Context) error {
-		if c.NArg() > 1 || c.NArg() == 1 && !c.IsSet("promotion") {
+		maxOperands := 0
+		if c.IsSet("promotion") { // Its resource may follow as an operand.
+			maxOperands = 1
+		}
+		if c.NArg() > maxOperands {
 			return t.refuse(ctx, "unexpected argument %q", c.Args().Get(c.NArg()-1))
 		}
 		return action(c)

@@ -141,13 +141,14 @@ func (t command) attrdUpdater() *cli.App {
 }
 
 func (t command) updateAttribute(c *cli.Context) error {
-	name, writes := c.String("name"), c.Bool("delete") || c.IsSet("update") || c.IsSet("update-both")
+	name := c.String("name")
+	writes := c.Bool("delete") || c.IsSet("update") || c.IsSet("update-both")
 	switch {
 	case c.Bool("refresh"):
 		return t.dampen(c.Context, api.Dampen{})
 	case name == "":
 		return t.refuse(c.Context, "--name is required")
-	case (c.IsSet("update-both") || c.Bool("update-delay")) && !c.IsSet("delay"):
+	case changesDelay(c) && !c.IsSet("delay"):
 		return t.refuse(c.Context, "--delay is required")
 	}
 	node, err := t.node(c.Context, c.String("node"))
@@ -168,6 +169,9 @@ func (t command) updateAttribute(c *cli.Context) error {
 	})
 }
 
+// changesDelay reports whether the command line asks to replace the delay of an attribute.
+func changesDelay(c *cli.Context) bool { return c.IsSet("update-both") || c.Bool("update-delay") }
+
 // setDelay gives an attribute the delay of the command line, if that has one. Only --update-both and --update-delay
 // change a delay that is set already.
 func (t command) setDelay(c *cli.Context, name string) error {
@@ -176,12 +180,17 @@ func (t command) setDelay(c *cli.Context, name string) error {
 	}
 	delay, valid := cib.Timeout(c.String("delay"))
 	want := api.Dampen{Name: name, Seconds: int64((delay + time.Second - 1) / time.Second)}
-	if !valid || want.Seconds < 0 || want.Seconds > api.MaxDampening {
+	inRange := want.Seconds >= 0 && want.Seconds <= api.MaxDampening
+	if !valid || !inRange {
 		return t.refuse(c.Context, "the delay %q is not a time of up to a day, such as 5s", c.String("delay"))
 	}
 	has, err := t.dampening(c.Context, name)
-	if err != nil || has.Dampen == want || has.Name != "" && !c.IsSet("update-both") && !c.Bool("update-delay") {
+	if err != nil {
 		return err
+	}
+	keepsOldDelay := has.Name != "" && !changesDelay(c)
+	if has.Dampen == want || keepsOldDelay {
+		return nil
 	}
 	return t.dampen(c.Context, want)
 }
@@ -263,7 +272,8 @@ func valuesOf(all []api.Attribute, node string, lifetimes ...api.Lifetime) (valu
 			a.Lifetime = api.Forever
 		}
 		known := slices.ContainsFunc(values, func(v config.Arg) bool { return v.Name == a.Name })
-		if a.Node == node && slices.Contains(lifetimes, a.Lifetime) && !known {
+		wanted := a.Node == node && slices.Contains(lifetimes, a.Lifetime)
+		if wanted && !known {
 			values = append(values, config.Arg{Name: a.Name, Value: a.Value})
 		}
 	}

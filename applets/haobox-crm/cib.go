@@ -81,7 +81,7 @@ func newCIB(s *api.Status, primitives []primitive, attributes []api.Attribute) *
 	}
 	for _, p := range primitives {
 		parent := resources
-		if p.copies {
+		if p.clone {
 			parent = add(resources, "clone", "id", p.name+"-clone")
 			addPairs(parent, "meta_attributes", p.name+"-clone-meta_attributes",
 				[]config.Arg{{Name: "promotable", Value: strconv.FormatBool(p.promotable)}})

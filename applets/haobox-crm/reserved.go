@@ -35,10 +35,11 @@ func isOrder(a api.Attribute) bool {
 
 // obey carries out the change of such an attribute, or refuses it.
 func (t command) obey(ctx context.Context, s api.SetAttribute) error {
+	asksToFence := cib.IsTrue(s.Value) || cib.Score(s.Value) > 0
 	switch {
 	case s.Name != terminate:
 		return t.refuse(ctx, "%s is an instruction to Pacemaker, which an agent cannot give here", s.Name)
-	case s.Delete || !cib.IsTrue(s.Value) && cib.Score(s.Value) <= 0:
+	case s.Delete || !asksToFence:
 		return nil // no such request is ever pending
 	}
 	return t.fence(ctx, s.Node)

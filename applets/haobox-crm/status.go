@@ -69,13 +69,13 @@ func (t command) printNodes(c *cli.Context) error {
 	return t.printf("0\n")
 }
 
-// primitive is an <ocf> resource, with the records of its service: one, or one for each copy.
+// primitive is an <ocf> resource, with the records of its service: one, or one for each instance.
 type primitive struct {
-	name               string
-	agent              resource.OCFAgent
-	params             []config.Arg
-	copies, promotable bool
-	records            []api.Service
+	name              string
+	agent             resource.OCFAgent
+	params            []config.Arg
+	clone, promotable bool
+	records           []api.Service
 }
 
 // role returns Pacemaker's word for what the resource is in one record.
@@ -118,7 +118,7 @@ func (t command) primitives(ctx context.Context) (*api.Status, []primitive, erro
 			if a, ok := resource.ParseOCFAgent(n.Resource.Value("agent")); ok && n.Resource.Rule.Type == "ocf" {
 				all = append(all, primitive{
 					name: n.Resource.Name(), agent: a, params: agentParams(n.Resource), records: records,
-					copies:     service.Instances() != 0,
+					clone:      service.Instances() != 0,
 					promotable: slices.Contains(promoted, service.ID()) && slices.Contains(service.Promotables(), n),
 				})
 			}
@@ -166,7 +166,7 @@ func (t command) printResource(c *cli.Context) error {
 	switch {
 	case i < 0:
 		return exit.Errorf(exitNoSuchObject, "%s: no service has an <ocf> resource %s", t.name, name)
-	case asksNotify && all[i].copies:
+	case asksNotify && all[i].clone:
 		return t.printf("true\n")
 	case asksNotify: // Pacemaker also succeeds
 		fmt.Fprintf(t.env.Stderr, "Attribute 'notify' not found for '%s'\n", name)
@@ -323,7 +323,7 @@ func writeAttributes(b *strings.Builder, s *api.Status, all []api.Attribute) {
 
 func (p primitive) writeXML(b *strings.Builder) {
 	name, indent := html.EscapeString(p.name), "    "
-	if p.copies {
+	if p.clone {
 		indent += "  "
 		fmt.Fprintf(b, `    <clone id="%s-clone" multi_state="%t" unique="false">`+"\n", name, p.promotable)
 		defer b.WriteString("    </clone>\n")

@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package haoboxsnmp is haobox-snmp(8): the cluster's status and alerts for snmpd. internal/admin/monitor/snmp does the work.
+// Package haoboxsnmp is haobox-snmp(8): the cluster's status and alerts for snmpd.
+// internal/admin/monitor/snmp does the work.
 package haoboxsnmp
 
 import (

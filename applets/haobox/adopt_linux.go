@@ -18,12 +18,13 @@ import (
 
 // runAdoption is "haobox config import" with --adopt or --undo.
 func (ic importCommand) runAdoption(c *cli.Context) error {
+	hasConversionOptions := c.IsSet("corosync") || c.IsSet("output") || c.Bool("check")
 	switch {
 	case c.Bool("adopt") && c.Bool("undo"):
 		return usage(c, "use either --adopt or --undo")
 	case c.Bool("native"):
 		return usage(c, "--native cannot be used here: resources must be adopted with the agents that started them")
-	case c.NArg() > 0 || c.IsSet("corosync") || c.IsSet("output") || c.Bool("check"):
+	case c.NArg() > 0 || hasConversionOptions:
 		return usage(c,
 			"--adopt and --undo work on the running cluster; they take no file, and no option except --json")
 	case localnode.CheckRoot(ic.env) != nil:
@@ -35,7 +36,7 @@ func (ic importCommand) runAdoption(c *cli.Context) error {
 }
 
 // importer converts the running cluster. A difference in the check does not stop the adoption: the person sees it
-// before arming.
+// before ending maintenance mode.
 func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 	return func(source *cib.CIB, review bool) (adopt.Plan, error) {
 		result, err := ic.convert(c.Context, source, corosyncconf.Path, false)

@@ -165,5 +165,8 @@ func (ac alertCommands) test(c *cli.Context) error {
 	if all == nil {
 		return err
 	}
-	return cmp.Or(ac.result(c, all, deliveredText(all)), eachLineFailed(c, err))
+	if err := ac.result(c, all, deliveredText(all)); err != nil {
+		return err
+	}
+	return eachLineFailed(c, err)
 }

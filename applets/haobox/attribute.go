@@ -85,7 +85,9 @@ func (ac attributeCommands) waitingAttributes(all []api.Dampening) string {
 }
 
 func attributeName(c *cli.Context) clusterops.AttributeName {
-	return clusterops.AttributeName{Name: c.Args().First(), Node: c.String("node"), ClusterWide: c.Bool("cluster-wide")}
+	return clusterops.AttributeName{
+		Name: c.Args().First(), Node: c.String("node"), ClusterWide: c.Bool("cluster-wide"),
+	}
 }
 
 func (ac attributeCommands) getAttribute(c *cli.Context) error {

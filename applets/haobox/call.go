@@ -32,7 +32,8 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 	}
 	began := cn.env.Clock.Now()
 	out, err = op.Run(c.Context, to, in, cn.dialog(c))
-	if err != nil && !op.ReadOnly && cmp.Or(rpc.CodeOf(err), rpc.Failed) == rpc.Failed {
+	changeFailed := err != nil && !op.ReadOnly && cmp.Or(rpc.CodeOf(err), rpc.Failed) == rpc.Failed
+	if changeFailed {
 		for _, e := range cn.lastErrors(c.Context, to, began, err.Error()) {
 			cn.progress(e.String())
 		}
@@ -68,9 +69,11 @@ func (cn connection) lastErrors(ctx context.Context, to rpc.Endpoint, since time
 		}
 		found := slices.DeleteFunc(st.LastErrors, func(e api.LastError) bool {
 			clone, _, _ := strings.Cut(e.Name(), "@")
-			return e.Time.Before(since) || !slices.Contains(names, e.Name()) && !slices.Contains(names, clone)
+			named := slices.Contains(names, e.Name()) || slices.Contains(names, clone)
+			return e.Time.Before(since) || !named
 		})
-		if len(found) > 0 || !late || cn.env.Clock.Sleep(ctx, lastErrorPause) != nil {
+		mayStillCome := len(found) == 0 && late
+		if !mayStillCome || cn.env.Clock.Sleep(ctx, lastErrorPause) != nil {
 			return slices.DeleteFunc(found, func(e api.LastError) bool { return e.Text == "" })
 		}
 	}

@@ -111,7 +111,8 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 	in := application(c, doc)
 	whole, err := filepath.Abs(name)
 	host, noHost := cc.env.Hostname()
-	if err == nil && noHost == nil && name != "-" {
+	sourceKnown := err == nil && noHost == nil && name != "-"
+	if sourceKnown {
 		in.Reason = c.Command.HelpName + " " + host + ":" + whole
 	}
 	change, err := call(c, cc.connection, clusterops.ApplyConfig, in)
@@ -120,7 +121,8 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 			"version to %d, or discard them with --overwrite", err, config.VersionOf(doc), change.Version)
 	}
 	unanswered := err != nil && rpc.CodeOf(err) == "" && !errors.Is(err, rpc.ErrUnreachable)
-	if unanswered && !in.Check && cc.server.cluster == nil {
+	mayBeApplied := unanswered && !in.Check
+	if mayBeApplied && cc.server.cluster == nil {
 		return cmdline.Fail(`%w; "haobox config history" shows whether the change was applied`, err)
 	}
 	return cc.changeResult(c, change, changeText(change)+outcomeText(change, in.Check), err)
@@ -180,11 +182,16 @@ func outcomeText(change api.Change, check bool) string {
 }
 
 // reviewAndApply has the members check a file, shows what it does, asks, and applies it.
-func (cc configCommands) reviewAndApply(c *cli.Context, in clusterops.Application, question string) (api.Change, error) {
+func (cc configCommands) reviewAndApply(
+	c *cli.Context, in clusterops.Application, question string,
+) (api.Change, error) {
 	in.Check = true
 	change, err := call(c, cc.connection, clusterops.ApplyConfig, in)
-	if err != nil || !change.Changed || c.Bool("dry-run") {
+	if err != nil {
 		return change, err
+	}
+	if !change.Changed || c.Bool("dry-run") {
+		return change, nil
 	}
 	fmt.Fprint(cc.env.Stderr, changeText(change))
 	err = cc.confirm(c, question)
@@ -282,7 +289,8 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 
 // forecast says what a file would do to the services. A failure is only a warning, because a viewer may compare files.
 func (cc configCommands) forecast(c *cli.Context, doc *xmldoc.Document) confchange.Forecast {
-	plan, err := call(c, cc.connection, clusterops.PlanConfig, clusterops.Proposal{XML: clusterops.XMLOf(doc), Forecast: true})
+	in := clusterops.Proposal{XML: clusterops.XMLOf(doc), Forecast: true}
+	plan, err := call(c, cc.connection, clusterops.PlanConfig, in)
 	if err != nil {
 		cc.progress("warning: could not find out which services the file would interrupt: " + err.Error())
 	}

@@ -49,7 +49,8 @@ func (cc configCommands) editConfig(c *cli.Context) error {
 	}
 	change, err := e.run()
 	text, gone := cc.env.FS.ReadFile(e.file)
-	if !accepted(change, err) && gone == nil && string(text) != string(e.base.Bytes()) {
+	edited := gone == nil && string(text) != string(e.base.Bytes())
+	if !accepted(change, err) && edited {
 		cc.progress(fmt.Sprintf(`your edits were saved; apply them with "haobox config apply %s"`, e.file))
 		return err
 	}
@@ -77,7 +78,8 @@ func (e *editing) run() (change api.Change, err error) {
 			config.SetVersion(e.base, change.Version) // It is in force again.
 		}
 		final := accepted(change, err) || errors.Is(err, errDeclined) || errors.Is(err, errCannotMerge)
-		if final || e.c.Bool("yes") || e.c.Err() != nil {
+		mayAsk := !e.c.Bool("yes") && e.c.Err() == nil
+		if final || !mayAsk {
 			return change, err
 		}
 		e.progress(err.Error())

@@ -113,10 +113,11 @@ func (t tool) unfence() *cli.Command {
 // membershipDoubt says why this node may have been cut off from the cluster, or returns "". Quorum alone does not rule
 // that out, because both nodes of a split pair have it.
 func membershipDoubt(quorate bool, d api.FenceDomain) string {
+	fullMember := d.Established && d.Current && !d.Stale
 	switch {
 	case !quorate:
 		return "this node has no quorum"
-	case !d.Established || !d.Current || d.Stale:
+	case !fullMember:
 		return "this node is not a full member of the fence domain"
 	case len(d.Victims) > 0 || d.Wait != api.PhaseIdle:
 		return "this node is waiting for fencing or for a membership change"

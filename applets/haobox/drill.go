@@ -57,6 +57,8 @@ func (dc drillCommand) drillRequest(c *cli.Context) (drill.Request, error) {
 			r.Steps = append(r.Steps, api.DrillStep(strings.TrimSpace(step)))
 		}
 	}
+	describesDrill := c.Bool("dry-run") || c.IsSet("steps")
+	mayForget := r.Service != "" && !describesDrill
 	switch err := r.Check(); {
 	case c.IsSet("site") && c.Args().Present():
 		return r, usage(c, "--site affects all services of a site, so it takes no service name")
@@ -64,7 +66,7 @@ func (dc drillCommand) drillRequest(c *cli.Context) (drill.Request, error) {
 		return r, usage(c, "--timeout must be at least 1s")
 	case err != nil:
 		return r, usage(c, "%w", err)
-	case c.Bool("forget") && (r.Service == "" || c.Bool("dry-run") || c.IsSet("steps")):
+	case c.Bool("forget") && !mayForget:
 		return r, usage(c, "--forget needs a service name, and cannot be combined with --dry-run or --steps")
 	}
 	return r, operands(c, 0, 1)

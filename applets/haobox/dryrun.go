@@ -64,16 +64,20 @@ func (cn connection) printForecast(c *cli.Context, event ...string) error {
 		}
 	}
 	plan, err := call(c, cn, clusterops.GetPlan, api.PlanRequest{Event: strings.Join(event, " ")})
-	if err == nil {
-		err = cn.result(c, plan, plan.Text())
+	if err != nil {
+		return err
 	}
-	if err == nil && plan.Failure() != "" {
+	if err := cn.result(c, plan, plan.Text()); err != nil {
+		return err
+	}
+	if plan.Failure() != "" {
 		return fmt.Errorf("the request would fail: %s", plan.Failure())
 	}
-	if err == nil && event[0] == "leave" && plan.Promise != nil && plan.Promise.Gap(whatif.OfQuorum) != nil {
+	losesQuorum := plan.Promise != nil && plan.Promise.Gap(whatif.OfQuorum) != nil
+	if event[0] == "leave" && losesQuorum {
 		return errors.New("the other nodes would have no quorum")
 	}
-	return err
+	return nil
 }
 
 // forecastNodeStop is the dry run of "haobox node stop".

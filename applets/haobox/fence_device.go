@@ -82,7 +82,8 @@ func (d *deviceCommands) input(c *cli.Context, add bool) (in fencedevice.DeviceE
 	if add {
 		words = append([]string{"agent=" + words[0]}, words[1:]...)
 	}
-	if strings.Contains(in.Name, "=") || add && strings.Contains(c.Args().Get(1), "=") {
+	lacksAgent := add && strings.Contains(c.Args().Get(1), "=")
+	if strings.Contains(in.Name, "=") || lacksAgent {
 		fault = fmt.Errorf("an argument is missing: %s %s", c.Command.HelpName, c.Command.ArgsUsage)
 	}
 	for _, word := range words {
@@ -94,7 +95,8 @@ func (d *deviceCommands) input(c *cli.Context, add bool) (in fencedevice.DeviceE
 	}
 	for _, word := range d.nodes {
 		use, err := fencedevice.ParseUse(word)
-		in.Nodes, fault = append(in.Nodes, use), cmp.Or(fault, err)
+		in.Nodes = append(in.Nodes, use)
+		fault = cmp.Or(fault, err)
 	}
 	for _, a := range in.AllOptions() {
 		if fencedevice.IsInline(a) {
@@ -120,7 +122,9 @@ func (d *deviceCommands) change(add bool) cli.ActionFunc {
 		out, err := call(c, d.connection, op, in)
 		for _, p := range out.Missing {
 			value, err := d.askSecret(c)(p.Prompt)
-			if _, named := secrets.Named(value); err == nil && (named || value == "") {
+			_, named := secrets.Named(value)
+			unusable := named || value == ""
+			if err == nil && unusable {
 				err = errors.New("it is empty, or refers to a secret")
 			}
 			if err != nil {

@@ -69,12 +69,13 @@ func (l logsCommand) query(c *cli.Context) (q logs.Query, err error) {
 	if c.IsSet("until") && !c.IsSet("since") {
 		q.Since = q.Until.Add(q.Since.Sub(now))
 	}
+	mayEnd := !c.Bool("follow") && !q.Until.Before(q.Since)
 	switch {
 	case err != nil:
 		return q, err
 	case c.Int("lines") < 1 || c.Int("lines") > logs.MaxLines:
 		return q, fmt.Errorf("--lines takes a number from 1 to %d; --until shows older lines", logs.MaxLines)
-	case c.IsSet("until") && (c.Bool("follow") || q.Until.Before(q.Since)):
+	case c.IsSet("until") && !mayEnd:
 		return q, fmt.Errorf("--until %s must be later than --since, and cannot be combined with --follow",
 			c.String("until"))
 	}

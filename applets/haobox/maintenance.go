@@ -35,28 +35,29 @@ func (mc maintenanceCommands) standby() *cli.Command {
 func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
 	in := maintenance.StandbyRequest{Node: c.Args().First(), Off: c.Bool("off"), Waiting: waiting(c)}
 	out, err := call(c, mc.connection, maintenance.Standby, in)
+	var printErr error // What was achieved is printed even after a failure.
 	switch {
 	case out.Standby:
-		err = cmp.Or(err, mc.result(c, out, out.Node+" is on standby and runs no services.\n"))
+		printErr = mc.result(c, out, out.Node+" is on standby and runs no services.\n")
 	case out.Node != "":
-		err = cmp.Or(err, mc.result(c, out, out.Node+" may run services again.\n"))
+		printErr = mc.result(c, out, out.Node+" may run services again.\n")
 	}
-	return eachLineFailed(c, err)
+	return eachLineFailed(c, cmp.Or(err, printErr))
 }
 
 // maintenance is "haobox cluster maintenance".
 func (mc maintenanceCommands) maintenance() *cli.Command {
 	return &cli.Command{
 		Name: "maintenance", Usage: "turn maintenance mode on or off; it suspends fencing and recovery",
-		Subcommands: []*cli.Command{mc.disarm(), mc.arm()},
+		Subcommands: []*cli.Command{mc.turnOn(), mc.turnOff()},
 	}
 }
 
-// defaultDisarm is how long maintenance mode lasts if nobody says. Our choice.
-const defaultDisarm = time.Hour
+// defaultMaintenanceTime is how long maintenance mode lasts if nobody says. Our choice.
+const defaultMaintenanceTime = time.Hour
 
-// disarm is "haobox cluster maintenance on": maintenance of the whole cluster.
-func (mc maintenanceCommands) disarm() *cli.Command {
+// turnOn is "haobox cluster maintenance on": maintenance of the whole cluster.
+func (mc maintenanceCommands) turnOn() *cli.Command {
 	return &cli.Command{
 		Name:  "on",
 		Usage: "enter maintenance mode: suspend fencing and recovery in the whole cluster",
@@ -65,7 +66,7 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 			"moves that are in progress.\n\nMaintenance mode ends when its time is up, " +
 			`or with "haobox cluster maintenance off". Any node that is still missing then is fenced.`,
 		Flags: []cli.Flag{
-			&cli.DurationFlag{Name: "for", Value: defaultDisarm,
+			&cli.DurationFlag{Name: "for", Value: defaultMaintenanceTime,
 				Usage: "how long to stay in maintenance mode, up to a week (168h)"},
 			&cli.StringFlag{Name: "reason", Usage: "a `TEXT` to show in the status and the logs"},
 			moveLimitFlag("how long to wait for services that are moving"),
@@ -80,16 +81,17 @@ func (mc maintenanceCommands) disarm() *cli.Command {
 			})
 			if out.Done {
 				until := out.Until.In(cmdline.Zone(mc.env)).Format("2006-01-02 15:04:05 MST")
-				err = cmp.Or(err, cmdline.Print(mc.env.Stdout, "Maintenance mode is on until "+until+": no node is "+
-					"fenced, and no service is monitored. End it with \"haobox cluster maintenance off\".\n"))
+				printErr := cmdline.Print(mc.env.Stdout, "Maintenance mode is on until "+until+": no node is "+
+					"fenced, and no service is monitored. End it with \"haobox cluster maintenance off\".\n")
+				err = cmp.Or(err, printErr)
 			}
 			return eachLineFailed(c, err)
 		},
 	}
 }
 
-// arm is "haobox cluster maintenance off".
-func (mc maintenanceCommands) arm() *cli.Command {
+// turnOff is "haobox cluster maintenance off".
+func (mc maintenanceCommands) turnOff() *cli.Command {
 	return withDryRun(mc.forecast("maintenance off", 0, 0), &cli.Command{
 		Name:  "off",
 		Usage: "leave maintenance mode: resume fencing and recovery",
@@ -108,7 +110,8 @@ func (mc maintenanceCommands) arm() *cli.Command {
 			}
 			result := outcomeOf(err)
 			result.Lines = []string{"Maintenance mode is off: fencing and service monitoring are active."}
-			return cmp.Or(err, mc.result(c, result, result.Lines[0]+"\n"))
+			printErr := mc.result(c, result, result.Lines[0]+"\n")
+			return cmp.Or(err, printErr)
 		},
 	})
 }

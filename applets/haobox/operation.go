@@ -96,7 +96,8 @@ func (x operationCommands) cancel(c *cli.Context, in longop.Selection) (api.Oper
 func callLong[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out], in In) (Out, error) {
 	return attend(c, cn, func(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (Out, error) {
 		out, err := op.Run(ctx, to, in, d)
-		if err != nil && ctx.Err() != nil && rpc.CodeOf(err) == "" {
+		unanswered := err != nil && rpc.CodeOf(err) == ""
+		if unanswered && ctx.Err() != nil {
 			err = errDetached
 		}
 		return out, err

@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 )
 
-// sharedFlags returns the options of a command that changes what the copies of a database share.
+// sharedFlags returns the options of a command that changes what the instances of a database share.
 func sharedFlags(more ...cli.Flag) []cli.Flag {
 	return append(more, dryRunFlag(), jsonFlag(),
 		serviceWait(service.DefaultWait, "the instances"),
@@ -61,7 +61,7 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 			"rules follow each node's own, and the first match wins. All nodes validate them first.",
 		Flags: sharedFlags(collect("add", "append this line", &add), collect("remove", "remove this line", &remove)),
 		Action: action(1, 1, func(c *cli.Context) error {
-			if len(add)+len(remove) > 0 {
+			if len(add) > 0 || len(remove) > 0 {
 				return pc.sharedResult(c)(call(c, pc.connection, service.PostgresHBA, service.RulesChange{
 					Name: serviceName(c), Add: add, Remove: remove,
 					ChangeOptions: changeOptions(c), Waiting: waiting(c),
@@ -77,7 +77,7 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 	}
 }
 
-// sharedResult returns the function that prints how far each copy has a change.
+// sharedResult returns the function that prints how far each instance has applied a change.
 func (pc postgresCommands) sharedResult(c *cli.Context) func(service.SharedResult, error) error {
 	return func(r service.SharedResult, err error) error {
 		switch {

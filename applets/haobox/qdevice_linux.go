@@ -66,7 +66,8 @@ func qdeviceCommand(conn connection) *cli.Command {
 
 func (q *qdeviceCommands) add(c *cli.Context) error {
 	q.settings.Host = c.Args().First()
-	if q.settings.Host == "" || q.manual && q.login != "" {
+	twoWaysToSign := q.manual && q.login != ""
+	if q.settings.Host == "" || twoWaysToSign {
 		return usage(c, "specify a HOST, and at most one of --ssh and --manual")
 	}
 	sign := q.signOverSSH

@@ -42,7 +42,8 @@ func (q qdiskCommands) add(c *cli.Context) error {
 		Device: c.Args().First(), Site: c.String("site"), Watchdog: c.String("watchdog"), Check: c.Bool("dry-run"),
 	}
 	change, err := callLong(c, q.connection, qdisk.Add, in)
-	if err == nil && in.Check && change.Changed { // The members can try the file only when the disk has its label.
+	wouldChange := in.Check && change.Changed
+	if err == nil && wouldChange { // The members can try the file only when the disk has its label.
 		return q.result(c, change, changeText(change)+"would change: nothing was done\n")
 	}
 	return q.printChange(c, change, eachLineFailed(c, err))
@@ -80,5 +81,9 @@ func (q qdiskCommands) status(c *cli.Context) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n",
 			n.Name, cmp.Or(n.Device, "-"), cmp.Or(n.State, "unknown"), votes, watchdog)
 	}
-	return cmp.Or(table.Flush(), q.result(c, s, text.String()), s.Err())
+	_ = table.Flush() // It writes to memory.
+	if err := q.result(c, s, text.String()); err != nil {
+		return err
+	}
+	return s.Err()
 }

@@ -102,7 +102,8 @@ func (x rollCommand) run() error {
 func (x rollCommand) checkUsage() error {
 	c := x.c
 	dashes := slices.Index(x.args, "--")
-	if c.NArg() > 0 && (dashes < 0 || len(x.args)-dashes-1 != c.NArg()) {
+	allAfterDashes := dashes >= 0 && len(x.args)-dashes-1 == c.NArg()
+	if c.NArg() > 0 && !allAfterDashes {
 		return usage(c, "put -- in front of the command: haobox roll --reboot -- apt-get -y upgrade")
 	}
 	allowed := map[string][]string{
@@ -148,7 +149,8 @@ func (x rollCommand) request() roll.StartRequest {
 func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (roll.Result, error) {
 	r, err := roll.Start.Run(ctx, to, x.request(), d)
 	o, _, _ := roll.Kind.Last(x.env) // Without a record, it has not begun.
-	if o.Call == d.Call && (r.ID == "" || r.State == api.OperationRunning) {
+	noFinalResult := r.ID == "" || r.State == api.OperationRunning
+	if o.Call == d.Call && noFinalResult {
 		return roll.Await(ctx, x.env, o, x.progress)
 	}
 	return r, err

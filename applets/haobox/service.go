@@ -53,7 +53,7 @@ func (sc serviceCommands) service() *cli.Command {
 			withDryRun(sc.forecastAction("restart", 1), &cli.Command{
 				Name: "restart", Usage: "stop a service, and start it again", ArgsUsage: "NAME",
 				Flags: serviceFlags("skip the check that the service can start again"),
-				Action: action(1, 1, func(c *cli.Context) error { // That of a database's copies is a long operation.
+				Action: action(1, 1, func(c *cli.Context) error { // Restarting a database's clone is a long operation.
 					return sc.serviceResult(c)(callLong(c, sc.connection, service.Restart, serviceRequest(c)))
 				}),
 			}),
@@ -201,8 +201,8 @@ func (sc serviceCommands) accepts(c *cli.Context, offer *service.Offer) bool {
 	return offer != nil && sc.confirm(c, offer.Question) == nil
 }
 
-// take makes the change that the node has offered in answer to in.
-func (sc serviceCommands) take(c *cli.Context, in service.Edit, offer *service.Offer) (service.Result, error) {
+// takeOffer makes the change that the node has offered in answer to in.
+func (sc serviceCommands) takeOffer(c *cli.Context, in service.Edit, offer *service.Offer) (service.Result, error) {
 	if !offer.Repeat {
 		in.Settings, in.Force = nil, false
 	}
@@ -220,7 +220,7 @@ func (sc serviceCommands) edit(
 	if !sc.accepts(c, first.Offer) {
 		return first, err
 	}
-	result, err := sc.take(c, in, first.Offer)
+	result, err := sc.takeOffer(c, in, first.Offer)
 	if !first.Offer.Repeat {
 		result.Change, result.Trials = first.Change, first.Trials
 	}
@@ -231,19 +231,23 @@ func (sc serviceCommands) edit(
 func (sc serviceCommands) add(c *cli.Context, in service.Edit) (service.Result, error) {
 	result, err := sc.edit(c, service.Add, in)
 	decided := slices.ContainsFunc(in.Settings, func(s service.Setting) bool { return s.Option == "health" })
-	if err != nil || in.Check || decided {
+	if err != nil {
 		return result, err
+	}
+	if in.Check || decided {
+		return result, nil
 	}
 	check, err := call(c, sc.connection, service.ProposeCheck, in.Name)
 	if err != nil || check.Offer == nil {
 		return result, err
 	}
-	if !proc.IsTerminal(sc.env.Stdin) || c.Bool("yes") || c.Bool("json") || !sc.accepts(c, check.Offer) {
+	interactive := proc.IsTerminal(sc.env.Stdin) && !c.Bool("yes") && !c.Bool("json")
+	if !interactive || !sc.accepts(c, check.Offer) {
 		result.ProposedCheck = check.Command
 		sc.progress("To add a health check that the service passes, run: " + check.Command)
 		return result, nil
 	}
-	if _, err := sc.take(c, in, check.Offer); err != nil {
+	if _, err := sc.takeOffer(c, in, check.Offer); err != nil {
 		return result, cmdline.Fail("%w; %s was added, but without a health check", err, result.Name)
 	}
 	result.Changed = true
@@ -256,7 +260,7 @@ func (sc serviceCommands) addPostgres(c *cli.Context, in service.PostgresAdditio
 	if !sc.accepts(c, first.Offer) {
 		return first, err
 	}
-	if _, err := sc.take(c, in.Edit, first.Offer); err != nil {
+	if _, err := sc.takeOffer(c, in.Edit, first.Offer); err != nil {
 		return first, err
 	}
 	result, err := call(c, sc.connection, service.AddPostgres, in)

@@ -66,7 +66,8 @@ func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, 
 // mayOpen returns a setup.Machine.MayOpen that asks once. The default is yes, also at the end of the input, because
 // the command cannot do what it is for without these ports.
 func (t terminal) mayOpen(c *cli.Context) func(string) bool {
-	answered, agreed := c.Bool("yes") || c.Bool("no-firewall"), !c.Bool("no-firewall")
+	answered := c.Bool("yes") || c.Bool("no-firewall")
+	agreed := !c.Bool("no-firewall")
 	return func(ports string) bool {
 		if !answered {
 			answer, _ := t.prompter.Line(c.Context, t.env,
@@ -147,10 +148,11 @@ func chooseFencing(c *cli.Context, p *setup.Plan) error {
 		}
 		options = append(options, set...)
 	}
+	hasDeviceOptions := p.NamesGuest() || len(p.FenceArgs) > 0
 	switch {
 	case p.Setup == nil && c.IsSet("fingerprint"):
 		return usage(c, "--fingerprint cannot be combined with --fence or --no-fencing")
-	case p.Agent == "" && (p.NamesGuest() || len(p.FenceArgs) > 0):
+	case p.Agent == "" && hasDeviceOptions:
 		return usage(c, "with --no-fencing there is no fence device: omit --guest and KEY=VALUE")
 	}
 	p.FenceArgs = append(options, p.FenceArgs...)
@@ -161,11 +163,13 @@ func chooseFencing(c *cli.Context, p *setup.Plan) error {
 func optionsOfFlags(c *cli.Context, flags []driver.Flag) (options []config.Arg, err error) {
 	chosen := isGiven(c, flags[0].Name)
 	for _, f := range flags {
-		given, clash := isGiven(c, f.Name), slices.IndexFunc(f.Excludes, c.IsSet)
+		given := isGiven(c, f.Name)
+		required := chosen && f.Required
+		clash := slices.IndexFunc(f.Excludes, c.IsSet)
 		switch {
 		case given && !chosen:
 			return nil, usage(c, "--%s can only be used with --%s", f.Name, flags[0].Name)
-		case !given && chosen && f.Required:
+		case !given && required:
 			return nil, usage(c, "--%s needs --%s, %s", flags[0].Name, f.Name, strings.ReplaceAll(f.Usage, "`", ""))
 		case given && clash >= 0:
 			return nil, usage(c, "--%s cannot be combined with --%s", f.Name, f.Excludes[clash])

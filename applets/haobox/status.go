@@ -45,11 +45,12 @@ func (sc statusCommands) status() *cli.Command {
 }
 
 func (sc statusCommands) showStatus(c *cli.Context) error {
+	choosesOutput := c.Bool("watch") || c.Bool("json")
 	switch {
 	case c.Args().Present():
 		return exit.Errorf(cmdline.ExitUsage, "haobox status: '%s' is an unexpected argument; for one service, "+
 			`use "haobox service show" or "haobox why"`, c.Args().First())
-	case c.IsSet("wait-for") && (c.Bool("watch") || c.Bool("json")):
+	case c.IsSet("wait-for") && choosesOutput:
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox status: --wait-for prints nothing, so it cannot be combined with --watch or --json")
 	case c.IsSet("wait-for"):

@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// storage is "haobox storage": the steps of the units for shared storage (docs/adr/0042).
+// storage is "haobox storage": the steps of the units for shared storage.
 func (hc hostCommands) storage() *cli.Command {
 	step := func(name, usage string, do func(context.Context, platform.Env, *config.Config) error) *cli.Command {
 		return &cli.Command{Name: name, Usage: usage,

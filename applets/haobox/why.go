@@ -28,7 +28,8 @@ func (sc statusCommands) why() *cli.Command {
 			if c.NArg() != 1 {
 				return usage(c, "specify one service or node")
 			}
-			explanation, err := call(c, sc.connection, clusterops.GetWhy, clusterops.WhyQuery{Subject: c.Args().First()})
+			in := clusterops.WhyQuery{Subject: c.Args().First()}
+			explanation, err := call(c, sc.connection, clusterops.GetWhy, in)
 			if explanation.Hint != "" {
 				sc.progress(explanation.Hint)
 			}

@@ -63,7 +63,8 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]zvmsetup.File, error) {
 	case c.IsSet("guests") && c.IsSet("conf"):
 		return nil, cmdline.UsageError(c, errors.New("use --guests or --conf, not both"), true)
 	case c.IsSet("guests"):
-		files, err := zvmsetup.FilesForGuests(strings.Split(c.String("guests"), ","), c.String("user"), c.String("for"))
+		guests := strings.Split(c.String("guests"), ",")
+		files, err := zvmsetup.FilesForGuests(guests, c.String("user"), c.String("for"))
 		if err != nil && !errors.Is(err, zvmsetup.ErrManager) {
 			return nil, exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: %v", err)
 		}

@@ -43,10 +43,12 @@ func RunStatus(ctx context.Context, env platform.Env, m ksys.Machine, args []str
 
 func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	timeout, watch := c.Int("timeout"), c.Int("watch")
+	validTimeout := timeout >= 1 && timeout <= 3600
+	validWatch := watch >= 0 && watch <= 86400
 	switch {
 	case c.NArg() > 0:
 		return usageError(c, fmt.Errorf("unexpected argument %q", c.Args().First()), false)
-	case timeout < 1 || timeout > 3600 || watch < 0 || watch > 86400:
+	case !validTimeout || !validWatch:
 		return exit.Errorf(ksys.ExitUsage, "%s: --timeout must be 1 to 3600 seconds, and --watch at most 86400",
 			statusName)
 	}

@@ -218,7 +218,8 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 func sequence(c *cli.Context, env platform.Env, h *ksyssetup.Host, o ksyssetup.Options, kind string) error {
 	var plan []ksyssetup.PlanStep
 	var code int
-	asJSON := kind == "plan" || o.DryRun && wantsJSON(c)
+	dryRunAsJSON := o.DryRun && wantsJSON(c)
+	asJSON := kind == "plan" || dryRunAsJSON
 	switch kind {
 	case "remove":
 		code = h.Remove(c.Context, o)
@@ -233,7 +234,8 @@ func sequence(c *cli.Context, env platform.Env, h *ksyssetup.Host, o ksyssetup.O
 		}
 		plan, code = h.Create(c.Context, o)
 	}
-	if code == ksyssetup.ExitOK && asJSON && plan != nil {
+	hasPlan := code == ksyssetup.ExitOK && plan != nil
+	if asJSON && hasPlan {
 		e := json.NewEncoder(env.Stdout)
 		e.SetIndent("", "  ")
 		if err := e.Encode(plan); err != nil {

@@ -115,21 +115,24 @@ func (o options) flags() []cli.Flag {
 
 // dispatch does what the command line asks for. given are the names of its options, words its operands.
 func dispatch(ctx context.Context, env platform.Env, o options, given, words []string) (err error) {
+	tokenErr := checkTokenOptions(o, given)
+	mayAddCluster := len(words) > 0 && !o.has("set-password")
 	switch {
-	case checkTokenOptions(o, given) != nil:
-		err = checkTokenOptions(o, given)
+	case tokenErr != nil:
+		err = tokenErr
 	case o.has("backup") || o.has("restore"):
 		err = moveState(env, o, given, words)
 	case o.has("admin") && !o.has("set-password"):
 		err = errors.New("--admin needs --set-password")
 	case o.has("fingerprint") && !o.has("add-cluster"):
 		err = errors.New("--fingerprint needs --add-cluster")
-	case o.has("add-cluster") && (len(words) == 0 || o.has("set-password")):
+	case o.has("add-cluster") && !mayAddCluster:
 		err = errors.New("--add-cluster needs the nodes of the cluster, and no other command")
 	case o.has("grant") || o.has("revoke"):
 		err = errors.New("--grant and --revoke need permissions, and no other command")
-		if len(words) > 0 && o.has("grant") != o.has("revoke") && !o.has("set-password") && !o.has("add-cluster") {
-			err = work(ctx, env, o, words)
+		onlyCommand := o.has("grant") != o.has("revoke") && !o.has("set-password") && !o.has("add-cluster")
+		if len(words) > 0 && onlyCommand {
+			err = runOnServer(ctx, env, o, words)
 		}
 	case !o.has("add-cluster") && len(words) > 0:
 		err = fmt.Errorf("unexpected argument %q; see luci --help", words[0])
@@ -138,7 +141,7 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 	case o.has("check-password"):
 		err = sysaccount.AnswerQuestion(ctx, env)
 	default:
-		err = work(ctx, env, o, words)
+		err = runOnServer(ctx, env, o, words)
 	}
 	if err != nil {
 		return exit.Errorf(1, "luci: %w", err)
@@ -146,7 +149,8 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 	return nil
 }
 
-func work(ctx context.Context, env platform.Env, o options, words []string) error {
+// runOnServer opens the state directory, and then runs a command on it or serves.
+func runOnServer(ctx context.Context, env platform.Env, o options, words []string) error {
 	idle, err := time.ParseDuration(o["idle"])
 	if err != nil || idle <= 0 {
 		return fmt.Errorf("--idle is %q; use a time such as 15m or 8h", o["idle"])
@@ -238,7 +242,8 @@ func moveState(env platform.Env, o options, given, words []string) error {
 		name, do, attempt = "restore", lucistate.Restore, "restore %s from %s: %w"
 	}
 	others := slices.ContainsFunc(given, func(option string) bool { return option != name && option != "state" })
-	if o[name] == "" || len(words) > 0 || others {
+	oneFile := o[name] != "" && len(words) == 0
+	if !oneFile || others {
 		return fmt.Errorf("--%s takes one file, and no option except --state", name)
 	}
 	dir, err := filepath.Abs(o["state"])

@@ -25,14 +25,16 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(o)), isOIDC) {
 		return nil, nil
 	}
-	if o["oidc-issuer"] == "" || o["oidc-client-id"] == "" || o["oidc-redirect-url"] == "" {
+	complete := o["oidc-issuer"] != "" && o["oidc-client-id"] != "" && o["oidc-redirect-url"] != ""
+	if !complete {
 		return nil, errors.New("OpenID Connect needs --oidc-issuer, --oidc-client-id and --oidc-redirect-url")
 	}
-	if u, err := url.Parse(o["oidc-issuer"]); err != nil || u.Scheme != "https" || u.Host == "" {
+	if httpsHost(o["oidc-issuer"]) == "" {
 		return nil, fmt.Errorf("--oidc-issuer is %q; use the provider's URL, with https://", o["oidc-issuer"])
 	}
 	back := o["oidc-redirect-url"]
-	if u, err := url.Parse(back); err != nil || u.Host == "" || back != "https://"+u.Host+luci.CallbackPath {
+	host := httpsHost(back)
+	if host == "" || back != "https://"+host+luci.CallbackPath {
 		return nil, fmt.Errorf("--oidc-redirect-url is %q; use https://HOST[:PORT]%s, "+
 			"with the address that browsers use for luci", back, luci.CallbackPath)
 	}
@@ -59,6 +61,15 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 		NameClaim:   cmp.Or(o["oidc-name-claim"], "preferred_username"),
 		GroupsClaim: cmp.Or(o["oidc-groups-claim"], "groups"),
 	}, nil
+}
+
+// httpsHost returns the host and port of an https URL, or "" for any other text.
+func httpsHost(text string) string {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "https" {
+		return ""
+	}
+	return u.Host
 }
 
 // file reads the file that an option names, if the option is given.

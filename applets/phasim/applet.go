@@ -264,7 +264,8 @@ func (t *tool) exec(c *cli.Context) error {
 
 func (t *tool) step(c *cli.Context) error {
 	s, err := strconv.ParseFloat(c.Args().First(), 64)
-	if err != nil || s < 0 || s > 1e7 {
+	outOfRange := s < 0 || s > 1e7
+	if err != nil || outOfRange {
 		return exit.Errorf(exitUsage, "%s step: %q is not a number of seconds", name, c.Args().First())
 	}
 	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error { w.AdvanceTo(w.Now + int64(s*1000)); return nil })

@@ -121,7 +121,8 @@ func TestManual(t *testing.T) {
 			CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		n.Daemon(fmt.Sprintf("%s=1 %s=/bin/true exec %s -f -d\n", daemonVariable, rgmanagerhost.HardDownVariable, self))
+		n.Daemon(fmt.Sprintf("%s=1 %s=/bin/true exec %s -f -d\n",
+			daemonVariable, rgmanagerhost.HardDownVariable, self))
 	}
 	t.Cleanup(func() {
 		for i := range logs {

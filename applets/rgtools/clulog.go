@@ -93,7 +93,8 @@ func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text s
 		return sending{conn, &sent}, nil
 	}
 	err := c.Log(ctx, api.RGManager, api.LogLine{Severity: platform.Severity(level), Text: text})
-	if err != nil && !(sent && errors.Is(err, context.DeadlineExceeded)) {
+	willBeRead := sent && errors.Is(err, context.DeadlineExceeded)
+	if err != nil && !willBeRead {
 		l := daemon.NewLog(env, daemon.Config{Name: clulogRgmanager})
 		if conf, err := localnode.ReadConfig(env, config.File(env.Getenv), localnode.Running); err == nil {
 			l.Configure(conf)

@@ -164,9 +164,10 @@ func (t *clustatCmd) printOnce(st *api.Status, w io.Writer) error {
 		return nil
 	}
 	out, code := t.render(st)
+	textForScript := !t.xml && !t.json && !proc.IsTerminal(t.env.Stdout)
 	if st.Error != "" && t.view.Member == "" {
 		fmt.Fprintln(t.env.Stderr, st.Error)
-	} else if !st.Quorate && !t.xml && !t.json && !proc.IsTerminal(t.env.Stdout) { // A terminal gets the problems.
+	} else if !st.Quorate && textForScript { // A terminal gets the problems.
 		fmt.Fprintln(t.env.Stderr, "clustat: this node has no quorum; "+cluster.StatusAdvice)
 	}
 	if _, err := io.WriteString(w, out); err != nil {
@@ -224,8 +225,11 @@ func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 
 // problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.
 func (t *clustatCmd) problems(st *api.Status) string {
-	if !proc.IsTerminal(t.env.Stdout) || t.fast || t.view.Member != "" || t.view.Service != "" ||
-		localnode.CheckRoot(t.env) != nil { // corosync may admit a user whom our daemons do not.
+	fullView := !t.fast && t.view.Member == "" && t.view.Service == ""
+	if !fullView || !proc.IsTerminal(t.env.Stdout) {
+		return ""
+	}
+	if localnode.CheckRoot(t.env) != nil { // corosync may admit a user whom our daemons do not.
 		return ""
 	}
 	f, _ := status.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
@@ -241,7 +245,8 @@ func (t *clustatCmd) status() (*api.Status, error) {
 	if err == nil {
 		// The original knew the flags from the answer about services: without
 		// one, and with -m, which does not ask for them, there are none.
-		if len(st.Services) == 0 || t.view.Member != "" && !t.json {
+		onlyMember := t.view.Member != "" && !t.json
+		if len(st.Services) == 0 || onlyMember {
 			for i := range st.Nodes {
 				st.Nodes[i].RGManager, st.Nodes[i].Master, st.Nodes[i].Worker = false, false, false
 			}

@@ -94,7 +94,9 @@ func writeMembers(s *api.Status, b *strings.Builder, v clustatView) {
 
 func sortedNodes(s *api.Status, only string) []api.Node {
 	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.Node) bool {
-		return n.Estranged && !n.Online || only != "" && n.Name != only
+		gone := n.Estranged && !n.Online
+		unwanted := only != "" && n.Name != only
+		return gone || unwanted
 	})
 	slices.SortStableFunc(nodes, func(a, b api.Node) int { return cmp.Compare(a.ID, b.ID) })
 	return nodes
@@ -105,13 +107,14 @@ func nodeWords(n api.Node) string {
 	if n.Online {
 		out = "Online"
 	}
+	nonMaster := n.RGManager && !n.Master
 	for _, f := range []struct {
 		set  bool
 		word string
 	}{
 		{n.Local, "Local"}, {n.Estranged, "Estranged"},
-		{n.RGManager && !n.Master && !n.Worker, "rgmanager"},
-		{n.RGManager && n.Master, "RG-Master"}, {n.RGManager && n.Worker && !n.Master, "RG-Worker"},
+		{nonMaster && !n.Worker, "rgmanager"},
+		{n.RGManager && n.Master, "RG-Master"}, {nonMaster && n.Worker, "RG-Worker"},
 		{n.QDisk, "Quorum Disk"}, {n.Standby, "Standby"},
 	} {
 		if f.set {
@@ -153,7 +156,8 @@ func stateField(g api.Service) string {
 func sortedServices(s *api.Status, only string) []api.Service {
 	var out []api.Service
 	for _, g := range s.Services {
-		if only == "" || g.Name == only || g.InstanceOf == only {
+		named := g.Name == only || g.InstanceOf == only
+		if only == "" || named {
 			out = append(out, g)
 		}
 	}
@@ -238,7 +242,7 @@ func clustatXML(s *api.Status, v clustatView) string {
 			if g.Wait.For != "" {
 				reason += fmt.Sprintf(` waits_for="%s" waits_on="%s"`, attr(string(g.Wait.For)), attr(g.Wait.On))
 			}
-			reason += copyAttrs(&g)
+			reason += cloneAttrs(&g)
 			line(`    <group name="%s" state="%d" state_str="%s" flags="%d" flags_str="%s" owner="%s" `+
 				`last_owner="%s" restarts="%d" last_transition="%d" last_transition_str="%s"%s/>`,
 				attr(g.Name), g.State, g.State.String(), g.Flags, strings.Join(g.Flags.Names(), " "),
@@ -250,10 +254,11 @@ func clustatXML(s *api.Status, v clustatView) string {
 	return b.String()
 }
 
-// copyAttrs returns the attributes that only copies and roles have.
-func copyAttrs(g *api.Service) (text string) {
+// cloneAttrs returns the attributes that only instances of clones and their roles have.
+func cloneAttrs(g *api.Service) (text string) {
 	if g.InstanceOf != "" {
-		text = fmt.Sprintf(` copy_of="%s" copy_on="%s" role="%s"`, attr(g.InstanceOf), attr(g.InstanceOn), attr(g.Role))
+		text = fmt.Sprintf(` copy_of="%s" copy_on="%s" role="%s"`,
+			attr(g.InstanceOf), attr(g.InstanceOn), attr(g.Role))
 	}
 	if data := g.Replication; data != nil {
 		text += fmt.Sprintf(` promotes="%s" eligible="%s" synchronous_standby="%s"`,

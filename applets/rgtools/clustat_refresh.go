@@ -12,7 +12,8 @@ func (t *clustatCmd) refresh() error {
 	var once error
 	err := cmdline.Redraw(t.ctx, t.env, t.interval, func() func() string {
 		st, fault := t.status()
-		if fault == nil && (t.printLocalID || t.checkQuorum) {
+		answersOnce := t.printLocalID || t.checkQuorum
+		if fault == nil && answersOnce {
 			once = t.printOnce(st, t.env.Stdout)
 			return nil
 		}

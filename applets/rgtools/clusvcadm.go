@@ -7,7 +7,6 @@
 package rgtools
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -144,7 +143,10 @@ func (t *clusvcadmCmd) setTarget(member string, byDomain bool) error {
 
 // clusvcadmMisuse prints the usage and fails.
 func clusvcadmMisuse(c *cli.Context) error {
-	return cmp.Or(cmdline.ShowHelp(c), exit.With(clusvcadmExitError))
+	if err := cmdline.ShowHelp(c); err != nil {
+		return err
+	}
+	return exit.With(clusvcadmExitError)
 }
 
 // client calls rgmanager.
@@ -174,7 +176,8 @@ func (t *clusvcadmCmd) failWithCause(err error) error {
 
 // request is everything that has a service.
 func (t *clusvcadmCmd) request() error {
-	if t.force && t.verb.action != "relocate" && t.verb.action != "restart" {
+	canForce := t.verb.action == "relocate" || t.verb.action == "restart"
+	if t.force && !canForce {
 		return exit.Errorf(clusvcadmExitError, "clusvcadm: --force works only with -r and -R")
 	}
 	if t.verb.action == "migrate" && t.member == "" {
@@ -214,7 +217,9 @@ func (t *clusvcadmCmd) request() error {
 	err = t.report(st, in, a)
 	if a.Unsaved != "" {
 		fmt.Fprintln(t.env.Stderr, "clusvcadm:", a.Unsaved)
-		return cmp.Or(err, exit.With(clusvcadmExitError))
+		if err == nil {
+			return exit.With(clusvcadmExitError)
+		}
 	}
 	return err
 }
@@ -247,7 +252,8 @@ func (t *clusvcadmCmd) explainWait(service string) (stop func()) {
 // waitOf says what a service is waiting for, and what ends that. It returns "" if the wait is an ordinary one.
 func waitOf(page *statuspage.Page, service string) string {
 	for _, row := range page.Services {
-		if row.Name == status.Short(service) && row.Waits != "" && row.Remedy != "" {
+		needsHelp := row.Waits != "" && row.Remedy != ""
+		if row.Name == status.Short(service) && needsHelp {
 			return row.Name + ": " + row.Waits + "; " + row.Remedy
 		}
 	}
@@ -282,7 +288,8 @@ func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) erro
 	case a.Code != api.ResultOK:
 		return exit.With(a.Code.ExitCode())
 	}
-	if (t.verb.action == "enable" || t.verb.action == "relocate") && st.Instances(in.Service) == nil {
+	choosesNode := t.verb.action == "enable" || t.verb.action == "relocate"
+	if choosesNode && st.Instances(in.Service) == nil {
 		warning := ""
 		if in.Target != 0 && a.Owner != in.Target {
 			warning = "Warning: "

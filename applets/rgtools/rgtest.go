@@ -111,8 +111,11 @@ func (t *rgTestCmd) isFolder(args []string) bool {
 		return err == nil && info.IsDir() == dir
 	}
 	modes := []string{"rules", "test", "noop", "delta"}
-	if slices.Contains(modes, args[0]) && (len(args) == 1 || !slices.Contains(modes, args[1]) || is(1, false)) {
-		return false
+	if slices.Contains(modes, args[0]) {
+		modeFollows := len(args) > 1 && slices.Contains(modes, args[1]) && !is(1, false)
+		if !modeFollows {
+			return false
+		}
 	}
 	return is(0, true)
 }
@@ -149,7 +152,8 @@ func (t *rgTestCmd) agents() string { return cmp.Or(t.dir, resource.AgentDir) }
 // named; without a name the rules are those that rgmanager works with.
 func (t *rgTestCmd) rules() resource.Rules {
 	rules, err := resource.LoadRules(t.ctx, t.env.FS, t.env.Runner, t.agents(), t.printMessage)
-	if err != nil && (t.dir != "" || !errors.Is(err, fs.ErrNotExist)) {
+	noDefaultFolder := t.dir == "" && errors.Is(err, fs.ErrNotExist)
+	if err != nil && !noDefaultFolder {
 		t.progress("rg_test: " + err.Error())
 	}
 	if t.dir == "" {

@@ -44,7 +44,8 @@ func (p *printer) print(text string, value any) {
 // printable replaces controls, and bytes that are no UTF-8, by dots.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r != '\n' && unicode.IsControl(r) || r == utf8.RuneError {
+		control := r != '\n' && unicode.IsControl(r)
+		if control || r == utf8.RuneError {
 			return '.'
 		}
 		return r

@@ -55,7 +55,9 @@ func (t *tool) passwordFile(name string) (smapi.Secret, error) {
 		return "", fmt.Errorf("--password-file: %w", err)
 	}
 	defer f.Close()
-	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
+	info, err := f.Stat()
+	exposed := err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0
+	if exposed {
 		fmt.Fprintf(t.env.Stderr, "smapictl: warning: others can read %s; run 'chmod 600 %s'\n", name, name)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, passwordOutputLimit))

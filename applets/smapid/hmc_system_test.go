@@ -107,7 +107,7 @@ func TestHMCAgents_Agree(t *testing.T) {
 	}
 }
 
-// TestHMCAgents_Degraded shows the difference of docs/adr/0095: a degraded partition is running.
+// TestHMCAgents_Degraded shows where our agent differs on purpose: a degraded partition is running.
 func TestHMCAgents_Degraded(t *testing.T) {
 	testskip.IfForeign(t, "runs the product's binary")
 	t.Parallel()

@@ -101,7 +101,7 @@ func TestPythonAgent_OnSmapid(t *testing.T) {
 
 // TestAgents_Agree gives both agents the same input before the same simulated
 // z/VM and wants the same standard output, exit status and guest. Where ours
-// differs on purpose, docs/adr/0003 says so and the case is not here.
+// differs on purpose, the case is not here.
 func TestAgents_Agree(t *testing.T) {
 	testskip.IfForeign(t, "runs the product's binary")
 	t.Parallel()
@@ -224,7 +224,7 @@ func TestMetadata(t *testing.T) {
 	ours := parse(runAgent(t, applet(t, "fence_zvmip"), "action=metadata\n", nil).Stdout)
 	for _, want := range theirs.Parameters {
 		if want.Name == "missing_as_off" {
-			want.Content.Default = "" // docs/adr/0025: a misspelt guest is not off
+			want.Content.Default = "" // A misspelt guest is not off.
 		}
 		i := slices.IndexFunc(ours.Parameters, func(p parameter) bool { return p.Name == want.Name })
 		if i < 0 {

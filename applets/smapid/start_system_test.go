@@ -13,7 +13,7 @@ import (
 )
 
 // TestAgent_StartsFaster runs our fence_zvmip and the Python one in turn. It compares
-// processor time within one run, so a slow or busy machine does not matter (docs/adr/0048).
+// processor time within one run, so a slow or busy machine does not matter.
 func TestAgent_StartsFaster(t *testing.T) {
 	const rounds, factor = 21, 5
 	commands := [][]string{{cmdtest.Build(t), "fence_zvmip", "-o", "metadata"}, {pythonAgent, "-o", "metadata"}}

@@ -149,7 +149,9 @@ func (x *scene) breakWeb(ctx context.Context, act string, signal syscall.Signal,
 		row.detectedAt.Sub(row.startedAt).Seconds())
 	to := -1
 	if err := x.eventually(ctx, "ZHA_WEBSERVICE is recovered", func() bool {
-		if st, s, ok := x.status(ctx, x.nodes[0]); ok && s.State == api.ServiceStarted && s.Unhealthy() == "" {
+		st, s, ok := x.status(ctx, x.nodes[0])
+		recovered := ok && s.State == api.ServiceStarted && s.Unhealthy() == ""
+		if recovered {
 			to = slices.IndexFunc(x.nodes, func(m *member) bool { return m.name == st.NodeName(s.Owner) })
 		}
 		return to >= 0

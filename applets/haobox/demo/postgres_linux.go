@@ -143,7 +143,7 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 		}, n2},
 	} {
 		s.heading(fmt.Sprintf("Act %d: %s", i+2, act.title))
-		if err := d.play(ctx, lifetime, act.do, act.primary); err != nil {
+		if err := d.playAct(ctx, lifetime, act.do, act.primary); err != nil {
 			return err
 		}
 	}
@@ -244,8 +244,8 @@ func (d *database) awaitPair(ctx context.Context, primary *member) error {
 	return nil
 }
 
-// play does something to the cluster, counts the rows, and waits until the cluster is whole again.
-func (d *database) play(ctx, lifetime context.Context, do func() error, primary *member) error {
+// playAct does something to the cluster, counts the rows, and waits until the cluster is whole again.
+func (d *database) playAct(ctx, lifetime context.Context, do func() error, primary *member) error {
 	if err := d.awaitRows(ctx); err != nil {
 		return err
 	}

@@ -502,7 +502,8 @@ func (x *scene) watch(ctx context.Context, m *member) {
 		st, s, ok := x.status(ctx, m)
 		now := observation{at: x.env.Clock.Now(), state: s.State, owner: st.NodeName(s.Owner),
 			nodeLost: slices.ContainsFunc(st.Nodes, func(n api.Node) bool {
-				return n.Name == x.nodes[1].name && (!n.Online || !n.RGManager)
+				working := n.Online && n.RGManager
+				return n.Name == x.nodes[1].name && !working
 			})}
 		if !ok || now.equalButForTime(last) {
 			continue
@@ -560,8 +561,8 @@ func (x *scene) awaitRgmanagers(ctx context.Context) error {
 	return x.eventually(ctx, "rgmanager runs on all nodes", func() bool {
 		for _, m := range x.nodes {
 			st, _, ok := x.status(ctx, m)
-			if !ok || len(st.Nodes) != len(x.nodes) ||
-				slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return !n.RGManager }) {
+			knowsAllNodes := ok && len(st.Nodes) == len(x.nodes)
+			if !knowsAllNodes || slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return !n.RGManager }) {
 				return false
 			}
 		}

@@ -386,7 +386,8 @@ func (x *scene) signalWeb(m *member, signal syscall.Signal) error {
 	n := 0
 	for _, pid := range proc.Tree(m.proc.PID()) {
 		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if err == nil && strings.Contains(string(line), x.web.mark) && proc.Kill(pid, int(signal)) == nil {
+		isWebServer := err == nil && strings.Contains(string(line), x.web.mark)
+		if isWebServer && proc.Kill(pid, int(signal)) == nil {
 			n++
 		}
 	}

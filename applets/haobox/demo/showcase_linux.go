@@ -42,7 +42,8 @@ func (x *scene) showcases() []*showcase {
 		for n := 1; n <= s.size; n++ {
 			m := x.member(fmt.Sprint(s.name, n), 10*(i+1)+n)
 			m.engine = "local:" + x.dir + "/" + s.name
-			s.nodes, x.nodes = append(s.nodes, m), append(x.nodes, m)
+			s.nodes = append(s.nodes, m)
+			x.nodes = append(x.nodes, m)
 		}
 	}
 	return all
@@ -109,8 +110,9 @@ func (s *showcase) isSettled(ctx context.Context) bool {
 		return false
 	}
 	for i, name := range s.services {
-		if g := st.Service("service:" + name); g == nil || g.State != api.ServiceStarted ||
-			int(g.Owner) != i%s.size+1 {
+		g := st.Service("service:" + name)
+		atHome := g != nil && g.State == api.ServiceStarted && int(g.Owner) == i%s.size+1
+		if !atHome {
 			return false
 		}
 	}

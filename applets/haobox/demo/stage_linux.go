@@ -1,5 +1,5 @@
 // This file starts the stage, the process that plays a demo. All other processes descend from it, so they share its
-// limits (docs/adr/0208). Root's stage has namespaces and a root folder of its own. Any other stage is confined to the
+// limits. Root's stage has namespaces and a root folder of its own. Any other stage is confined to the
 // demo's folder, and is never root's.
 
 package demo
@@ -277,7 +277,9 @@ func (x *scene) enclose() (err error) {
 
 // performInNamespaces plays the whole story, in which each node has namespaces of its own.
 func (x *scene) performInNamespaces(ctx context.Context) (err error) {
-	x.inNamespaces, x.corosync = true, x.options.Corosync || x.options.Playground && corosyncInstalled()
+	x.inNamespaces = true
+	playgroundHasCorosync := x.options.Playground && corosyncInstalled()
+	x.corosync = x.options.Corosync || playgroundHasCorosync
 	x.zvmAddress, _, _ = strings.Cut(stageAddress, "/")
 	x.address, x.web = serviceAddress+":80", x.chooseWeb()
 	x.host, err = sandbox.NewHost("c1", netip.MustParsePrefix(fmt.Sprintf("172.17.16.%d/24", clientHost)))

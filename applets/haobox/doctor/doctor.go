@@ -1,4 +1,5 @@
-// Package doctor is the command line of "haobox doctor". internal/admin/monitor/doctor collects the facts and judges them.
+// Package doctor is the command line of "haobox doctor".
+// internal/admin/monitor/doctor collects the facts and judges them.
 package doctor
 
 import (

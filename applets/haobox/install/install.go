@@ -1,5 +1,5 @@
-// Package install is the command line of "haobox node install" and "haobox node uninstall". internal/admin/node/install
-// does the work.
+// Package install is the command line of "haobox node install" and "haobox node uninstall".
+// internal/admin/node/install does the work.
 package install
 
 import (

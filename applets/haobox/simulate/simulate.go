@@ -111,17 +111,18 @@ func (t tool) runSimulation(c *cli.Context) error {
 
 // checkOptions refuses options that contradict each other or are out of range.
 func checkOptions(c *cli.Context) error {
-	one := c.IsSet("seed")
+	showsOneRun := c.Bool("trace") || c.IsSet("svg")
+	hasWork := c.Uint64("seeds") > 0 && c.Float64("hours") > 0
 	switch {
 	case c.NArg() > 1:
 		return exit.Errorf(cmdline.ExitUsage, "haobox config simulate: one file at a time, not %d", c.NArg())
-	case !one && (c.Bool("trace") || c.IsSet("svg")):
+	case showsOneRun && !c.IsSet("seed"):
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox config simulate: --trace and --svg show one run; choose it with --seed")
 	case c.Bool("json") && c.Bool("trace"):
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox config simulate: --trace cannot be combined with --json")
-	case c.Uint64("seeds") == 0 || !(c.Float64("hours") > 0) || c.Duration("every") < time.Second:
+	case !hasWork || c.Duration("every") < time.Second:
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox config simulate: --seeds and --hours must be more than 0, and --every at least 1s")
 	case c.Float64("hours") > maxHours:
@@ -226,7 +227,9 @@ func newBar(w io.Writer, total uint64) *progressBar {
 
 func (b *progressBar) show(done uint64) {
 	const width = 40
-	if k := uint64(float64(done) / float64(b.total) * width); b.w != nil && (k > b.shown || done == 1) {
+	k := uint64(float64(done) / float64(b.total) * width)
+	needsRedraw := k > b.shown || done == 1
+	if b.w != nil && needsRedraw {
 		b.shown = k
 		fmt.Fprintf(b.w, "\r[%s%s] %d of %d",
 			strings.Repeat("=", int(k)), strings.Repeat(" ", width-int(k)), done, b.total)

@@ -4,6 +4,7 @@ package cmdline
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -58,7 +59,7 @@ func defaultOf(f cli.Flag) string {
 		return ""
 	}
 	text := strings.Trim(documented.GetDefaultText(), `"`)
-	if text == "0" || text == "0s" || text == "false" {
+	if slices.Contains([]string{"0", "0s", "false"}, text) {
 		return ""
 	}
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text)

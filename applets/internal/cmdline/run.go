@@ -43,7 +43,8 @@ type Dialect struct {
 // Run is the function Run for a command with this dialect.
 func (d Dialect) Run(ctx context.Context, env platform.Env, app *cli.App, args []string) error {
 	configure(app, env, args[0])
-	if app.EnableBashCompletion && args[len(args)-1] == completionFlag && !slices.Contains(args, "--") {
+	asksForCompletion := args[len(args)-1] == completionFlag && !slices.Contains(args, "--")
+	if app.EnableBashCompletion && asksForCompletion {
 		return app.RunContext(ctx, args)
 	}
 	root := &cli.Command{
