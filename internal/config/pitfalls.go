@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -32,10 +32,10 @@ type pitfallFinder struct {
 }
 
 var (
-	pingCommand = regexp.MustCompile(`(^|[\s/;&|(])ping6?\s`)
-	pingLimit   = regexp.MustCompile(`\s-[a-zA-Z]*[wW]\s*\d`)
+	pingCommand = lazyregexp.New(`(^|[\s/;&|(])ping6?\s`)
+	pingLimit   = lazyregexp.New(`\s-[a-zA-Z]*[wW]\s*\d`)
 	// unstableName matches the names that the kernel reassigns at each boot.
-	unstableName = regexp.MustCompile(`^/dev/(sd[a-z]+|vd[a-z]+|dasd[a-z]+|nvme\d+n\d+)(p?\d+)?$`)
+	unstableName = lazyregexp.New(`^/dev/(sd[a-z]+|vd[a-z]+|dasd[a-z]+|nvme\d+n\d+)(p?\d+)?$`)
 )
 
 const (
@@ -330,7 +330,7 @@ func (p *pitfallFinder) heuristicPing(warn warnFunc) {
 		return
 	}
 	for _, x := range p.Quorumd.Heuristics {
-		if pingCommand.MatchString(x.Program) && !pingLimit.MatchString(x.Program) {
+		if pingCommand().MatchString(x.Program) && !pingLimit().MatchString(x.Program) {
 			warn(x.Elem, "program", "ping without -w or -W waits 10 seconds for an address that does not answer; "+
 				"-t sets the packet's time to live, not a timeout")
 		}
@@ -382,12 +382,12 @@ func (p *pitfallFinder) unstableDevice(warn warnFunc) {
 		"or a logical volume"
 	q := p.Quorumd
 	foundByDevice := q != nil && q.Label == ""
-	if foundByDevice && unstableName.MatchString(q.Device) {
+	if foundByDevice && unstableName().MatchString(q.Device) {
 		warn(q.Elem, "device", text, q.Device)
 	}
 	for _, r := range p.set.Resources {
 		mountsDevice := r.Traits().FileSystem && r.Traits().SharedDisk
-		if d := r.Value("device"); mountsDevice && unstableName.MatchString(d) {
+		if d := r.Value("device"); mountsDevice && unstableName().MatchString(d) {
 			warn(r.Elem, "device", text, d)
 		}
 	}

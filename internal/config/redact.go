@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -285,22 +286,22 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 func (r *Redactor) Learn(secret string) { r.learn(secret, true) }
 
 // openTag matches a tag with attributes, without its end.
-var openTag = regexp.MustCompile(`<[\w-]+\s[^<>]*`)
+var openTag = lazyregexp.New(`<[\w-]+\s[^<>]*`)
 
 // looseAttr matches an attribute, whatever its value has.
-var looseAttr = regexp.MustCompile(`([\w-]+)\s*=\s*(?:"([^"]*)|'([^']*))`)
+var looseAttr = lazyregexp.New(`([\w-]+)\s*=\s*(?:"([^"]*)|'([^']*))`)
 
 // LearnBroken is LearnConfig for a text that cannot be read as a whole: it reads the
 // tags one by one.
 func (r *Redactor) LearnBroken(text string, to *SecretSources) {
 	r.LearnText(text)
-	for _, tag := range openTag.FindAllString(text, -1) {
+	for _, tag := range openTag().FindAllString(text, -1) {
 		if doc, err := xmldoc.Parse("", []byte(strings.TrimRight(tag, "/ \t\r\n")+"/>")); err == nil {
 			r.LearnConfig(doc, to)
 			continue
 		}
 		// The fault may be in the secret itself.
-		for _, m := range looseAttr.FindAllStringSubmatch(tag, -1) {
+		for _, m := range looseAttr().FindAllStringSubmatch(tag, -1) {
 			r.LearnValue(strings.Fields(tag)[0][1:], m[1], m[2]+m[3])
 		}
 	}

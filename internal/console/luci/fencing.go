@@ -28,13 +28,15 @@ func ownFenceTypes() (types []option) {
 }
 
 // fenceTypes are those, and the agents that have a name in the manual or in the original.
-var fenceTypes = append(ownFenceTypes(), []option{
-	{"fence_apc", "APC Power Switch"}, {"fence_ipmilan", "IPMI LAN"}, {"fence_scsi", "SCSI Reservation"},
-	{"fence_vmware_soap", "VMware SOAP"}, {"fence_xvm", "Fence virt (multicast)"},
-	{"fence_virt", "Fence virt (serial)"}, {"fence_pcmk", "Pacemaker Redirect"},
-}...)
+func fenceTypes() []option {
+	return append(ownFenceTypes(), []option{
+		{"fence_apc", "APC Power Switch"}, {"fence_ipmilan", "IPMI LAN"}, {"fence_scsi", "SCSI Reservation"},
+		{"fence_vmware_soap", "VMware SOAP"}, {"fence_xvm", "Fence virt (multicast)"},
+		{"fence_virt", "Fence virt (serial)"}, {"fence_pcmk", "Pacemaker Redirect"},
+	}...)
+}
 
-func fenceType(agent string) string { return cmp.Or(labelOf(fenceTypes, agent), agent) }
+func fenceType(agent string) string { return cmp.Or(labelOf(fenceTypes(), agent), agent) }
 
 // driverFields are the main fields for an agent, if it has a driver that names them.
 func driverFields(agent string, instance bool) (fields []field) {
@@ -141,7 +143,7 @@ func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	const title = "Add Fence Device"
 	agent := r.dialogs.chosen()
 	if agent == "" {
-		types := fenceTypes
+		types := fenceTypes()
 		if names, err := askContact(r.scope, nodeview.FenceAgents, none{}); err == nil {
 			types = ownFenceTypes()
 			for _, name := range names {

@@ -4,20 +4,20 @@ package luci
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 var (
-	comment       = regexp.MustCompile(`(?s)<!--.*?-->`)
-	maskedComment = regexp.MustCompile(`<!-- \*\*\*(#[\w-]+)? -->`)
-	maskTag       = regexp.MustCompile(`\*\*\*#[\w-]+`)
+	comment       = lazyregexp.New(`(?s)<!--.*?-->`)
+	maskedComment = lazyregexp.New(`<!-- \*\*\*(#[\w-]+)? -->`)
+	maskTag       = lazyregexp.New(`\*\*\*#[\w-]+`)
 )
 
 // maskOf returns what stands for a secret at one kind of place of this cluster. Without luci's key, it is of no use
@@ -56,7 +56,7 @@ func (r masker) maskValues(doc *xmldoc.Document, tagged bool) map[string]string 
 func (r masker) maskedText(doc *xmldoc.Document) string {
 	doc, tagged := doc.Clone(), r.may(access.Configure)
 	r.maskValues(doc, tagged)
-	return comment.ReplaceAllStringFunc(string(clusterops.XMLOf(doc)), func(text string) string {
+	return comment().ReplaceAllStringFunc(string(clusterops.XMLOf(doc)), func(text string) string {
 		if !tagged {
 			return "<!-- " + masked + " -->"
 		}
@@ -97,7 +97,7 @@ func (u unknownMask) Error() string {
 func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
 	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
 	for _, source := range sources {
-		for _, c := range comment.FindAllString(string(clusterops.XMLOf(source)), -1) {
+		for _, c := range comment().FindAllString(string(clusterops.XMLOf(source)), -1) {
 			comments[r.maskOfComment(c)] = c
 		}
 		source.Root.Walk(func(e *xmldoc.Element) {
@@ -110,7 +110,7 @@ func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Do
 		}
 	}
 	var lost error
-	text = maskedComment.ReplaceAllStringFunc(text, func(mask string) string {
+	text = maskedComment().ReplaceAllStringFunc(text, func(mask string) string {
 		if comments[mask] == "" {
 			lost = unknownMask("a comment")
 		}
@@ -130,7 +130,7 @@ func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Do
 				continue
 			}
 			// Without a tag, the asterisks may be a value that the file has always had.
-			if maskTag.MatchString(a.Value) || !plain[a.Value] {
+			if maskTag().MatchString(a.Value) || !plain[a.Value] {
 				lost = unknownMask(fmt.Sprintf("%.40s of <%.40s> in line %d", a.Name, e.Name, e.Pos().Line))
 			}
 		}

@@ -2,8 +2,9 @@ package fenceexec
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
+
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 )
 
 // maxReason bounds a reason or a remark, in bytes. Ours: the error of an HTTP library fits.
@@ -12,9 +13,9 @@ const maxReason = 400
 var (
 	// logLine matches the two forms in which the library of fence-agents logs: "DATE TIME LEVEL: TEXT", and
 	// "LEVEL:root:TEXT" before it has read its options.
-	logLine = regexp.MustCompile(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} ([A-Z]+): |([A-Z]+):root:)`)
+	logLine = lazyregexp.New(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} ([A-Z]+): |([A-Z]+):root:)`)
 	// usageHint matches the line with which that library, and many a script, end each complaint about an option.
-	usageHint = regexp.MustCompile(`(?i)^(please use|try) .*(-h|--help)\b`)
+	usageHint = lazyregexp.New(`(?i)^(please use|try) .*(-h|--help)\b`)
 )
 
 // explanation is what an agent's output means for people. This is the only place that decides it, so that all
@@ -43,7 +44,7 @@ const traceback = "Traceback (most recent call last):"
 // add takes the next line that is not empty.
 func (s *explanation) add(line string) {
 	level := ""
-	if m := logLine.FindStringSubmatch(line); m != nil {
+	if m := logLine().FindStringSubmatch(line); m != nil {
 		level, line = cmp.Or(m[1], m[2]), line[len(m[0]):]
 	}
 	line = shorten(line)
@@ -51,7 +52,7 @@ func (s *explanation) add(line string) {
 	switch {
 	case line == "":
 		return
-	case usageHint.MatchString(line):
+	case usageHint().MatchString(line):
 		w = hint
 	case level == "ERROR", level == "CRITICAL":
 		w = errorLevel

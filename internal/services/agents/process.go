@@ -2,12 +2,12 @@ package agents
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -116,7 +116,7 @@ func (c *Call) IsVital(pid int) bool {
 }
 
 // SystemService matches the control group of a unit. What rgmanager starts is in groups below its own.
-var SystemService = regexp.MustCompile(`(?m):/system\.slice/([^/]+\.slice/)*[^/]+\.service$`)
+var SystemService = lazyregexp.New(`(?m):/system\.slice/([^/]+\.slice/)*[^/]+\.service$`)
 
 // RunsAsRegularUser reports whether a process belongs to a regular user and not to a system account (login.defs(5),
 // UID_MIN and UID_MAX).

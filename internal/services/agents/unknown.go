@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -39,18 +40,18 @@ const (
 var (
 	// shortageText is of shells, the dynamic linker and run times that get no process,
 	// thread, pipe or descriptor: dash, bash, BusyBox, ksh, Perl, Python and Go.
-	shortageText = regexp.MustCompile(`(?i)can('t|not) fork|\bfork: (retry|resource|cannot)|pipe call failed|` +
+	shortageText = lazyregexp.New(`(?i)can('t|not) fork|\bfork: (retry|resource|cannot)|pipe call failed|` +
 		`can('t|not) (make|create) pipe|(create new OS|start new) thread|` +
 		`(cannot open|duplicate fd|pgrp pipe|shared librar).*(too many open files|cannot allocate ` +
 		`memory|error 2[34]\b)`)
 
-	noLock    = regexp.MustCompile(`(?i)lvmlockd|failed lock|lock failed|can't get lock|lvmetad`)
-	noRPCBind = regexp.MustCompile(`(?i)rpcbind|port ?mapper|rpc: (timed out|unable)`)
-	noSystemd = regexp.MustCompile(`(?i)connect to (the )?(system )?bus|timed out$|disconnected|` +
+	noLock    = lazyregexp.New(`(?i)lvmlockd|failed lock|lock failed|can't get lock|lvmetad`)
+	noRPCBind = lazyregexp.New(`(?i)rpcbind|port ?mapper|rpc: (timed out|unable)`)
+	noSystemd = lazyregexp.New(`(?i)connect to (the )?(system )?bus|timed out$|disconnected|` +
 		`connection (reset|terminated|refused)|endpoint is not connected`)
 
 	// noAnswerPatterns has the pattern, by program, for a daemon that does not answer that program.
-	noAnswerPatterns = map[string]*regexp.Regexp{
+	noAnswerPatterns = map[string]func() *regexp.Regexp{
 		systemd.Program: noSystemd,
 		"vgs":           noLock, "lvs": noLock, "vgchange": noLock, "lvchange": noLock,
 		"rpc.statd": noRPCBind, "rpc.nfsd": noRPCBind, "rpc.mountd": noRPCBind, "exportfs": noRPCBind,
@@ -60,11 +61,11 @@ var (
 // externalCause finds in the output of a program why it could not do its work, if that
 // has nothing to do with the resource.
 func externalCause(program, text string) string {
-	if s := shortageText.FindString(text); s != "" {
+	if s := shortageText().FindString(text); s != "" {
 		return s
 	}
 	if r := noAnswerPatterns[path.Base(program)]; r != nil {
-		return r.FindString(text)
+		return r().FindString(text)
 	}
 	return ""
 }
@@ -72,7 +73,7 @@ func externalCause(program, text string) string {
 // IsShortage reports whether a line of a program's output says that the program
 // could not work for lack of processes, threads, descriptors or memory.
 func IsShortage(line string) bool {
-	return shortageText.MatchString(line)
+	return shortageText().MatchString(line)
 }
 
 // oomKillLife is how long a kill for lack of memory can explain the end of a program, from when it was first noticed.

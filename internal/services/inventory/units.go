@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/internal/services/inventorydiff"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -69,7 +69,7 @@ func (s *survey) addUnitsOfOthers(ctx context.Context) {
 }
 
 // configPath finds the paths below /etc in an argument or an assignment.
-var configPath = regexp.MustCompile(`(?:^|[\s=:,"']|^-\w)(/etc/[\w./@+-]+)`)
+var configPath = lazyregexp.New(`(?:^|[\s=:,"']|^-\w)(/etc/[\w./@+-]+)`)
 
 // addUnit notes the files, accounts and packages that a unit names.
 func (s *survey) addUnit(ctx context.Context, u *platform.Unit) {
@@ -92,7 +92,7 @@ func (s *survey) addUnit(ctx context.Context, u *platform.Unit) {
 		s.addConfig(path.Join("/etc", file))
 	}
 	for _, word := range u.Setup.Words {
-		for _, match := range configPath.FindAllStringSubmatch(word, -1) {
+		for _, match := range configPath().FindAllStringSubmatch(word, -1) {
 			s.addConfig(path.Clean(match[1]))
 		}
 	}

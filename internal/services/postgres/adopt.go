@@ -100,7 +100,7 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 // started by hand may be in that of sshd or cron. A unit without a main process, as for an init script, counts if the
 // server is all that runs in it.
 func unitOf(ctx context.Context, c *agents.Call, main int) string {
-	group := agents.SystemService.FindString(c.ReadText(agents.ProcFile(main, "cgroup")))
+	group := agents.SystemService().FindString(c.ReadText(agents.ProcFile(main, "cgroup")))
 	unit := path.Base(group)
 	notItsOwn := strings.HasPrefix(unit, "haobox") || unit == "rc-local.service"
 	if group == "" || notItsOwn {
@@ -114,7 +114,7 @@ func unitOf(ctx context.Context, c *agents.Call, main int) string {
 		return ""
 	}
 	for _, p := range agents.Processes(c) {
-		inUnit := agents.SystemService.FindString(c.ReadText(agents.ProcFile(p.PID, "cgroup"))) == group
+		inUnit := agents.SystemService().FindString(c.ReadText(agents.ProcFile(p.PID, "cgroup"))) == group
 		if !inUnit || p.PID == main {
 			continue
 		}

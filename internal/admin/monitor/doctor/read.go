@@ -2,9 +2,10 @@ package doctor
 
 import (
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 )
 
 // readSockets adds the ports of /proc/net/udp or udp6 (proc_net(5)) to ports, by the
@@ -39,13 +40,13 @@ func readModules(text string) map[string]bool {
 const busID = `[0-9a-f]\.[0-3]\.[0-9a-f]{4}`
 
 // deviceInPath matches a device in a path of sysfs.
-var deviceInPath = regexp.MustCompile(`/(` + busID + `)\b`)
+var deviceInPath = lazyregexp.New(`/(` + busID + `)\b`)
 
 // busOf finds a disk's device of the channel subsystem in its path in sysfs, and
 // what chzdev calls its type. Of a SCSI disk it is the adapter. It returns nothing
 // for a virtio disk of a KVM guest, which the kernel brings online by itself.
 func busOf(sysfs string) (bus, typ string) {
-	all := deviceInPath.FindAllStringSubmatch(sysfs, -1)
+	all := deviceInPath().FindAllStringSubmatch(sysfs, -1)
 	if len(all) == 0 || strings.Contains(sysfs, "/virtio") {
 		return "", ""
 	}
@@ -57,10 +58,10 @@ func busOf(sysfs string) (bus, typ string) {
 }
 
 // deviceRange matches a device, or a range of them.
-var deviceRange = regexp.MustCompile(`(` + busID + `)(?:-(` + busID + `))?`)
+var deviceRange = lazyregexp.New(`(` + busID + `)(?:-(` + busID + `))?`)
 
 // dasdParameter matches the kernel's parameter dasd.
-var dasdParameter = regexp.MustCompile(`\bdasd=([0-9a-f,-]+)`)
+var dasdParameter = lazyregexp.New(`\bdasd=([0-9a-f,-]+)`)
 
 // onlineAtBoot reports whether a text brings a device online: udev's rules as chzdev writes
 // them, dasd.conf, zfcp.conf, or the kernel's parameters rd.dasd and dasd with
@@ -73,13 +74,13 @@ func onlineAtBoot(bus, text string) bool {
 		if strings.HasPrefix(strings.TrimSpace(line), "#") {
 			continue
 		}
-		for _, m := range deviceRange.FindAllStringSubmatch(line, -1) {
+		for _, m := range deviceRange().FindAllStringSubmatch(line, -1) {
 			inRange := m[2] != "" && m[1] <= bus && bus <= m[2]
 			if m[1] == bus || inRange {
 				return true
 			}
 		}
-		for _, m := range dasdParameter.FindAllStringSubmatch(line, -1) { // without 0.0.
+		for _, m := range dasdParameter().FindAllStringSubmatch(line, -1) { // without 0.0.
 			for _, part := range strings.Split(m[1], ",") {
 				first, last, isRange := strings.Cut(part, "-")
 				if !isRange {

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -23,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -69,7 +69,7 @@ var Adding = longop.Kind[addition]{
 func newLabel(cluster string) string { return fmt.Sprintf("%.32s-%.12s", cluster, rand.Text()) }
 
 // uniqueLabel matches the results of newLabel.
-var uniqueLabel = regexp.MustCompile(`-[A-Z2-7]{12}$`)
+var uniqueLabel = lazyregexp.New(`-[A-Z2-7]{12}$`)
 
 // Add adds a quorum disk. If the cluster has that disk already, it adds what is missing, and does not format it.
 func (h Handlers) Add(ctx context.Context, in Settings) (api.Change, error) {
@@ -170,7 +170,7 @@ func (h Handlers) hasMade(ctx context.Context, label string) bool {
 		return label != ""
 	}
 	history, _ := h.Node.History(ctx) // Without it, the disk counts as another cluster's.
-	return uniqueLabel.MatchString(label) && slices.ContainsFunc(history, func(r api.Revision) bool {
+	return uniqueLabel().MatchString(label) && slices.ContainsFunc(history, func(r api.Revision) bool {
 		doc, err := h.Node.Revision(ctx, r.Version)
 		return err == nil && doc.Root.Child("quorumd").Get("label") == label
 	})

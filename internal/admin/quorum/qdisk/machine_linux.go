@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/quorumdisk"
 	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/blockdev"
@@ -70,14 +70,14 @@ func (h Handlers) Inspect(ctx context.Context, in Inspection) (warnings []string
 	return warnings, found[0].checkLogin(ctx)
 }
 
-var diag288Line = regexp.MustCompile(`(?m)^\s*diag288[-_]wdt\b`)
+var diag288Line = lazyregexp.New(`(?m)^\s*diag288[-_]wdt\b`)
 
 // diag288IsTemporary reports whether that module is loaded, and modules-load.d(5) does not list it.
 func diag288IsTemporary(files platform.FS) bool {
 	for _, dir := range []string{"/etc/modules-load.d/", "/usr/lib/modules-load.d/"} {
 		entries, _ := files.ReadDir(dir) // What cannot be read loads nothing.
 		for _, e := range entries {
-			if text, _ := files.ReadFile(dir + e.Name()); diag288Line.Match(text) {
+			if text, _ := files.ReadFile(dir + e.Name()); diag288Line().Match(text) {
 				return false
 			}
 		}
@@ -208,8 +208,8 @@ func (d disk) checkIdle(ctx context.Context, open quorumdisk.Disk) error {
 }
 
 var (
-	iscsiSession = regexp.MustCompile(`/(session\d+)/`)
-	loginAtBoot  = regexp.MustCompile(`(?m)\.startup = (automatic|onboot)$`)
+	iscsiSession = lazyregexp.New(`/(session\d+)/`)
+	loginAtBoot  = lazyregexp.New(`(?m)\.startup = (automatic|onboot)$`)
 )
 
 // checkLogin refuses an iSCSI disk that is known to be missing after a boot.
@@ -227,7 +227,7 @@ func (d disk) checkLogin(ctx context.Context) error {
 		Path: "iscsiadm", Args: []string{"iscsiadm", "-m", "node", "-T", target}, Stdout: &out,
 		Limit: device.ProbeLimit,
 	})
-	if strings.Contains(out.String(), "node.startup = manual") && !loginAtBoot.MatchString(out.String()) {
+	if strings.Contains(out.String(), "node.startup = manual") && !loginAtBoot().MatchString(out.String()) {
 		return fmt.Errorf(`%s would be missing after a boot; run "iscsiadm -m node -T %s -o update -n node.startup `+
 			`-v automatic"`, d.path, target)
 	}
@@ -240,7 +240,7 @@ func iscsiTarget(files platform.FS, dir string) string {
 		return iscsiTarget(files, "/sys/class/block/"+paths[0].Name())
 	}
 	place, _ := filepath.EvalSymlinks(files.Path(dir))
-	session := iscsiSession.FindStringSubmatch(place)
+	session := iscsiSession().FindStringSubmatch(place)
 	if session == nil {
 		return ""
 	}

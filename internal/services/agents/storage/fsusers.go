@@ -234,5 +234,5 @@ func isSpared(c *agents.Call, u User) bool {
 	if strings.Contains(c.ProcStatus(u.PID, "NSpid"), " ") { // It is in a container.
 		return false
 	}
-	return agents.SystemService.MatchString(group) && group != c.ReadText("/proc/self/cgroup")
+	return agents.SystemService().MatchString(group) && group != c.ReadText("/proc/self/cgroup")
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 )
 
 // This file deals with a group that LVM calls partial. LVM says "missing" of three kinds of disks: one that is gone,
@@ -19,9 +19,9 @@ import (
 // Names of hidden volumes: lvm(8), "Valid names".
 var (
 	// redundantName matches those that a group can do without, if enough others are left.
-	redundantName = regexp.MustCompile(`_(rimage|rmeta|mimage|mlog|pmspare)`)
+	redundantName = lazyregexp.New(`_(rimage|rmeta|mimage|mlog|pmspare)`)
 	// legName has the name of a mirror or RAID volume, and the number of one of its legs.
-	legName = regexp.MustCompile(`^\[(.+)_(?:rimage|rmeta|mimage)_(\d+)\]$`)
+	legName = lazyregexp.New(`^\[(.+)_(?:rimage|rmeta|mimage)_(\d+)\]$`)
 )
 
 // keepsData reports whether a volume with a missing disk still has all its data, lvmraid(7).
@@ -61,12 +61,12 @@ func (g *volumeGroup) checkData(ctx context.Context, c *agents.Call) error {
 	}
 	rows, err := g.readLayout(ctx, c)
 	for _, f := range rows {
-		if f[2] != "partial" || redundantName.MatchString(f[0]) {
+		if f[2] != "partial" || redundantName().MatchString(f[0]) {
 			continue
 		}
 		name, missing := strings.Trim(f[0], "[]"), map[int]bool{}
 		for _, hidden := range rows {
-			if m := legName.FindStringSubmatch(hidden[0]); m != nil && m[1] == name {
+			if m := legName().FindStringSubmatch(hidden[0]); m != nil && m[1] == name {
 				leg, _ := strconv.Atoi(m[2]) // digits
 				missing[leg] = missing[leg] || hidden[2] == "partial"
 			}

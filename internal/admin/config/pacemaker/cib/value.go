@@ -2,12 +2,12 @@ package cib
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -113,7 +113,7 @@ func IsTrue(text string) bool { return Bool(text, false) }
 // Infinity is the greatest score, and its negative the least.
 const Infinity = 1000000
 
-var leadingNumber = regexp.MustCompile(`^\s*[-+]?\d+`)
+var leadingNumber = lazyregexp.New(`^\s*[-+]?\d+`)
 
 // Score reads a score. Only capitals spell INFINITY, what follows a number is ignored, and any other text is 0.
 func Score(text string) int {
@@ -123,7 +123,7 @@ func Score(text string) int {
 	case "-INFINITY":
 		return -Infinity
 	}
-	n, _ := strconv.ParseInt(strings.TrimSpace(leadingNumber.FindString(text)), 10, 64) // at its limit if too long
+	n, _ := strconv.ParseInt(strings.TrimSpace(leadingNumber().FindString(text)), 10, 64) // at its limit if too long
 	return int(min(max(n, -Infinity), Infinity))
 }
 
@@ -139,15 +139,15 @@ func Add(a, b int) int {
 }
 
 var (
-	plainDuration = regexp.MustCompile(`^\s*\+?(\d{1,9})(?:\.\d*)?\s*([a-z]*)`)
-	isoDuration   = regexp.MustCompile(
+	plainDuration = lazyregexp.New(`^\s*\+?(\d{1,9})(?:\.\d*)?\s*([a-z]*)`)
+	isoDuration   = lazyregexp.New(
 		`^P(?:(\d{1,4})W)?(?:(\d{1,4})D)?T?(?:(\d{1,6})H)?(?:(\d{1,6})M)?(?:(\d{1,9})S)?$`)
 )
 
 // Timeout reads the duration of a timeout. The fraction is cut off before the unit applies, and only the beginning of
 // the unit counts: "1.5m" and "1month" are one minute. There are no days. ok is false for what Pacemaker cannot read.
 func Timeout(text string) (d time.Duration, ok bool) {
-	m := plainDuration.FindStringSubmatch(strings.ToLower(text))
+	m := plainDuration().FindStringSubmatch(strings.ToLower(text))
 	if m == nil {
 		return 0, false
 	}
@@ -166,7 +166,7 @@ func Timeout(text string) (d time.Duration, ok bool) {
 
 // Interval is Timeout, but also reads the durations of ISO 8601, such as "PT1M".
 func Interval(text string) (d time.Duration, ok bool) {
-	m := isoDuration.FindStringSubmatch(text)
+	m := isoDuration().FindStringSubmatch(text)
 	if m == nil {
 		return Timeout(text)
 	}

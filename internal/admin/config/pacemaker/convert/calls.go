@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 )
 
 // This file names the calls of Pacemaker's commands that haobox-crm(8) does not serve.
@@ -28,14 +29,14 @@ var outsideCalls = [][2]string{
 
 // The patterns for a line of a script. The groups name the call.
 var (
-	otherCommand = regexp.MustCompile(
+	otherCommand = lazyregexp.New(
 		`\b(crm_(?:standby|failcount|ticket|simulate|shadow|verify|diff|rule)|crmadmin|stonith_admin)\b`)
-	otherOption = []*regexp.Regexp{
-		regexp.MustCompile(`(?i:\b(crm_resource))\b[^|;]*?\s(-[BCFLMPRUdlpqsw]|--(?:ban|move|clear|un-move|cleanup|` +
+	otherOption = []func() *regexp.Regexp{
+		lazyregexp.New(`(?i:\b(crm_resource))\b[^|;]*?\s(-[BCFLMPRUdlpqsw]|--(?:ban|move|clear|un-move|cleanup|` +
 			`refresh|restart|fail|wait|force-\w+|list[\w-]*|query-xml[\w-]*|(?:set|delete)-parameter))\b`),
-		regexp.MustCompile(`(?i:\b(cibadmin))\b[^|;]*?\s(-[ACDEMPRU]|` +
+		lazyregexp.New(`(?i:\b(cibadmin))\b[^|;]*?\s(-[ACDEMPRU]|` +
 			`--(?:create|modify|replace|delete|patch|xpath))\b`),
-		regexp.MustCompile(
+		lazyregexp.New(
 			`(?i:\b(crm_attribute))\b[^|;]*?\s(-z|--utilization|(?:-n|--name)[ =]"?standby)(?:["\s]|$)`),
 	}
 )
@@ -48,11 +49,11 @@ func unservedCalls(script string) (all []string) {
 		if strings.HasPrefix(strings.TrimSpace(line), "#") || !mayCall {
 			continue
 		}
-		if name := otherCommand.FindString(line); name != "" {
+		if name := otherCommand().FindString(line); name != "" {
 			all = addOnce(all, name)
 		}
 		for _, pattern := range otherOption {
-			if match := pattern.FindStringSubmatch(line); match != nil {
+			if match := pattern().FindStringSubmatch(line); match != nil {
 				all = addOnce(all, strings.ToLower(match[1])+" "+match[2])
 			}
 		}

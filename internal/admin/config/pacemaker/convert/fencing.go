@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -193,15 +194,15 @@ func (m *importer) delay(n *cib.Node, levels [][]*cib.Resource) (sum time.Durati
 
 // In a list of perNode, a backslash makes the next character an ordinary one.
 var (
-	listEntry = regexp.MustCompile(`(?:\\.|[^;\s])+`)
-	escaped   = regexp.MustCompile(`\\(.)`)
+	listEntry = lazyregexp.New(`(?:\\.|[^;\s])+`)
+	escaped   = lazyregexp.New(`\\(.)`)
 )
 
 // perNode looks for a node in a list such as "n1:1;n2:2,3".
 func perNode(list string, n *cib.Node) (value string, found bool) {
-	for _, entry := range listEntry.FindAllString(list, -1) {
+	for _, entry := range listEntry().FindAllString(list, -1) {
 		if i := strings.IndexAny(entry, ":="); i >= 0 && strings.EqualFold(entry[:i], n.Name) {
-			return escaped.ReplaceAllString(entry[i+1:], "$1"), true
+			return escaped().ReplaceAllString(entry[i+1:], "$1"), true
 		}
 	}
 	return "", false
