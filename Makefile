@@ -21,7 +21,8 @@ demo test test-integration: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcf
 # The compiler needs a tenth less time if it collects its garbage less often. Its output is the same.
 FAST_GC := GOGC=400
 
-BUILD = $(FAST_GC) go build -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
+# The tag leaves out a Markdown parser that nothing calls, but that each start would initialize. internal/sourcelint has it too.
+BUILD = $(FAST_GC) go build -tags urfave_cli_no_docs -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
 # $(call SIGN,FILES) signs if there is a KEY. Without files, it only checks the key.
 SIGN = $(if $(KEY),tools/sign '$(KEY)' $(1) >/dev/null)
 GATE := bin/tools/testgate

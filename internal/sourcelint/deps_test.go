@@ -177,12 +177,12 @@ type listed struct {
 	Error      *struct{ Err string }
 }
 
-// list runs "go list -deps" for a target.
+// list runs "go list -deps" for a target, with the tag of the binary that ships.
 func list(t *testing.T, goos, goarch, pattern string) map[string]*listed {
 	t.Helper()
 	testskip.IfForeign(t, "needs the go command, and says the same of this code on any machine")
 	const fields = "ImportPath,Standard,Imports,CgoFiles,Dir,GoFiles,Module,Error"
-	cmd := exec.Command("go", "list", "-deps", "-json="+fields, pattern)
+	cmd := exec.Command("go", "list", "-tags=urfave_cli_no_docs", "-deps", "-json="+fields, pattern)
 	cmd.Dir = top
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
 	var stderr bytes.Buffer
