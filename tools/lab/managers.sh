@@ -29,7 +29,7 @@ pack_commit() {
 	kept=$(dirname "$("$LAB" base)")/packages-of-$1
 	if [ ! -d "$kept" ]; then
 		git clone -q "$SOURCE" "$clone" && git -C "$clone" checkout -q "$1" && make -s -C "$clone" build &&
-			HAOBOX_PACK_LEVEL=0 "$clone/tools/pack" "$("$clone/tools/version")" "$kept.$$" "$(uname -m)=$source/bin/haobox" &&
+			HAOBOX_PACK_LEVEL=0 "$clone/tools/pack" "$("$clone/tools/version")" "$kept.$$" "$(uname -m)=$clone/bin/haobox" &&
 			mv -T "$kept.$$" "$kept" || wrong "$1 cannot be packed"
 	fi
 	ln -s "$kept" "$2"
