@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -147,6 +149,94 @@ func TestFindUser_WithoutGetent(t *testing.T) {
 	m.want("db", nss.Fresh, "absent", 1)
 	m.Runner.Programs["getent"] = platformtest.Program{Err: fs.ErrPermission}
 	m.want("db", nss.Fresh, "unknown", 1)
+}
+
+// busyFS has no descriptor left for one file.
+type busyFS struct {
+	platform.FS
+	name string
+}
+
+func (f busyFS) ReadFile(name string) ([]byte, error) {
+	if name == f.name {
+		return nil, syscall.EMFILE
+	}
+	return f.FS.ReadFile(name)
+}
+
+func TestFindUser_AShortageIsNoAbsence(t *testing.T) {
+	t.Parallel()
+	for key, file := range map[string]string{"shop": "/etc/passwd", "db": nss.Dir + "/passwd:db"} {
+		m := newMachine(t, "files sss")
+		m.want("db", nss.Fresh, db, 1)
+		m.result, m.FS = denies, busyFS{m.FS, file}
+		m.want(key, nss.AsStarted, "unknown", 0)
+	}
+}
+
+func TestFindUser_ACanceledQuestionIsForgotten(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "files sss")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	m.result = hangs
+	if _, err := nss.FindUser(ctx, m.Env.Env, "db", nss.Recent); !platform.Unknown(err) {
+		t.Errorf("got %v, want an unknown result", err)
+	}
+	m.result = platform.Result{}
+	m.want("db", nss.Recent, db, 1)
+}
+
+func TestFindUser_EachOutageHasItsOwnHour(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "files sss")
+	for range 2 {
+		m.result = platform.Result{}
+		m.want("db", nss.Fresh, db, 1)
+		m.result = denies
+		m.want("db", nss.Fresh, "unknown", 1)
+		m.Clock.Advance(2 * time.Hour)
+	}
+}
+
+func TestFindUser_TheClockIsSetBack(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t, "files sss")
+	m.Clock.Advance(time.Hour)
+	m.result = denies
+	m.want("db", nss.Recent, "absent", 1)
+	m.result, m.Env.Env.Clock = platform.Result{}, platformtest.NewClock()
+	m.want("db", nss.Recent, db, 1)
+}
+
+func TestFindUser_ANameIsNeitherAPathNorAnOption(t *testing.T) {
+	t.Parallel()
+	const name = "-s/../../x"
+	m := newMachine(t, "files sss")
+	m.want(name, nss.Recent, db, 1)
+	if got := m.Runner.Started()[0]; !slices.Equal(got[1:], []string{"passwd", "--", name}) {
+		t.Errorf("it has started %q", got)
+	}
+	if files, err := m.FS.ReadDir(nss.Dir); err != nil || len(files) != 1 {
+		t.Errorf("%s has %v (%v), want the answer", nss.Dir, files, err)
+	}
+}
+
+func TestAskGroupNames_NoAnswerIsUnknown(t *testing.T) {
+	t.Parallel()
+	for _, result := range []platform.Result{{ExitCode: 1}, hangs, {ExitCode: -1, Signal: 9}} {
+		m := newMachine(t, "files sss")
+		m.Runner.Programs["id"] = platformtest.Program{
+			Do: func(_ context.Context, c platform.Cmd) (_ platform.Result, err error) {
+				if result.ExitCode < 0 { // It is ended in the middle of "administrators-of-the-canteen".
+					_, err = io.WriteString(c.Stdout, "administrators")
+				}
+				return result, err
+			}}
+		if got, err := nss.AskGroupNames(t.Context(), m.Runner, "db", nss.Limit); !platform.Unknown(err) {
+			t.Errorf("%+v gives %q, %v", result, got, err)
+		}
+	}
 }
 
 func TestRights(t *testing.T) {
