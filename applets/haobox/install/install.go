@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/node/install"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -99,7 +100,7 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 			return nil, nil, exit.Errorf(cmdline.ExitUsage,
 				"%s: unknown applet '%s'; 'haobox --list' lists them", c.Command.HelpName, name)
 		}
-		entries = append(entries, all[i])
+		entries = append(entries, withLinksFor(name, all[i]))
 	}
 	if entries == nil {
 		entries = all
@@ -109,4 +110,12 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 		links = append(links, e.Links...)
 	}
 	return p, links, nil
+}
+
+// withLinksFor leaves the distribution's name alone if a fence agent is asked for by its own name (docs/adr/0207).
+func withLinksFor(name string, e applet.Entry) applet.Entry {
+	if name == config.OwnAgentName(e.Name) {
+		e.Links = slices.DeleteFunc(slices.Clone(e.Links), func(link string) bool { return path.Base(link) != name })
+	}
+	return e
 }
