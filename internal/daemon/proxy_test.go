@@ -82,4 +82,8 @@ func TestSendAlert_Proxy(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
+	to := config.Alert{Name: "a", URL: webhook.URL, Proxy: wrong, Direct: true, CA: ca, Timeout: time.Minute}
+	if err := SendAlert(t.Context(), platformtest.NewEnv(t).Env, to, alert.Notification{}); err != nil {
+		t.Errorf("a direct alert: %v", err)
+	}
 }

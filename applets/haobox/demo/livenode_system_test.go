@@ -7,12 +7,16 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/services/agents/agentstest"
+	"github.com/haobox/haobox/platform/transport"
 )
 
 // liveFolders are where a node has its state. The test has them to itself.
@@ -97,6 +101,7 @@ func TestDemo_OnALiveNode(t *testing.T) {
 		if c.until != "" {
 			s.until(ctx, t, c.until)
 			leavesLuciItsPort(t)
+			daemonsAreLimited(t)
 			cancel()
 		}
 		if err := s.cmd.Wait(); err != nil && c.until == "" {
@@ -117,4 +122,35 @@ func leavesLuciItsPort(t *testing.T) {
 		t.Fatalf("the node's own luci could not start: %v", err)
 	}
 	l.Close()
+}
+
+var (
+	boundingSet = regexp.MustCompile(`CapBnd:\t(\w+)`)
+	// confinedUser matches the status of a process that is not root's, and cannot become so.
+	confinedUser = regexp.MustCompile(`(?s)\nUid:\t[1-9].*\nNoNewPrivs:\t1`)
+)
+
+// daemonsAreLimited looks at the limits that the demo's fenced has got. A demo that goes well never meets them.
+func daemonsAreLimited(t *testing.T) {
+	t.Helper()
+	processes, _ := filepath.Glob("/proc/[0-9]*")
+	found := false
+	for _, dir := range processes {
+		read := func(name string) string { text, _ := os.ReadFile(dir + "/" + name); return string(text) }
+		status, environ, args := read("status"), read("environ"), strings.Split(read("cmdline"), "\x00")
+		if filepath.Base(args[0]) != "fenced" || !strings.Contains(environ, "HAOBOX_STORY=") {
+			continue
+		}
+		found = true
+		if !strings.Contains(environ, transport.ReachVariable+"=") {
+			t.Error("safety rule: a demo's fenced can reach the hypervisor")
+		}
+		capabilities, _ := strconv.ParseUint(boundingSet.FindStringSubmatch(status)[1], 16, 64)
+		if capabilities&(1<<unix.CAP_MKNOD) != 0 && !confinedUser.MatchString(status) {
+			t.Errorf("safety rule: a demo's fenced has all rights:\n%s", status)
+		}
+	}
+	if !found {
+		t.Error("the demo has no fenced")
+	}
 }
