@@ -1,4 +1,4 @@
-// Package man_test keeps the manual pages equal to what the binary says about itself (docs/adr/0182).
+// Package man_test keeps the manual pages equal to what the binary says about itself.
 // "make man" rewrites their generated parts, and README.md.
 package man_test
 

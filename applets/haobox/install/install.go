@@ -112,7 +112,7 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 	return p, links, nil
 }
 
-// withLinksFor leaves the distribution's name alone if a fence agent is asked for by its own name (docs/adr/0207).
+// withLinksFor leaves the distribution's name alone if a fence agent is asked for by its own name.
 func withLinksFor(name string, e applet.Entry) applet.Entry {
 	if name == config.OwnAgentName(e.Name) {
 		e.Links = slices.DeleteFunc(slices.Clone(e.Links), func(link string) bool { return path.Base(link) != name })

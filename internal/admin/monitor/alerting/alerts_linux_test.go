@@ -1,10 +1,10 @@
-package monitoring
+package alerting
 
 import (
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/operate"
-	"github.com/haobox/haobox/internal/cluster/rollout"
+	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -18,7 +18,7 @@ func TestDefaultProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := Handlers{Node: operate.Local{Node: &rollout.Node{Env: platformtest.NewEnv(t).Env}}}
+	h := Handlers{Node: clusterops.Local{Node: &configapply.Node{Env: platformtest.NewEnv(t).Env}}}
 	for _, c := range []struct{ name, url, ofShell, want string }{
 		{"new", "https://hook.example/", "", "http://worker:3128"},
 		{"new", "https://hook.example/", "http://shell:3128", "http://shell:3128"},
