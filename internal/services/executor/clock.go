@@ -7,12 +7,15 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// A core has three kinds of time, so that setting the clock of a node changes no decision. outbox.now is the node's
-// clock, of which only differences decide something. The state and the settings have the cluster time. Clients and
-// people get the node's time of day.
+// A core has three kinds of time, so that setting the clock of a node changes no decision:
+//
+//   - The node's clock is outbox.now. Only differences between its readings decide anything.
+//   - The cluster time is used in the replicated state and in the settings. Each message carries it as a stamp, and
+//     the members follow those stamps to stay together.
+//   - The node's time of day is what clients and people are shown.
 
-// hasClusterTime reports whether the stamps of the members have the cluster time. In version 8, each has its time of
-// day.
+// hasClusterTime reports whether the members use the cluster time. In version 8 of the protocol, each member stamps
+// its messages with its own time of day instead.
 func (lk *link) hasClusterTime() bool { return lk.st.Version >= 9 }
 
 // setTime begins a step.

@@ -7,6 +7,10 @@ import (
 	"github.com/haobox/haobox/internal/services/inventorydiff"
 )
 
+// This file gives access to the inventories in the replicated state. An inventory describes what the application of a
+// service consists of on one node: its units, accounts, packages and configuration files. The status shows where the
+// nodes differ.
+
 // inventories returns what the working members have reported about their applications.
 func (rr *reporter) inventories() inventorydiff.Reports {
 	all := inventorydiff.Reports{}

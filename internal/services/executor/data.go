@@ -10,9 +10,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file is replicator's work for a synchronous instance that is not promoted. The instance follows the primary.
-// While there is none, it reports its position, and state/data.go compares the positions of all instances. All limits
-// are our choice.
+// This file is the standby's part in a replicated database. It repeats the agent's action "follow", which makes the
+// local instance replicate from the primary. While there is no primary, the same action reads the instance's position,
+// which says where its data end. state/data.go compares the positions to choose the next primary.
+//
+// The "pair" is the saved record that names the primary and its synchronous standby. A "rebuild" replaces the data of
+// an instance with a copy of the primary's, when an administrator asks for that. In this file, r is the record of the
+// service that promotes the database, and own that of the local instance. All limits are our choice.
 
 const (
 	// followEvery is how often a standby that the primary does not list tries again. Without a primary, it is how
@@ -96,8 +100,12 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 	}
 }
 
-// mayFollow reports whether the cluster looks after the replication to a standby. A switchover that maintenance mode
-// lets finish includes the first follow of the new primary. mayFollow clears owesFollow when that is over.
+// mayFollow reports whether the cluster may make a standby follow the primary. It may not during a refresh, or while
+// the instance is frozen or in maintenance mode.
+//
+// There is one exception. A switchover that is under way when maintenance mode begins may finish (r.Finishing), and
+// each standby then still has to follow the new primary once. owesFollow records that, and mayFollow clears it when
+// the follow is done or no longer possible.
 func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
 	followed := l.following == rp.st.NodeName(r.Owner) && !l.followedAt.IsZero()
 	firstFollowDue := !followed && r.State == api.ServiceStarted
@@ -119,10 +127,11 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 	node := l.Name()[len(l.clone)+1:]
 	primary, _ := rp.services.otherPrimary(l.clone)
 	if primary == "" && r.Owner != 0 {
-		return // nobody knows yet who it will be
+		return // A node has been given the role, but is not known to be a working primary.
 	}
 	if rp.sequences.has(l) {
-		// It may be waiting for a node that is gone, or for a rebuild that the person has taken back.
+		// A follow is under way. Cancel it if it is waiting for a primary that is gone, or is carrying out a rebuild
+		// that the administrator no longer wants.
 		rebuildCanceled := l.rebuilding && !rp.st.Pairs.RebuildWanted(l.clone, node)
 		if primary != l.following || rebuildCanceled {
 			rp.sequences.cancelRoutine(l)
@@ -130,7 +139,8 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 		return
 	}
 	pair := rp.disk.pair(l.clone)
-	rebuild := rp.rebuildWanted(l)
+	rp.endFinishedRebuild(l)
+	rebuild := rp.st.Pairs.RebuildWanted(l.clone, rp.st.NodeName(rp.self.Node)) && !l.rebuilt
 	if primary == "" || pair.SyncStandby == node { // A rebuild needs a source, and commits must not wait for it.
 		rebuild = false
 	}
@@ -176,9 +186,9 @@ func (rp *replicator) followDue(l *localService, r *state.Record, primary string
 	return rp.reached(l.followedAt.Add(followEvery))
 }
 
-// rebuildWanted reports whether a person waits for new data in an instance. It ends a request that has been carried
-// out.
-func (rp *replicator) rebuildWanted(l *localService) bool {
+// endFinishedRebuild deletes an administrator's request for a rebuild once that has been carried out. l.rebuilt stays
+// set until the state shows the deletion, so that the data are not rebuilt twice.
+func (rp *replicator) endFinishedRebuild(l *localService) {
 	node := rp.st.NodeName(rp.self.Node)
 	wanted := rp.st.Pairs.RebuildWanted(l.clone, node)
 	l.rebuilt = l.rebuilt && wanted
@@ -187,5 +197,4 @@ func (rp *replicator) rebuildWanted(l *localService) bool {
 			Node: node, Name: resource.RebuildAttribute(l.clone), Lifetime: api.UntilReboot,
 		}}})
 	}
-	return wanted && !l.rebuilt
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file returns the history of decisions about services. The replicated state dates a decision only to the second.
+// To show milliseconds, each process also notes when it received the decision.
+
 // receiptTimes holds the times at which this process received decisions, by its own clock.
 type receiptTimes struct {
 	first uint64  // the serial number of at[0]
@@ -18,12 +21,13 @@ func (h *receiptTimes) upTo(serial uint64, now time.Time) {
 	for h.first+uint64(len(h.at)) <= serial {
 		h.at = append(h.at, now.UnixMilli())
 	}
-	if n := len(h.at) - state.MaxHistory; n >= state.MaxHistory { // seldom, it moves all of them
+	if n := len(h.at) - state.MaxHistory; n >= state.MaxHistory { // Trimming copies the list, so it is done rarely.
 		h.at, h.first = append(h.at[:0], h.at[n:]...), h.first+uint64(n)
 	}
 }
 
-// of returns the value for Decision.ReceivedAt. offset is link.clockOffset.
+// of returns the value for Decision.ReceivedAt. It is 0 if this process has no time for the decision, or if that time
+// is more than a second away from the second in which the decision was made. offset is link.clockOffset.
 func (h *receiptTimes) of(d state.Decision, offset int64) int64 {
 	if d.Serial < h.first || d.Serial-h.first >= uint64(len(h.at)) {
 		return 0

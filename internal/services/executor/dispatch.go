@@ -76,8 +76,9 @@ func (m replicaAdapter) Restore(b []byte, replaced bool) {
 	c.replaceState(st.WithVersion(c.group.agreed.Version), replaced)
 }
 
-// Refused forgets what this node knows of the others, because they go on without it. When they have gone, it must not
-// take one of them for off or idle.
+// Refused is called when the other members go on without this one. It forgets the state, and fenced's reports about
+// those members. Otherwise this node could take one of them for off or idle after they have left, although it may be
+// running services.
 func (m replicaAdapter) Refused() []byte {
 	c := m.c
 	c.replaceState(state.New(c.opt.Newest), true)

@@ -119,7 +119,7 @@ func (lk *link) broadcast(m state.Message) {
 	lk.do(Send{Payload: lk.rep.Command(m.Encode(lk.stamp()))})
 }
 
-// subject returns the key in Core.inFlight of a message that is sent one at a time, and "" for all others.
+// subject returns the key in link.inFlight of a message that is sent one at a time, and "" for all others.
 func subject(m state.Message) string {
 	switch m := m.(type) {
 	case state.ViewMsg:

@@ -10,6 +10,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file has a node fenced on purpose, when a service with hardrecovery cannot be stopped, or when the recovery
+// policy of a failed service is "fence". Once the node is off, another one can start the service safely.
+//
+// The node offers that in its report of the failure, but only if the cluster would survive its loss. The replicated
+// state decides, and the node then takes itself down.
+
 // wantsFencing reports whether this node offers to be fenced for a service that it cannot
 // stop.
 func (wk *worker) wantsFencing(l *localService) bool {

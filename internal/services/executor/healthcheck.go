@@ -12,6 +12,14 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// A health check is a request to the application of a service, as a client would make it. The daemon repeats it, and
+// this file tells the daemon what to watch and sends the results to the group.
+//
+// The owner of a service runs the check itself. Some other nodes, the peers, try whether they can reach its ports. A
+// series is the attempts between two starts or changes of the service, and has a number. The grace period is how long
+// a service may take after its start to pass the check. An outage is a transient fault of a resource, such as a lost
+// link, during which the service keeps running.
+
 // These bound the grace period that a service gets from its last start. Our choice: with a check, it also delays the
 // next remedy for a server that hangs, and an outage of a database looks like a slow start.
 const (
@@ -228,7 +236,9 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 		t.PageOK = h.Report.PageOK && unproven
 	}
 	t.Check.Grace = learnedGrace(t.Check, time.Duration(h.LongestStart())*time.Second)
-	if w.served { // Otherwise a link that keeps blinking would hide a server that hangs.
+	if w.served {
+		// The server has passed before, and only an outage has begun this series. With the full grace period after
+		// each outage, a link that keeps flapping would hide a server that hangs.
 		t.Check.Grace = min(t.Check.Grace, time.Duration(t.Check.Threshold)*t.Check.Interval)
 	}
 	for _, role := range hc.st.PolicyOf(r).Roles {
@@ -242,8 +252,9 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 	hc.do(WatchHealth{w.id, t})
 }
 
-// learnedGrace returns the grace period of a service whose last start has needed some time: twice that, within bounds.
-// One that somebody has chosen grows only if it has cut a start short.
+// learnedGrace returns the grace period of a service whose longest start has taken the time needed. It is twice that
+// time, within bounds, and never less than c.Grace. A grace period that an administrator has set is extended only if
+// the service has a check, and a start has taken at least that long.
 func learnedGrace(c resource.HealthCheck, needed time.Duration) time.Duration {
 	limit := longestLearnedGrace
 	if c.Configured() {

@@ -100,8 +100,8 @@ func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 	}
 }
 
-// provenGone reports whether a node outside the cluster has stopped using all shared storage.
-// To have left in order is not enough: an administrator may be working there.
+// provenGone reports whether a node outside the cluster has stopped using all shared storage. A node that has left
+// cleanly does not count, because it is still running, and an administrator may be using the storage there.
 func (ip *inspector) provenGone(n *state.Node) bool {
 	report, reported := ip.safeNodes[n.ID]
 	provesOff := !report.Left && report.Ring >= n.GoneRing
@@ -113,7 +113,8 @@ func (ip *inspector) provenGone(n *state.Node) bool {
 	case n.Safe:
 		return true
 	}
-	// Nothing can prove a node off that has no fence method.
+	// Nothing can ever prove that a failed node without a fence method is off. Such a node counts as gone once no
+	// service names it as its owner, or as the place of a failed stop.
 	if x := ip.conf.current.Config.NodeByID(int(n.ID)); x == nil || len(x.Methods) > 0 {
 		return false
 	}
@@ -147,7 +148,7 @@ func (ip *inspector) inspect(m inspection) {
 		})
 	}
 	if res == nil {
-		ip.answerInspection(m, false, "parts of "+m.Service+" may be running there")
+		ip.answerInspection(m, mayBeActive, "parts of "+m.Service+" may be running there")
 		return
 	}
 	id := ip.newRunID()
@@ -169,15 +170,19 @@ func (ip *inspector) inspectionEnded(ev AgentEnded) {
 	}
 	switch {
 	case ev.Exit == 0:
-		ip.answerInspection(m, false, m.Resource+" is active there, though rgmanager did not start it; stop it there")
+		ip.answerInspection(m, mayBeActive,
+			m.Resource+" is active there, though rgmanager did not start it; stop it there")
 	case ev.Exit == notRunning && !ev.Unknown:
-		ip.answerInspection(m, true, "it has checked that "+m.Resource+" is not active there")
+		ip.answerInspection(m, provenInactive, "it has checked that "+m.Resource+" is not active there")
 	default:
-		ip.answerInspection(m, false, "its check reports: "+state.OneLine(ev.Reason))
+		ip.answerInspection(m, mayBeActive, "its check reports: "+state.OneLine(ev.Reason))
 	}
 }
 
-// answerInspection answers an inspection.
+// These are the answers to an inspection.
+const provenInactive, mayBeActive = true, false
+
+// answerInspection sends the answer to the member that has asked.
 func (ip *inspector) answerInspection(m inspection, stopped bool, reason string) {
 	ip.broadcast(state.ConfirmInactiveReplyMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
 }

@@ -11,6 +11,11 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// A clone is a service that runs on several nodes at once, and an instance is its copy on one node. The instance of
+// the clone "service:db" on node n1 has the name "service:db@n1". A separate service with a <promote> resource, called
+// the role, makes one instance the primary. The "pair" is the saved record that names the primary of a database and
+// its synchronous standby.
+
 // localInstance is what this node knows about its instance of a clone, besides what it knows of any service.
 // serviceTable sets clone, healthMonitor keeps health, and replicator the rest. Other parts call the methods below.
 type localInstance struct {
@@ -78,7 +83,8 @@ func (tb *serviceTable) indexRelations(set *resource.Set) {
 			tb.instances = append(tb.instances, tb.get(name))
 		}
 	}
-	earlier := map[string]bool{} // so that no two wait for each other
+	// A service needs only those that come before it in the policy. So two stops never wait for each other.
+	earlier := map[string]bool{}
 	for i := range tb.conf.policy.Services {
 		p := &tb.conf.policy.Services[i]
 		if l := tb.locals[p.Name]; l != nil {
@@ -211,7 +217,8 @@ func (tb *serviceTable) hasInterlocks() bool {
 	return len(tb.formerHolders) > 0 || len(tb.dependents) > 0
 }
 
-// sources returns resource.Instance.Sources.
+// sources returns "node=source" for each instance of a clone whose health names a source. See
+// resource.Instance.Sources.
 func (tb *serviceTable) sources(clone string, nodes []string) (all []string) {
 	for _, node := range nodes {
 		if r := tb.st.Records[resource.InstanceName(clone, node)]; r != nil && r.Health.Source != "" {

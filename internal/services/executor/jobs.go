@@ -11,6 +11,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A job is one operation on the resource tree of a service, such as a start, a stop or a status check. It consists of
+// runs, each of which is one call of a resource agent. A task is the work that the replicated state has assigned to
+// this node, and its epoch is the number that identifies it. Many jobs, such as the regular checks, belong to no task.
+//
+// The instance of a clone also has sequences (sequence.go): agent calls outside any job, such as a promotion. A job
+// and the sequences of the same instance take turns.
+
 // purpose says why a job is done, and so which part takes its result.
 type purpose uint8
 
@@ -166,8 +173,9 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 	jr.advance(j)
 }
 
-// database returns resource.Shell.Database. A node that has lost its quorum or the service removes its addresses
-// first, because another node may need them before a demotion has ended.
+// database returns the replicated database that the service of a job promotes, or "". With a database, a stop demotes
+// it before it removes the addresses. A stop that is not a task gets "", and so removes the addresses first: this node
+// has lost its quorum or the service, and another node may need the addresses before a demotion has ended.
 func (jr *jobRunner) database(j *job) string {
 	r := jr.st.Records[j.service.Name()]
 	if r == nil {

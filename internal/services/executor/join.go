@@ -8,6 +8,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file joins the group of rgmanagers. Before a node tells the others what it runs, it settles each service:
+//
+//   - A service that an earlier process has left completely started is checked, and kept (adopted) if the check passes
+//     and no other node owns it.
+//   - A service that is half started, or that belongs to another node by now, is stopped.
+//   - Before the first join, every other service is stopped once, in case somebody has started parts of it by hand. A
+//     virtual machine (guest) is checked instead.
+//
+// During an "adoption" from another cluster manager, nothing is stopped; see adoption.go.
+
 // joiner makes this node a working member, at the start of the process and whenever it was cut off or has lost quorum.
 //
 // The others rely on the JoinMsg to name everything that may be running here. So it is sent only when each service has

@@ -11,9 +11,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A successor that does not answer cannot resign, and would block every move of its service. So its right to take over
-// is a lease from the appointer, which the two renew by heartbeats. Once the lease has run out, the appointer may
-// dismiss the successor without its consent.
+// A successor is a node that the owner of a service (the appointer) has allowed to start the service as soon as the
+// owner is proven off. A successor that does not answer cannot resign, and would block every move of the service. So
+// its right is a lease, which heartbeats renew. With successor S and appointer A:
+//
+//  1. S sends a heartbeat with a new mark, which is the time of sending by S's clock.
+//  2. A answers with a heartbeat that echoes the mark.
+//  3. S receives the echo, and has the lease until state.SuccessorLease after step 1.
+//
+// When A has heard nothing from S for the longer state.SuccessorLimit, it may dismiss S without its consent. A "round"
+// is the moment at which the nodes send their routine messages together. To "greet" is to send a new mark at once.
 
 // heartbeatEvery is how often a successor asks for a renewal. Ours: it is answered at once, which leaves 9 s of the
 // lease to prove that a node is off. With a longer pause, more proofs would come too late for an early takeover.
@@ -179,7 +186,8 @@ func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 	}
 }
 
-// noteProof remembers when a proof has arrived, and says if that is too late.
+// noteProof remembers when the proof arrived that a node is off. It logs a warning if this node is a successor of that
+// node, but its lease had already run out.
 func (ls *leases) noteProof(p MemberProvenOff) {
 	ls.provenAt[p.Node] = ls.now
 	named := func(r *state.Record) bool { return r.Successor == ls.self.Node && r.Owner == p.Node }
@@ -192,8 +200,8 @@ func (ls *leases) noteProof(p MemberProvenOff) {
 	}
 }
 
-// leased reports whether the proof that a node is off arrived while this node had a lease from it. That node cannot
-// have dismissed this successor before it went off.
+// leased reports whether the proof that an owner is off arrived while this node had a lease from that owner. If so,
+// the owner cannot have dismissed this node before it went off, and the appointment is still valid.
 func (ls *leases) leased(owner cluster.NodeID) bool {
 	return ls.provenAt[owner].Before(ls.until[owner])
 }

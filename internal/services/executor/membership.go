@@ -7,6 +7,12 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file keeps what corosync and fenced report about the nodes, and passes it on to the replicated state.
+//
+// A ring is one membership of corosync, and each new ring has a higher number. A view lists the rgmanagers in the
+// group. A node that has left is "safe" when fenced knows that it is off, or that it has left cleanly. A node is
+// "proven off" when fenced knows that it is off although corosync still counts it as a member.
+
 // engineView is what the cluster engine has reported to this node.
 type engineView struct {
 	view    cluster.View     // of the group
@@ -17,12 +23,15 @@ type engineView struct {
 	lost    bool // the engine ended or stopped answering
 }
 
-// noteLeft remembers why the last 64 members left the group.
+// maxGone is how many departures from the group are remembered.
+const maxGone = 64
+
+// noteLeft remembers why the last maxGone members left the group.
 func (e *engineView) noteLeft(left []cluster.Change) {
 	for _, g := range left {
 		e.gone = append(remove(e.gone, g), g)
 	}
-	e.gone = e.gone[max(0, len(e.gone)-64):]
+	e.gone = e.gone[max(0, len(e.gone)-maxGone):]
 }
 
 // quorate reports whether this node has quorum in the ring of the last view.
@@ -77,7 +86,9 @@ func (lk *link) sendSafeNodes() {
 		}
 		backAgain := !s.Left && slices.Contains(lk.engine.members, n.ID)
 		m := state.SafeMsg{Node: n.ID, Ring: s.Ring, Left: s.Left, Idle: s.Idle}
-		otherRing := s.Idle && s.Ring != lk.engine.ring // The state hears only of rings that change the group.
+		// A report that a node is idle holds only in its own ring. The state cannot test that, because it hears only
+		// of the rings that change the group.
+		otherRing := s.Idle && s.Ring != lk.engine.ring
 		if backAgain || otherRing {
 			continue
 		}

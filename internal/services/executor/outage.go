@@ -17,6 +17,10 @@ import (
 // This file keeps a service running through a fault that needs no restart, such as a link that is down for a moment.
 // Package resource chooses the remedy for each check. This file says which remedies are allowed, and tells the cluster
 // about them.
+//
+// An "outage" is the time in which a service waits out such a fault. A "review" repeats a failed check when the stop
+// that follows from it comes late, because the fault may be over by then. The epoch of a service is a number that the
+// state increases with each new task.
 
 // These are our choice.
 const (
@@ -47,7 +51,8 @@ func (o outage) report(now time.Time, found resource.Findings) state.ReportMsg {
 // verdict is a failed check that the cluster has been told of.
 type verdict struct {
 	epoch uint64
-	// staleAt is when the check is worth repeating. That never takes longer than the stop has waited already.
+	// staleAt is when the result becomes old enough for a review. That is no sooner after the check than the check
+	// itself took, so a review at most doubles the delay of the stop.
 	staleAt time.Time
 }
 
@@ -77,8 +82,9 @@ func (jr *jobRunner) leftAlone(l *localService) bool {
 		jr.disk.settings.Get(state.SettingMaintenance, "").Until > jr.clusterNow()
 }
 
-// mayRepair decides whether a check may repair a resource. A repair is a start, so only the owner may make one. What
-// an outage has left behind does not show that an earlier repair has failed to hold.
+// mayRepair decides whether a check may repair a resource in place. A repair is a start, so only the owner may make
+// one. A resource that has used up its chances is not repaired again, unless an outage has caused the damage
+// (afterOutage): such damage does not show that the earlier repairs have failed.
 func (jr *jobRunner) mayRepair(j *job, n *resource.Node, afterOutage bool) resource.RepairPermit {
 	l := j.service
 	r := jr.st.Records[l.Name()]
@@ -166,8 +172,9 @@ func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 	return state.NewReadiness(all).Shortfalls
 }
 
-// proveRepair has all resources checked when a repair in place should have held. The service has kept running, so it
-// need not wait for its rarest check to get a new chance.
+// proveRepair checks all resources of a service once a repair in place has lasted for state.HoldTime. The repair
+// counts as successful only when every check has passed after that time, and some checks would not be due again for
+// long.
 func (wk *worker) proveRepair(l *localService, r *state.Record) {
 	repaired := l.repairedIn != 0 && l.repairedIn <= r.Epoch
 	holdTimeOver := l.hold.epoch == r.Epoch && !wk.now.Before(l.hold.at)

@@ -13,6 +13,18 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file is the primary's part in a replicated database. It chooses the synchronous standby, for which commits
+// wait, and which is therefore the one node that may be promoted without losing data. The "pair" is the saved record
+// that names the primary and that standby. A standby's "right" is its permission to be promoted. These rules keep
+// every acknowledged commit, and are cited by number:
+//
+//  1. A standby gets its right only when commits wait for it, and it has all earlier ones.
+//  2. Commits stop waiting for it only when it has resigned, or can no longer use its right.
+//  3. The right ends when the standby's instance ends.
+//  4. A pair is on the primary's disk before the primary acts on it.
+//  5. A primary that has named witnesses (other nodes that can confirm the standby's right later) goes on alone only
+//     when they have saved that. Until then, commits may wait for one of them, the fallback. See witness.go.
+
 // All these limits are our choice.
 const (
 	// observeEvery is how often the primary asks for its followers. A standby that is missing in missesToRevoke
@@ -39,7 +51,7 @@ const (
 // replicator keeps the replication of each synchronous instance going. On the primary it chooses the synchronous
 // standby and reports the followers. On a standby it makes the instance follow the primary; data.go has that half.
 //
-// It keeps the rules at the top of state/pair.go, which its methods cite by number. All its agent calls are
+// state/pair.go has the replicated part of the rules. All the agent calls of replicator are
 // routine sequences, which give way to a promotion and to a stop. Its state is localInstance.replication.
 type replicator struct {
 	*node
@@ -59,7 +71,7 @@ type replication struct {
 // primary is the state of a synchronous instance that is promoted.
 type primary struct {
 	waitsFor  string // the node that commits wait for, or ""
-	waitKnown bool   // waitsFor is true; otherwise they may wait for any node
+	waitKnown bool   // waitsFor is certain; otherwise commits may wait for any node
 	followers []resource.Follower
 	observed  bool // followers has been set
 	misses    int  // the answers in a row that have lacked the standby of the pair
@@ -68,12 +80,12 @@ type primary struct {
 	bypassed bool
 	// behindSince has the nodes that are cut off or far behind.
 	behindSince map[string]time.Time
-	observeAt   time.Time // when to ask for the followers next
-	sendAt      time.Time // when the others may hear of new numbers
-	syncAt      time.Time // no standby is chosen before
-	releaseAt   time.Time // a release that has failed is not repeated before
-	appointing  *state.PairMsg
-	unsavedAt   time.Time // when to say that the pair is not on the disk
+	observeAt   time.Time      // when to ask for the followers next
+	sendAt      time.Time      // when the others may hear of new numbers
+	syncAt      time.Time      // no standby is chosen before
+	releaseAt   time.Time      // a release that has failed is not repeated before
+	appointing  *state.PairMsg // the last appointment of a standby; it is sent once its pair is on the disk
+	unsavedAt   time.Time      // when to say that the pair is not on the disk
 	// backoffUntil has the standbys that did not catch up.
 	backoffUntil map[string]time.Time
 	// withdrawnAt is when it gave up its standby, for as long as the witnesses have not saved that.
@@ -102,7 +114,8 @@ func (rp *replicator) advance() {
 	}
 }
 
-// advanceInstance takes the next step for a synchronous instance. r is the service that promotes it.
+// advanceInstance takes the next step for a synchronous instance. r is the record of the service that promotes the
+// instance, and own that of the instance itself.
 func (rp *replicator) advanceInstance(l *localService, r *state.Record) {
 	own, role := rp.st.Records[l.Name()], rp.services.locals[r.Name]
 	if !l.Promoted() && !rp.sequences.has(l) {
@@ -183,7 +196,8 @@ func (rp *replicator) updatePair(l *localService, r *state.Record, want *state.N
 	otherWanted := want != standby && l.observed
 	switch {
 	case pair.Primary != rp.st.NodeName(rp.self.Node):
-		// It was found running, or a person has promoted it against what an absent node knew.
+		// The instance is promoted, but the pair names another primary. Either the instance was found running, or an
+		// administrator has promoted it while a node with another pair was absent.
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
 	case pair.SyncStandby != "" && dispensable:
 		rp.disk.savePair(pair.WithoutStandby(rp.clusterNow()))
@@ -204,7 +218,9 @@ func (rp *replicator) drivePrimary(l *localService, r *state.Record) {
 	rp.updatePair(l, r, want)
 	rp.noteWithdrawal(l)
 	rp.sendPair(l, r)
-	saved := rp.savedInTime(l, r)
+	rp.alertIfUnsaved(l, r)
+	saved := rp.disk.pairOnDisk(l.clone) // rule 4
+	// The claimant is the standby that other nodes may still regard as synchronous.
 	alone := saved && rp.disk.pair(l.clone).Claimant() == ""
 	if rp.sequences.has(l) {
 		return
@@ -245,12 +261,12 @@ func (nd *node) saveLimit() time.Duration {
 	return max(SaveLimit, nd.conf.current.Config.PauseTolerance())
 }
 
-// savedInTime reports whether the pair of a primary is on its disk (rule 4), and says so if that takes long.
-func (rp *replicator) savedInTime(l *localService, r *state.Record) bool {
+// alertIfUnsaved logs an alert when the pair of a primary has not reached its disk within SaveLimit, and repeats it
+// every AlarmAfter.
+func (rp *replicator) alertIfUnsaved(l *localService, r *state.Record) {
 	switch {
 	case rp.disk.pairOnDisk(l.clone):
 		l.unsavedAt = time.Time{}
-		return true
 	case l.unsavedAt.IsZero():
 		l.unsavedAt = rp.now.Add(SaveLimit)
 	case !rp.now.Before(l.unsavedAt):
@@ -259,7 +275,6 @@ func (rp *replicator) savedInTime(l *localService, r *state.Record) bool {
 			"Commits of %s may wait until %s can be written; free up space on that disk, or repair it",
 			r.Name, api.SettingsFile)
 	}
-	return false
 }
 
 // wantedSyncStandby returns the node that commits should wait for, or nil.
@@ -275,7 +290,7 @@ func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state
 		}
 		return rp.provenOff(n.ID) || f.Lag > syncLag
 	})
-	if l.misses < missesToRevoke { // however far it lags
+	if l.misses < missesToRevoke { // The present standby stays a candidate, however far it lags.
 		fit = append(fit, resource.Follower{Node: present})
 	}
 	promising := slices.DeleteFunc(slices.Clone(fit), func(f resource.Follower) bool {
@@ -360,7 +375,9 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 		if slices.ContainsFunc(l.followers, func(f resource.Follower) bool { return f.Node == standby }) {
 			l.misses = 0
 		}
-		if standby != pair.Claimant() { // That standby may still take over, without what only this instance has.
+		if standby != pair.Claimant() {
+			// The primary has given up its standby, but that node may still take over. The others must not be told
+			// of a position that only this instance has reached.
 			end.Report.Position = nil
 		}
 		if r := rp.st.Records[service]; rp.owns(r) {
@@ -372,7 +389,7 @@ func (rp *replicator) observeFollowers(l *localService, r *state.Record) {
 // sendObservation tells the others what the primary has seen: at once if decisions depend on it, and new numbers
 // every lagEvery.
 func (rp *replicator) sendObservation(l *localService, r *state.Record, position resource.Position) {
-	seen := state.Observation{Followers: l.followers, Lagging: rp.lagging(l, r), Position: position.Tip()}
+	seen := state.Observation{Followers: l.followers, Lagging: rp.trackLagging(l, r), Position: position.Tip()}
 	last := rp.st.Settings.LastKnown(l.clone)
 	if position.Empty() {
 		position = last
@@ -387,8 +404,9 @@ func (rp *replicator) sendObservation(l *localService, r *state.Record, position
 	}
 }
 
-// lagging returns state.Observation.Lagging. A node that lagged under the last primary does so until it has caught up.
-func (rp *replicator) lagging(l *localService, r *state.Record) (nodes []string) {
+// trackLagging updates behindSince, and returns the nodes that have been cut off or far behind for lagLimit. A node
+// that lagged under the last primary counts as lagging until it has caught up.
+func (rp *replicator) trackLagging(l *localService, r *state.Record) (nodes []string) {
 	before := l.behindSince
 	l.behindSince = map[string]time.Time{}
 	for _, x := range rp.st.RecordsOf(l.clone) {
@@ -406,8 +424,9 @@ func (rp *replicator) lagging(l *localService, r *state.Record) (nodes []string)
 	return nodes
 }
 
-// awaitsSyncStandby reports whether the stop of a switchover waits for the next node. After CatchUpLimit the service
-// stays, unless this node is shutting down.
+// awaitsSyncStandby reports whether the stop of a switchover must wait, because the target node is not the synchronous
+// standby yet. After CatchUpLimit it refuses a relocation, by queuing a report that the service stays here. Any other
+// stop, such as that of a shutdown, then goes ahead.
 func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
 	if !l.Started() || !rp.st.Pairs.AwaitsSyncStandby(r) {
 		return false
@@ -426,7 +445,12 @@ func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
 	return true
 }
 
-// answerStall has the synchronous standby check its disk after that of the primary has stalled.
+// answerStall is step 2 of the failover of a primary whose disk has stalled. That failover helps only if the standby's
+// disk works, which it may not if both use the same storage.
+//
+//  1. The primary reports the stall, and the state gives the stall a number.
+//  2. The synchronous standby checks its own disk, and sends the result with that number.
+//  3. The primary checks once more, and reports its own failure if it is still stalled; see confirmStall.
 func (rp *replicator) answerStall(l *localService, r *state.Record) {
 	stall := rp.st.Pairs.Stall(r)
 	switch {
@@ -442,7 +466,9 @@ func (rp *replicator) answerStall(l *localService, r *state.Record) {
 		l.answerAt = rp.now.Add(answerEvery)
 		works := end.Report.Health != nil && !rp.now.Before(l.health.stalledAt.Add(resumeGrace))
 		if works && rp.MayAct() {
-			rp.broadcast(state.HealthMsg{Service: l.clone, Health: rp.health.healthOf(l), Stall: stall})
+			h := rp.health.healthOf(l)
+			rp.health.probeIfDue(&l.health)
+			rp.broadcast(state.HealthMsg{Service: l.clone, Health: h, Stall: stall})
 		}
 	})
 }

@@ -316,9 +316,9 @@ func TestPair_Primary(t *testing.T) {
 		}},
 		{"lag and backlog add up, and count after lagLimit", "[] [n2 n3]", func(b *bench) any {
 			b.l.followers = []resource.Follower{{Node: "n2", Lag: syncLag, Backlog: 1}}
-			first := b.pairs.lagging(b.l, b.r)
+			first := b.pairs.trackLagging(b.l, b.r)
 			b.now = b.now.Add(lagLimit)
-			return fmt.Sprint(first, b.pairs.lagging(b.l, b.r))
+			return fmt.Sprint(first, b.pairs.trackLagging(b.l, b.r))
 		}},
 		{"a switchover waits for its target, and then stays",
 			switchover{waits: true, dueAtLimit: true, touched: 1}, func(b *bench) any {

@@ -6,6 +6,14 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
+// This file protects against a pause of this process, as when the hypervisor does not run the guest for a while. The
+// other nodes may have dropped this one meanwhile and taken its services over, although its own state still says that
+// it owns them.
+//
+// A pause shows as a long gap between two steps of the core. The node then sends a ping to the group, and starts no
+// resource until the ping has come back. Messages arrive in an agreed order, so by then the node has also heard of any
+// change of the membership.
+
 // Times of a Core.
 const (
 	// DefaultPause is half of corosync's shortest sensible token with some

@@ -38,6 +38,7 @@ func (nd *node) sendQuery(m Query) {
 	if m.Asker == nd.self {
 		nd.do(m)
 	}
+	// From is 0 in a question, and names the answering node in an answer.
 	forOthers := m.From == 0 || m.Asker != nd.self
 	if forOthers && nd.maySend() {
 		nd.broadcast(state.QueryMsg(m))

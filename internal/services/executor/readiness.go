@@ -10,6 +10,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A node is "ready" for a service if it has everything that a start needs, such as the units, programs and disks. Each
+// thing that is missing is a "shortfall". Every node keeps checking the services that it may have to take over, and
+// tells the group, so that a fault shows before a failover needs the node.
+
 // readinessTracker keeps what this node lacks for the services that it may have to take, and sends it to the group.
 // The checks themselves run in the daemon. A check of a service proves nothing while agents or a
 // person work on it, so the earlier result stays then.

@@ -12,8 +12,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file finds out what runs on this node, whoever has started it. An adoption does that before the join, and a
-// refresh whenever the state asks for it; see state/refresh.go.
+// This file finds out what is running on this node, whoever has started it. While a service is frozen or maintenance
+// mode is on, people may start, stop and promote it by hand. Afterwards the state asks for a refresh:
+//
+//  1. Every node probes the resources of the service, which means that it runs their status checks.
+//  2. Each node sums up its probes in one answer, such as "whole", "part" or "nothing".
+//  3. The state corrects the record of the service. It may first ask nodes to stop leftover (stray) resources.
+//
+// The adoption of services from another cluster manager uses the same probes before this node joins.
 
 const (
 	// RefreshLimit is how long a node may probe for a service, unless the timeouts of its checks add up to more. It

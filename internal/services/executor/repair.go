@@ -9,6 +9,10 @@ import (
 
 // The state decides what follows a failed check, even that of a subtree, because only it knows the other nodes. This
 // file reports such failures, and carries out the repairs that the state asks for.
+//
+// The epoch of a service is a number that the state increases when it answers a failed check. So l.Epoch()+1 is the
+// epoch that the report being made will begin. An outage is a transient fault that the service waits out. A "lack"
+// names the subtrees that a service is running without.
 
 // statusDone reports a check that has failed, has repaired a resource, or has seen the end of an outage.
 func (wk *worker) statusDone(j *job, res resource.Result) {

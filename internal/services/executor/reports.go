@@ -9,6 +9,11 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file tells the replicated state the results of this node's work. The epoch of a service is a number that the
+// state increases with each new task, so a report with an old epoch is out of date. A start or a repair has "held"
+// when all checks pass state.HoldTime later. The "pair" is the saved record that names the primary of a database and
+// its synchronous standby.
+
 // reportQueue sends the results of tasks, checks and probes to the group.
 //
 // A service has at most one pending report, local.Service.Report. The report carries the epoch of the task that it

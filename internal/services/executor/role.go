@@ -12,6 +12,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file changes the role of an instance, which is the copy of a clone that runs on this node. A separate service,
+// called the role, contains a <promote> resource. The instance is promoted on the node where that service runs.
+//
+// A synchronous instance is a database whose commits wait for a standby. Its "pair" is the saved record that names the
+// primary and that standby, and decides which nodes may be promoted.
+
 // roleManager promotes and demotes this node's instances. A <promote> has no agent of its own: its start, stop and
 // check are sequences of calls to the agents of the local instance. They keep these rules:
 //
@@ -44,6 +50,7 @@ func (rm *roleManager) runRoleAction(seq *sequence, action, clone string, role *
 	return AgentEnded{Exit: unimplemented}
 }
 
+// failure returns the result of an agent that has failed with a generic error.
 func failure(format string, args ...any) AgentEnded {
 	return AgentEnded{Exit: 1, Reason: fmt.Sprintf(format, args...)}
 }
@@ -183,8 +190,10 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 		return end
 	}
 	saves := rm.disk.saves
-	if switchover { // With a new pair that is not on the disk, it could not go back. So the disk is tried first.
-		rm.disk.write(false)
+	if switchover {
+		// The role can return to the old primary only if this node can save a pair. So test the disk before the pair
+		// is changed.
+		rm.disk.write(inForeground)
 	}
 	reached := seq.call(l.synchronous(), resource.ActionReach, func(x *resource.Instance) { x.Position = position })
 	if reached.Exit != 0 {
@@ -203,9 +212,9 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 		return failure("the instance of %s is no longer known to have all data", l.clone)
 	}
 	if pair.Primary != self {
-		// Commits waited for this instance, so what others have beyond it on the old primary's timeline is
-		// unacknowledged.
-		// An instance that was promoted by hand has left that timeline.
+		// Every acknowledged commit has waited for this instance. So whatever other instances have beyond its position
+		// was never acknowledged, and may be abandoned. That does not hold for an instance that was promoted by hand:
+		// its position is on a new timeline, so the last known position is used instead.
 		if reached.Report.Position != nil && !l.Promoted() {
 			position = *reached.Report.Position
 		}

@@ -8,6 +8,13 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file keeps the settings, which every node saves on its own disk so that they survive a restart of the whole
+// cluster. Besides the decisions of administrators, they include three things for each replicated database:
+//
+//   - The pair names the primary and its synchronous standby. The pair with the highest counter is the newest.
+//   - A receipt records that this node has saved a pair while its primary was present. It is not shared at a join.
+//   - The position says where the log of the primary ended when it was last seen.
+
 // settingsStore holds the settings that outlive a reboot: what administrators have decided, and the pairs.
 //
 // A save takes time and may fail, so the store tells what it has asked to be saved from what is known to be on the
@@ -58,8 +65,9 @@ func (ss *settingsStore) save() {
 	}
 }
 
-// receipt returns this node's receipt for the pair below a service, and whether it should be saved. A pair that is
-// only known from another node's disk gets none: this node may have saved a later one, and lost it.
+// receipt returns this node's receipt for the pair of the database that the service r promotes, and whether that
+// receipt should be saved. A receipt is due only while the pair's primary is present. If the pair is only known from
+// another node's disk, this node may have saved a later pair and lost it, and the receipt would wrongly deny that.
 func (ss *settingsStore) receipt(r *state.Record) (x state.Setting, due bool) {
 	pair, self := ss.st.Pairs.PairOf(r), ss.st.NodeName(ss.self.Node)
 	x = state.Setting{What: state.SettingReceipt, Name: resource.InstanceName(pair.Service, self), On: true,
@@ -83,6 +91,12 @@ func (ss *settingsStore) noteSaved(ev SettingsSaved) {
 	ss.saves++
 }
 
+// These are the arguments of write.
+const (
+	inBackground = true  // The actions that follow do not wait for the disk.
+	inForeground = false // They do, for a limited time.
+)
+
 // write saves the settings. If they have not changed, that shows whether the disk can be written.
 func (ss *settingsStore) write(background bool) {
 	ss.savedOffset = ss.clockOffset()
@@ -92,7 +106,7 @@ func (ss *settingsStore) write(background bool) {
 // saveClock keeps the saved times meaningful when the time of day was set, or the cluster time has been replaced.
 func (ss *settingsStore) saveClock() {
 	if ss.savedOffset != ss.clockOffset() && !ss.exited {
-		ss.write(true)
+		ss.write(inBackground)
 	}
 }
 
@@ -116,7 +130,7 @@ func (ss *settingsStore) nextPair(l *localService, syncStandby string) state.Pai
 func (ss *settingsStore) savePair(next state.Pair) state.Pair {
 	ss.settings = slices.Clone(ss.settings)
 	ss.settings.Merge(next.Setting())
-	ss.write(false)
+	ss.write(inForeground)
 	return next
 }
 
@@ -125,7 +139,8 @@ func (ss *settingsStore) pairOnDisk(clone string) bool {
 	return ss.onDisk.Pair(clone) == ss.pair(clone)
 }
 
-// pairUnsent reports whether this node knows a newer pair below a service than the others do.
+// pairUnsent reports whether this node knows a newer pair than the replicated state does, for the database that the
+// service r promotes.
 func (ss *settingsStore) pairUnsent(r *state.Record) bool {
 	clone := ss.st.PolicyOf(r).Synchronous()
 	return clone != "" && ss.pair(clone) != ss.st.Pairs.PairOf(r)

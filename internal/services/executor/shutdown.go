@@ -120,8 +120,12 @@ func (lv *leaver) leaveRefusedGroup() {
 	}
 }
 
-// sendRelease sends the last message of this process, a ReleaseMsg, and reports whether the process may leave. It
-// first stops what may have come here unnoticed: a virtual machine, or anything before the first join.
+// sendRelease sends the last message of this process, a ReleaseMsg, and reports whether the process may leave. The
+// message lists the services that name this node as their owner or successor, but are known to be stopped here.
+// Without it, the other nodes would have to assume that those services are still running.
+//
+// That is not known of a virtual machine, which may have migrated here unnoticed, nor of any service before the first
+// join. sendRelease stops these first, and returns false until the stops have ended.
 func (lv *leaver) sendRelease() bool {
 	switch {
 	case lv.shutdown.keepServices, lv.engine.lost, lv.conf.current == nil:

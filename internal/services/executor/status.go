@@ -179,7 +179,7 @@ type Status struct {
 	Services      []api.Service
 }
 
-// Merge returns a result of Report together with the membership of the engine.
+// Merge combines a result of Report with the membership that the cluster engine reports.
 func (st Status) Merge(es cluster.Status, conf *config.Config) *api.Status {
 	out := api.FromCluster(es, conf)
 	out.GroupMember = true

@@ -14,6 +14,19 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file starts the services of a failed node early, before corosync has noticed the failure. Until corosync forms
+// a new ring (membership), no message is delivered, so the node that takes over must be agreed in advance:
+//
+//  1. The owner of a service appoints a successor. From then on, the other nodes assume that the service may be
+//     running there.
+//  2. The hypervisor reports that the owner is off, and fenced passes that proof on.
+//  3. If the successor still has a lease from the owner (lease.go), it starts the service and sends a claim.
+//  4. When the new ring has formed, the claim is delivered. The state gives the successor the task to start the
+//     service, and the successor answers with the result of step 3.
+//
+// An appointment that is no longer wanted is revoked, and ends when the successor resigns. If the successor does not
+// answer, the node that has appointed it dismisses it once its lease has run out.
+
 const (
 	// appointEvery is the shortest time between two reviews of this node's successors. Ours.
 	appointEvery = 250 * time.Millisecond
@@ -152,8 +165,9 @@ func (su *successors) actAsSuccessor(l *localService, r *state.Record) (op state
 	mayUseRight := su.provenOff(r.Owner) && su.leases.leased(r.Owner)
 	switch {
 	case !r.SuccessorMayStart():
-		// The appointment is what tells the others that the service may be running here. It must last until that
-		// is over, or the record says so in another way.
+		// The appointment was revoked, so this node should resign. But only the appointment tells the others that the
+		// service may be running here. So wait until the service has stopped, or its record shows it here in another
+		// way. Also wait until the others know this node's newest record of the primary and its standby (the pair).
 		failedStopKnown := l.LeftToAdmin() || r.StopFailedOn == su.self.Node
 		recorded := su.owns(r) || failedStopKnown
 		hidden := l.PossiblyRunning() && !recorded
@@ -186,8 +200,8 @@ func (su *successors) mayTakeOver(l *localService, r *state.Record) bool {
 	return su.st.Successors.MayTakeOver(r, su.me(), su.services.takingOver) && su.dependencyRuns(r)
 }
 
-// awaitsTakeover reports whether a start must wait, because this node has taken over a service that must not run
-// beside it. The state can put the two in order only when it has heard of that.
+// awaitsTakeover reports whether the start of r must wait, because this node has taken over another service that must
+// not run on the same node. The state cannot resolve that conflict before it has heard of the takeover.
 func (su *successors) awaitsTakeover(r *state.Record) bool {
 	_, apart := su.st.PolicyOf(r).Required()
 	return r.Task == record.TaskStart &&
@@ -242,7 +256,7 @@ func (su *successors) returned(m state.SuccessorMsg) {
 		case state.OpResign, state.OpDismiss:
 			delete(su.resigning, x.Service)
 		case state.OpClaim:
-			clear(su.offProofs) // the ring works again
+			clear(su.offProofs) // The ring is working again, so the usual recovery takes over.
 			if su.services.takingOver(x.Service) {
 				su.services.locals[x.Service].takeover.noticedAt = su.now
 			}
@@ -306,8 +320,8 @@ func (su *successors) endTakeover(l *localService) {
 	su.agenda.touch(l)
 }
 
-// dependencyStarts reports whether the cluster has yet to hear that what r depends on
-// is running here. It would stop r if it heard of r first.
+// dependencyStarts reports whether r depends on a service that is started here, but whose start the state has not
+// heard of yet. The report about r must wait for that, or the state would stop r for lack of its dependency.
 func (su *successors) dependencyStarts(r *state.Record) bool {
 	together, _ := su.st.PolicyOf(r).Required()
 	return slices.ContainsFunc(slices.Concat(su.st.PolicyOf(r).Depend, together), func(name string) bool {
@@ -365,8 +379,9 @@ func (su *successors) nextDue(next *earliest) {
 	}
 }
 
-// heldUpBySuccessor reports whether this node is the appointer of a service that its successor holds up. Only such a
-// successor is dismissed. Other appointments stay: they cost nothing.
+// heldUpBySuccessor reports whether this node has appointed the successor of a service, and that appointment is now in
+// the way: the service has left this node, or its task waits for the resignation. Only such a successor is dismissed.
+// A silent successor that holds nothing up keeps its appointment.
 func (su *successors) heldUpBySuccessor(r *state.Record) bool {
 	if r.AppointedBy != su.self.Node {
 		return false

@@ -191,11 +191,13 @@ func (vd *validator) takeValidated(from cluster.Member, m state.ValidatedMsg) {
 // runNextValidation runs the next validate-all, or says that there is no objection.
 func (vd *validator) runNextValidation(t *validationRun) {
 	if len(t.calls) == 0 && len(vd.readiness.own.Of(t.Service)) > 0 {
-		t.rechecks = 2 // The first may have begun before a repair.
+		// The last check of readiness found something missing, which an administrator may have fixed since. The next
+		// result may come from a check that began before the fix, so wait for two.
+		t.rechecks = 2
 		return
 	}
 	if len(t.calls) == 0 {
-		vd.answerValidation(t, true, "")
+		vd.approve(t)
 		return
 	}
 	t.run = vd.newRunID()
@@ -204,6 +206,12 @@ func (vd *validator) runNextValidation(t *validationRun) {
 	run.ID, run.Service = t.run, t.Service
 	vd.do(run)
 }
+
+// approve tells the asking node that nothing is known to prevent a start here.
+func (vd *validator) approve(t *validationRun) { vd.answerValidation(t, true, "") }
+
+// reject tells the asking node why a start here would fail.
+func (vd *validator) reject(t *validationRun, reason string) { vd.answerValidation(t, false, reason) }
 
 func (vd *validator) answerValidation(t *validationRun, ok bool, reason string) {
 	vd.runs = remove(vd.runs, t)
@@ -219,7 +227,7 @@ func (vd *validator) validationEnded(ev AgentEnded) {
 	if t := vd.runs[i]; !ValidationFailed(ev.Exit, ev.Unknown) {
 		vd.runNextValidation(t)
 	} else {
-		vd.answerValidation(t, false, state.OneLine(ev.Reason))
+		vd.reject(t, state.OneLine(ev.Reason))
 	}
 }
 
@@ -303,9 +311,13 @@ func (vd *validator) expire() {
 	}
 }
 
-// Validations returns the calls of validate-all for a service, in the order of a start. Where
-// it does not run its file systems are not mounted. The calls end there behind the first
-// resource that may bring files to places that nobody can name.
+// Validations returns the calls of validate-all for a service, in the order of a start. runs says that the service is
+// running on this node.
+//
+// If it is not running, its volumes and file systems are absent, and a validation may fail only because a file on them
+// is missing. So each call lists the folders that earlier resources would have provided. Some resources, such as a
+// script, may provide files anywhere. The list of calls ends with the first such resource, because the failures of
+// later ones would prove nothing.
 func Validations(n *resource.Node, runs bool) (out []RunAgent) {
 	over := false
 	var absent []string
@@ -420,9 +432,9 @@ func (vd *validator) answerRechecked() {
 		case t.rechecks == 0:
 			continue
 		case len(lacks) == 0:
-			vd.answerValidation(t, true, "")
+			vd.approve(t)
 		case t.rechecks == 1:
-			vd.answerValidation(t, false, state.OneLine(lacks[0].Cause()))
+			vd.reject(t, state.OneLine(lacks[0].Cause()))
 		default:
 			t.rechecks--
 		}

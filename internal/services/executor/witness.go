@@ -15,20 +15,35 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file is replicator's work for rule 5 of state/pair.go. Every node takes part, also one without an instance.
+// This file lets a synchronous standby take over after it has restarted while its primary is absent, as after a power
+// loss. The standby alone cannot tell whether the primary went on committing without it. Other nodes can:
+//
+//  1. The primary names some nodes as witnesses in the pair, which is the saved record of the primary and its standby.
+//     It thereby promises that each commit is on the disk of the standby, or of one witness called the fallback.
+//  2. Every node saves the pair, even one without an instance, and confirms that with a receipt.
+//  3. To go on alone, the primary first withdraws its promise. It is free when the standby, or enough witnesses, have
+//     sent receipts for the withdrawal. Until then, commits wait for the standby or for the fallback.
+//
+// So as long as too few nodes can have saved a withdrawal, the promise still holds. Pair.Claimant is the standby that
+// other nodes may regard as synchronous. It differs from Pair.SyncStandby only during step 3. The rules that are cited
+// by number are at the top of pair.go.
 
 // fallbackAfter is how long a primary waits for the receipts of a withdrawal before it turns to the fallback. Ours:
 // many times what a message and a save take.
 const fallbackAfter = 500 * time.Millisecond
 
-// tenure is what this process remembers of its time as the synchronous standby. It is never saved: a primary gives up
-// a standby only when it has resigned or its process has ended, so this memory is a proof as long as it exists.
+// tenure is what this process remembers of its time as the synchronous standby. A primary gives up a standby only when
+// the standby has resigned, or when the standby's rgmanager has ended. So a process that has had the right, and has
+// not resigned, knows that the primary has kept it. A later process cannot know that, which is why tenure is never
+// saved.
 type tenure struct {
-	// retained and resigned are the counters of the last pairs in which that has happened to this node.
+	// retained is the counter of the last pair in which the primary was known to have kept this node as its standby.
+	// resigned is that of the last pair from which this node has resigned.
 	retained, resigned int64
 }
 
-// sendReceipt tells the others which pair this node has saved at first hand.
+// sendReceipt saves this node's receipt for the present pair if one is due, and sends the receipt once it is on the
+// disk. r is the service that promotes the database.
 func (rp *replicator) sendReceipt(r *state.Record) {
 	pair := rp.st.Pairs.PairOf(r)
 	if !rp.Ready() || rp.shutdown.left {
@@ -55,7 +70,9 @@ func (rp *replicator) sendReceipt(r *state.Record) {
 	}
 }
 
-// updateWitnesses takes the next step toward the witnesses that a primary should have. The state must know its pair.
+// updateWitnesses takes the next step toward the witnesses that a primary should have. It names new ones only when it
+// is free of its last promise, and otherwise withdraws that promise first. The replicated state must already have the
+// primary's newest pair.
 func (rp *replicator) updateWitnesses(l *localService, r *state.Record) {
 	pair, now := rp.disk.pair(l.clone), rp.clusterNow()
 	free := pair.Witnesses.None() || rp.st.Pairs.WithdrawalSaved(r)
@@ -75,6 +92,7 @@ func (rp *replicator) updateWitnesses(l *localService, r *state.Record) {
 	}
 }
 
+// votesOf returns the votes of each node, and how many votes the cluster can lose without losing quorum.
 func votesOf(c *config.Config) state.Votes {
 	total := c.NodeVotes() + c.DeviceVotes()
 	return state.Votes{Spare: total - c.Quorum(total), Of: func(id cluster.NodeID) int {
@@ -85,7 +103,8 @@ func votesOf(c *config.Config) state.Votes {
 	}}
 }
 
-// noteWithdrawal keeps primary.withdrawnAt.
+// noteWithdrawal sets primary.withdrawnAt when the primary has given up its standby, and clears it when the withdrawal
+// is complete.
 func (rp *replicator) noteWithdrawal(l *localService) {
 	l.withdrawnAt = cmp.Or(l.withdrawnAt, rp.now)
 	if pair := rp.disk.pair(l.clone); pair.SyncStandby == pair.Claimant() {
@@ -111,7 +130,8 @@ func (rp *replicator) fallbackDue(l *localService) bool {
 	return rp.reached(l.withdrawnAt.Add(fallbackAfter))
 }
 
-// useFallback makes commits wait for the fallback. That appoints nobody.
+// useFallback makes commits wait for the fallback. The pair does not change, so the fallback does not become the
+// synchronous standby.
 func (rp *replicator) useFallback(l *localService, service string) {
 	w := rp.disk.pair(l.clone).Witnesses
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
@@ -154,7 +174,8 @@ func (rp *replicator) yieldToFallback(l *localService, r *state.Record) {
 	}
 }
 
-// awaitYield lets a fallback wait for yieldToFallback, but at most for saveLimit. Other nodes do not wait.
+// awaitYield holds up the promotion of a fallback until the standby has made it the primary of the pair
+// (yieldToFallback). It fails after saveLimit. On any other node it succeeds at once.
 func (rm *roleManager) awaitYield(seq *sequence) AgentEnded {
 	l, self := seq.instance, rm.st.NodeName(rm.self.Node)
 	old := rm.disk.pair(l.clone)

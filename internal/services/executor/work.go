@@ -11,6 +11,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file turns the replicated state into jobs on this node. The record of a service may give its owner a task, such
+// as a start or a stop, and each new task has a new epoch number. A job runs the resource agents for a task or a
+// check. The agenda lists the services that the present step has to look at.
+
 // worker compares each local service with its record in the state, and begins the job that brings the two in line: a
 // task, a check, a repair (repair.go), or the stop of a service that belongs to another node.
 //
@@ -132,7 +136,8 @@ func (wk *worker) taskWaits(l *localService, r *state.Record) bool {
 // outdated reports whether the state has moved on, so that a job is no longer useful.
 func (wk *worker) outdated(j *job, r *state.Record) bool {
 	if wk.owns(r) {
-		// A check that is broken off counts as failed, and a repair would not make up for that as a stop does.
+		// A new task cancels a status check that is under way, unless the task is a repair. A check that is broken off
+		// marks its resource as failed. That does no harm before a stop, but a repair would not clear the mark.
 		superseded := r.Task != record.NoTask && r.Task != record.TaskConvalesce
 		return j.purpose == forStatus && superseded
 	}

@@ -6,7 +6,12 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// This file has the tasks, probes and checks of a service, and the report that answers them.
+// This file tracks the work that the replicated state gives this node for one service, and the report that answers it.
+//
+// A task is a start, a stop, a migration or a repair. A probe asks whether the service is running here. The state
+// numbers both with the epoch of the service's record, so that this node does each of them once. A report stays
+// pending until the state no longer waits for it, and is "in flight" from when it is sent until it comes back or is
+// lost.
 
 // Epoch returns the last epoch of the service's record that this node has acted on.
 func (s *Service) Epoch() uint64 { return s.epoch }
