@@ -23,7 +23,8 @@ func MayProvide(kind string) bool {
 	return !IsBuiltIn(kind) || resource.TraitsOf(kind).MayProvide
 }
 
-// IsBuiltIn reports whether this program has the agent for a type of resource.
+// IsBuiltIn reports whether this program has the agent for a type of resource. It is false for postgres, which the
+// list kinds leaves out.
 func IsBuiltIn(kind string) bool {
 	return slices.ContainsFunc(kinds, func(k agents.Kind) bool { return k.Type == kind })
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// In a drill, an administrator damages a running service on purpose to test its recovery. This file finds the
+// "targets", which are the processes and addresses of the service, and kills or removes them.
+
 // FindTargets returns the processes and addresses that some resources have on this machine, for a drill. Each Call
 // needs only Env, Type, Name and Params.
 func FindTargets(ctx context.Context, m agents.Machine, resources []*agents.Call) (api.KillTargets, error) {

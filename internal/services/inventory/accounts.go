@@ -16,6 +16,10 @@ import (
 	"github.com/haobox/haobox/platform/nss"
 )
 
+// This file looks up the users and groups of an application, and checks their IDs against those of the "reference",
+// the node that has the shared data. With another ID, the application could not use its files after a failover. It
+// then builds the commands with which an administrator can fix that. It runs none of them.
+
 const (
 	// keepAnswer is how long an answer of the name service counts. keepShortfall replaces it while the answer keeps a
 	// service from starting. Both are our choice.

@@ -14,6 +14,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// Files on a shared disk belong to numeric IDs. If an account has another ID on the next node, the application cannot
+// use its data after a failover. This file finds out which accounts matter: those that the application's processes run
+// as, and those that own the files at its mount points. An account is named "user:NAME" or "group:NAME". In
+// survey.uses, it is true if the application runs with it, and false if it is only compared.
+
 // DataState says what the mount points of a service have on a node.
 type DataState int
 

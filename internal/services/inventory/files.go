@@ -24,6 +24,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file hashes the configuration files of an application, so that the nodes can be compared without sending any
+// content. The hashes have a key that is derived from the cluster's secret. The "roots" are the files and directories
+// to compare.
+//
+// It never enters a "foreign" directory: the mount point of a service, whose disk may hang, or a directory such as
+// /run, whose files come and go. That is why it resolves symbolic links itself.
+
 const (
 	// maxFiles is how many files of a directory tree are compared. Our choice: a large web server has 300.
 	maxFiles = 2000

@@ -14,6 +14,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file asks dpkg or rpm which package a unit or a program belongs to. The version of that package is compared
+// between the nodes. Its files below /etc, and the owners of its directories below /var, show which configuration and
+// accounts belong to the application.
+
 // listLimit bounds the listing of all packages. Our choice: it takes a second or two.
 const listLimit = 30 * time.Second
 

@@ -15,6 +15,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file adds the systemd units of an application to a survey, which collects what the application consists of on
+// this node so that the nodes can be compared. From each unit it learns the "roots" (files and directories to compare)
+// and the "uses" (units and accounts). A "lack" is something without which the unit cannot start here. The "parts" of
+// a unit are the other units that belong to it, and its "triggers" are its socket, timer and path units.
+
 // addUnits examines the units of the application, with their parts and triggers.
 func (s *survey) addUnits(ctx context.Context) {
 	if !s.node.HasUnits() {

@@ -12,6 +12,10 @@ import (
 	"github.com/haobox/haobox/platform/pkglock"
 )
 
+// An inventory describes what an application consists of on this node: its units, accounts, packages and configuration
+// files. This file takes the inventories of all services again and again, in rounds. The "reference" of a service is
+// the node that has its shared data, together with the IDs of the accounts that own those data.
+
 // roundLimit is how long the other checks of readiness wait for a round. Our choice: it normally takes milliseconds.
 const roundLimit = 10 * time.Second
 
@@ -146,8 +150,8 @@ func (w *Watch) updating() bool {
 	return env.Clock.Now().Sub(w.updateBegan) < updateLimit
 }
 
-// follow returns the reference after new reports. It outlasts the loss of its node, because that is when it decides
-// where the service goes.
+// follow returns the reference after new reports of the other nodes. If the reference node no longer reports, its last
+// IDs are kept. They are needed most after that node has failed, to decide which node can take the service.
 func (r Reference) follow(others inventorydiff.Nodes) Reference {
 	for _, node := range slices.Sorted(maps.Keys(others)) {
 		if others[node].Running {

@@ -11,6 +11,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
+// This file compares the inventories of one service, and describes each difference. An item is a file, an account or a
+// package. Items are divided into buckets by their names, and a node lists only the items of the buckets that differ;
+// a "set" is a bit mask of buckets. The "scope" is a hash of the key and of what was examined. An administrator
+// accepts a difference by putting its fingerprints into cluster.conf.
+
 // Difference is an item that is not the same on all nodes.
 type Difference struct {
 	// Text is a clause that names the item and the nodes.

@@ -7,9 +7,11 @@ import (
 	"github.com/haobox/haobox/internal/services/rivals"
 )
 
-// TakeOverAgain repeats the steps of a takeover that a package or a trigger has undone, and describes them. An update
-// of a package may enable and start its unit on a node that does not own the service. mayStop is asked right before
-// the stop, because the cluster may have started the unit here meanwhile.
+// TakeOverAgain stops and disables the unit of a claim again, and describes what it has done. A claim names a unit
+// that only the cluster may start, but an update of its package may enable and start it on a node that does not own
+// the service. So may a trigger, which is a socket, timer or path unit.
+//
+// mayStop is asked right before the stop, because the cluster may have started the unit here meanwhile.
 func (n Node) TakeOverAgain(
 	ctx context.Context, c rivals.Claim, a rivals.Activity, mayStop func() bool,
 ) (steps []string, err error) {
@@ -22,6 +24,7 @@ func (n Node) TakeOverAgain(
 	if err := n.rememberTriggers(ctx, []rivals.Claim{c}); err != nil {
 		return nil, err
 	}
+	const done = true // The texts are in the past tense.
 	for _, verb := range []string{"disable", "stop"} {
 		if verb == "stop" && !mayStop() {
 			break
@@ -29,7 +32,7 @@ func (n Node) TakeOverAgain(
 		var units, texts []string
 		for _, r := range remedies {
 			if r.Verb == verb && !isVital(r.Unit) {
-				units, texts = append(units, r.Unit), append(texts, n.stepText(r, true))
+				units, texts = append(units, r.Unit), append(texts, n.stepText(r, done))
 			}
 		}
 		if err := n.systemctl(ctx, verb, units); err != nil {

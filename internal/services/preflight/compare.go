@@ -1,4 +1,8 @@
 // This file compares the nodes of a service before it is added, and when its differences are accepted.
+//
+// Each node takes an "inventory" of the application: its units, accounts, packages and configuration files. The
+// "reference" is the node that has the shared data. The other nodes must use the same IDs for the accounts that own
+// those data.
 
 package preflight
 

@@ -1,5 +1,8 @@
 // This file undoes a takeover whose configuration has not stayed in force, so that an application is not left stopped
 // by a change that was refused or rolled back.
+//
+// In a takeover, a node stops and disables the systemd units that a new cluster.conf puts under the control of the
+// cluster. It first records how they were. A claim (rivals.Claim) names the units of one resource.
 
 package preflight
 
@@ -43,7 +46,7 @@ func GiveBack(ctx context.Context, version int, ask Ask) (api.PreflightResult, e
 	answers, err := ask(ctx, q)
 	var r report
 	r.add(q, answers)
-	return r.result(false), err
+	return r.result(strict), err
 }
 
 // readTakeover returns the record for a version. It is empty if this node has taken nothing over for it.

@@ -1,4 +1,7 @@
 // This file tries a new or changed health check against the running service, and looks for the files that it needs.
+//
+// A "trial" is one such check, together with what the nodes need to know to try it. Every node that may run the
+// service looks for the files. Only a node on which the service is running makes the request.
 
 package preflight
 

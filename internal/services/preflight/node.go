@@ -26,6 +26,13 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
+// This file is one node's part in a preflight, which checks the services of a new cluster.conf before it becomes
+// active. The node finds out whether it could start each new resource. In a "takeover", it also stops and disables the
+// systemd units that the cluster will start from now on.
+//
+// A "claim" names the units or the mount of a resource, which only the cluster may start. A "rival" is anything else
+// that would start them, and a "remedy" is the call of systemctl that ends a rival.
+
 const (
 	// checkLimit bounds the check on a node. Our choice: a look at all disks may take 30 s.
 	checkLimit = time.Minute
@@ -220,8 +227,9 @@ type outcome struct {
 	why, uuid string
 }
 
-// examine checks the resources of a service with their agents. Each check goes through recall, which may know its
-// result: why the resource could not start, or "".
+// examine checks the resources of a service with their agents. It passes each check to recall, together with a
+// function that runs it. recall may return a remembered result instead. A result says why the resource could not
+// start, or is "".
 func (n Node) examine(ctx context.Context, c candidate, recall func(check, func() string) string) (found []outcome) {
 	wanted := func(x *resource.Node) bool {
 		refused := slices.ContainsFunc(found, func(o outcome) bool { return o.resource.ID() == x.ID() && o.why != "" })
@@ -244,7 +252,8 @@ func (n Node) examine(ctx context.Context, c candidate, recall func(check, func(
 		if !wanted(x) {
 			continue
 		}
-		if why := recall(check{x, true}, func() string { return n.Validate(ctx, call) }); why != "" {
+		why := recall(check{resource: x, validation: true}, func() string { return n.Validate(ctx, call) })
+		if why != "" {
 			refuse(x, why)
 		}
 	}
@@ -253,13 +262,14 @@ func (n Node) examine(ctx context.Context, c candidate, recall func(check, func(
 			continue
 		}
 		var uuid string
-		why := recall(check{x.node, false}, func() string {
+		why := recall(check{resource: x.node}, func() string {
 			var err error
 			uuid, err = catalog.Examine(ctx, x.PreflightResource, n.Env, n.Machine)
 			if err == nil {
 				return ""
 			}
 			inconclusive := platform.Unknown(err) || ctx.Err() != nil
+			// A new resource must be proven to work. For an active one, only a certain fault is reported.
 			if c.active && inconclusive {
 				return ""
 			}

@@ -118,7 +118,8 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 	if !t.TakeOver || len(result.Steps) == 0 {
 		return result, nil
 	}
-	// A unit that runs on would be a second instance, so Force does not cover a failure here.
+	// Force does not apply to the takeover. A unit that could not be stopped would run beside the one that the cluster
+	// starts.
 	var done report
 	for _, q := range takeOvers {
 		answers, err := ask(ctx, q)
@@ -127,7 +128,7 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 		}
 		done.add(q, answers)
 	}
-	after := done.result(false)
+	after := done.result(strict)
 	result.Problems, result.Steps = after.Problems, after.Steps
 	return result, nil
 }
@@ -262,8 +263,13 @@ func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) 
 	return steps
 }
 
+// strict is the argument of result with which no problem is reduced to a warning.
+const strict = false
+
 // result makes one line of what several nodes say alike. Whatever is unknown counts as a problem.
 func (r *report) result(force bool) (out api.PreflightResult) {
+	// The name of the node is replaced by a placeholder, so that the same text from several nodes becomes one line. In
+	// the end, the placeholder is replaced by the names of all those nodes.
 	const here = " on \x00"
 	var lines []api.Finding
 	nodes := map[api.Finding][]string{}

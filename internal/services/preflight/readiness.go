@@ -95,6 +95,8 @@ func (w *Watch) Check(ctx context.Context, services, nodes []string) []api.Short
 
 func (w *Watch) candidate(top *resource.Node, nodes []string) candidate {
 	c := candidate{Service: Service{Nodes: nodes}, top: top, active: true}
+	// A service that depends on another one may use devices and files that exist only while that other service is
+	// running. borrowed lists the folders in which something that is missing now is therefore no fault.
 	var borrowed []string
 	for _, relation := range []string{"depend", "require", "after"} {
 		if top.Resource.Value(relation) != "" {

@@ -15,6 +15,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A node whose disk is full, read-only or hanging cannot save the cluster's settings, and corosync cannot save its
+// ring number there. This file finds that out early with a small test write, and reports it as a shortfall: something
+// that the node lacks to run services.
+
 const (
 	// minRoom is how many bytes must be free in each of stateFolders. Our choice: enough for the settings and for a
 	// cluster.conf of ordinary size.

@@ -55,8 +55,9 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 	}
 }
 
-// mayBePaused reports whether a check has failed in a way that a pause could explain. If the agent knows the cause,
-// the core deals with that. Only a paused disk explains "not running", and only max_pause extends a timeout.
+// mayBePaused reports whether a check has failed in a way that a pause could explain. That is not so if the agent has
+// named a special kind of fault, which the core handles. The result "not running" and a timeout of the whole check are
+// repeated only if max_pause is set, which says that the disk may pause.
 func (j Job) mayBePaused(res Result) bool {
 	promoted := j.OfInstance && res.Exit == resource.ExitPromoted
 	switch {
@@ -71,7 +72,8 @@ func (j Job) mayBePaused(res Result) bool {
 	return !definite || j.MaxPause > 0
 }
 
-// enforcedLimit is the timeout of the job. What changes a resource cannot be repeated, so it gets the pause on top.
+// enforcedLimit returns the timeout of the job. An action that changes the resource cannot simply be repeated after a
+// pause, as a check is. So its timeout is extended by MaxPause.
 func (j Job) enforcedLimit() time.Duration {
 	if j.Timeout <= 0 || j.isReadOnly() {
 		return j.Timeout

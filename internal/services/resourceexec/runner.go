@@ -76,8 +76,8 @@ type Job struct {
 	ExpectFailure bool
 	// Adopting says that the resource should be running all the same, because an earlier process has started it.
 	Adopting bool
-	// Unmounted are folders of file systems that are not mounted yet. A failure that they
-	// may be the reason of is Unknown, and nobody else has to hear of it.
+	// Unmounted are the mount points of file systems that are not mounted yet. If a missing file below one of them may
+	// explain a failure, the result is Unknown. All lines of such a job are logged for debugging only.
 	Unmounted []string
 	// OfInstance says that the resource belongs to an instance of a clone, so that a check may find it promoted.
 	OfInstance bool
@@ -349,7 +349,8 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		}
 	}
 	return r.runChild(ctx, j,
-		platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.arguments(ours.Program(), j), Env: env}, true)
+		platform.Cmd{Path: cmp.Or(r.Self, "/proc/self/exe"), Args: r.arguments(ours.Program(), j), Env: env},
+		ourAgent)
 }
 
 // runsInProcess reports whether a call of one of our agents needs no child process.
@@ -370,7 +371,7 @@ func (r *Runner) runForeign(ctx context.Context, j Job, file string) Result {
 		return Result{Exit: agents.NotInstalled}
 	}
 	cmd := platform.Cmd{Path: r.Env.FS.Path(file), Args: r.arguments(file, j), Env: j.Environ}
-	return r.runChild(ctx, j, cmd, false)
+	return r.runChild(ctx, j, cmd, foreignAgent)
 }
 
 func (r *Runner) exists(file string) bool {
@@ -534,6 +535,9 @@ func (r *Runner) afterLastProgress(ctx context.Context, c *agents.Call, j Job) <
 func (j Job) timeoutText() string {
 	return fmt.Sprintf("%s on %s:%s timed out after %d seconds", j.Action, j.Type, j.Name, int(j.Limit()/time.Second))
 }
+
+// These are the values for the argument native of runChild.
+const ourAgent, foreignAgent = true, false
 
 // runChild runs a program. native says that it is ours and puts levels in front
 // of its lines without logging them itself.

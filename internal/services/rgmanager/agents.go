@@ -9,6 +9,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file queues the resource agents that the core asks for, and limits how many run at a time.
+//
+// Time passes between the core's request and the start of an agent. If this process is paused meanwhile, the other
+// nodes may take its services over. So an agent that starts something runs only while the core says that this node may
+// act, and the host asks MustDefer once more at the last moment.
+
 // These limit how many agents run at a time. Our choice: enough for a node that takes over 200
 // services, and few enough that their programs do not make the host slow.
 // Checks have a limit of their own, so that hanging ones hold up no start.
@@ -96,8 +102,9 @@ func (d *Daemon) startAgents() {
 	p.waiting = stillWaiting
 }
 
-// agentEnded takes the result of an agent. If the next action takes its place at once, the core
-// gets it together with others. To the core, the agent has only run a little longer.
+// agentEnded takes the result of an agent. If a waiting agent takes the free place at once, the queue is busy, and the
+// result is held back for up to batchLimit. The core then gets several results in one step, and saves its list of
+// services only once. To the core, the agent has only run a little longer.
 func (d *Daemon) agentEnded(a *agent, result executor.AgentEnded) {
 	p := &d.agents
 	n, limit := p.counter(a)

@@ -132,7 +132,7 @@ func (d *Daemon) Resources() *resource.Set { return d.resources }
 // onEngineEvent takes an event of the engine.
 func (d *Daemon) onEngineEvent(ev cluster.Event) {
 	if _, lost := ev.(cluster.Lost); lost && d.hasOrphans {
-		d.startManaging() // to stop them: see Shutdown
+		d.startManaging() // The core needs the configuration to stop the services of the last process.
 	}
 	d.Step(executor.Engine{Event: ev})
 }

@@ -18,8 +18,14 @@ type Activity struct {
 	Transaction string
 }
 
-// Accidents returns the remedies for what a package or a trigger has done to the unit of a required claim. They have
-// no stop for what a person has started. The caller must leave out the stops if the cluster runs the unit here.
+// Accidents returns the calls of systemctl that undo what a package or a trigger (a socket, timer or path unit) has
+// done to a unit that only the cluster may start. c is the claim of a systemd resource.
+//
+//   - Units are disabled only after a package transaction.
+//   - Units are stopped only if one of them has just been started, during a transaction or while a trigger is active.
+//     Any other start is presumably an administrator's, and is left alone.
+//
+// The caller must leave out the stops if the cluster is running the unit here.
 func (n Node) Accidents(ctx context.Context, c Claim, a Activity) ([]Remedy, error) {
 	remedies, found, err := n.InspectNew(ctx, []Claim{c}, nil)
 	needsPerson := slices.ContainsFunc(found, func(f api.Finding) bool { return f.Verdict == severity.Problem })

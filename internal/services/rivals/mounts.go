@@ -12,6 +12,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file finds the file systems of the cluster that are mounted outside its control, or that fstab would mount at
+// boot. A "claim" names a mount point, and perhaps a device, that only the cluster may mount. The second argument of
+// inspection.add lists services: the finding is dropped if the cluster is running one of them here.
+
 const (
 	fstab    = "/etc/fstab"
 	fstabFix = "remove its line from " + fstab + ", then run systemctl daemon-reload"

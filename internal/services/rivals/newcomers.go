@@ -8,6 +8,10 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
+// A "claim" names the units or the mount of a resource, which only the cluster may start. A "rival" is anything else
+// that would start them. This file finds the rivals of resources that a new configuration adds, and the calls of
+// systemctl that end them.
+
 // Remedy is a call of systemctl that ends a rival.
 type Remedy struct {
 	// Verb is "disable" or "stop".
@@ -40,7 +44,9 @@ func (n Node) InspectNew(
 			remedies = append(remedies, x.remedy)
 		}
 	}
-	// A boot would mount the disk a second time. What is mounted now is for the agents to judge.
+	// checkMounts gives a warning for a line in fstab, and a problem for what is mounted now. For a new resource, the
+	// line is a problem, because a boot would mount the disk a second time. What is mounted now is left out, because
+	// the check of the resource agent covers it.
 	s.all = nil
 	err = s.checkMounts(claims)
 	for _, x := range s.all {

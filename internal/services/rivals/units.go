@@ -12,6 +12,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file finds the systemd units that could run a resource a second time, outside the cluster: those that are
+// running, those that a trigger (a socket, timer or path unit) can start, and those that a boot starts.
+//
+// A "claim" names the units of a resource, which only the cluster may start. A unit group is such a unit with its
+// parts and triggers. An "umbrella" is a unit that only starts its parts, such as Debian's postgresql.service. The
+// second argument of inspection.add lists services: the finding is dropped if the cluster is running one of them here.
+
 // bootTargets are those that a boot reaches, bootup(7).
 var bootTargets = []string{
 	"sysinit.target", "basic.target", "multi-user.target", "graphical.target", "default.target",

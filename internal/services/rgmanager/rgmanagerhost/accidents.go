@@ -1,7 +1,10 @@
 //go:build linux
 
 // This file stops and disables the cluster's units when a package or a trigger has started or enabled them. Such a
-// server would run beside the one that the cluster manages. What this file misses is still reported as a rival.
+// server would run beside the one that the cluster manages. What this file misses is still shown in the status.
+//
+// A trigger is a socket, timer or path unit. A claim is a unit that only the cluster may start. A transaction is a run
+// of the package manager.
 
 package rgmanagerhost
 

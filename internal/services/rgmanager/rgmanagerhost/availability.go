@@ -22,6 +22,10 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
+// This file records when each service was available, as seen from this node, and saves those records in a file. After
+// each step of the core it looks at the services that have changed. From time to time it looks at all of them, which
+// is called a sweep. The "loop" is the one goroutine that may use the core.
+
 // These limits of the observer are all ours.
 const (
 	// sweepPause is the least time between two looks at all services, for every ten of them. A service whose record
@@ -82,6 +86,7 @@ func (o *observer) withRecorder(f func(*availability.Recorder)) {
 	now, before := o.d.Env.Clock.Now(), o.recorder.Changes()
 	o.recorder.Advance(now, now.Sub(o.startedAt))
 	f(o.recorder)
+	// The send cannot block: the channel holds one element, and this is the only sender, under mu.
 	if o.recorder.Changes() != before && len(o.unsaved) == 0 {
 		o.unsaved <- struct{}{}
 	}
@@ -186,7 +191,7 @@ func (o *observer) keepSaving(ending <-chan struct{}) {
 	}
 }
 
-// wait returns after the limit, or when one of the channels is ready. It reports whether that was done.
+// wait returns after the limit, or when done or wake is ready. It reports true only if done has ended the wait.
 func (o *observer) wait(limit time.Duration, done, wake <-chan struct{}) bool {
 	over, stop := o.d.Env.Clock.After(limit)
 	defer stop()

@@ -21,6 +21,9 @@ import (
 
 // This file makes the events of rgmanager out of what the core says, and publishes each of them once. Nothing goes
 // back to the core.
+//
+// Every node sees the same changes, but an alert must be sent only once. So each event says whether this node is its
+// "reporter", the one that sends the alert.
 
 // publishTransition publishes that a service has another state.
 func (h *daemonHost) publishTransition(c executor.Changed) {

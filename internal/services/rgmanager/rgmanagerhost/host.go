@@ -367,6 +367,7 @@ func (h *daemonHost) terminate() {
 	case h.Core() == nil:
 		h.d.Stop(nil)
 	case h.o.StrictExit:
+		// The services are stopped, and not kept for the next process.
 		h.Shutdown(false)
 	default:
 		h.d.Restarting(Unit, h.Shutdown)
@@ -405,7 +406,9 @@ func (h *daemonHost) logResource(level slog.Level, service, resource, text strin
 		slog.String("resource", resource))
 }
 
-// loadServices reads which services the process before this one may have left running.
+// loadServices reads which services the process before this one may have left running. It returns nil if the file is
+// missing, as after a boot, or cannot be read. The core then adopts nothing, and by default stops every service once
+// before it joins.
 func (h *daemonHost) loadServices() []api.SavedService {
 	f, err := h.d.Env.FS.Open(daemon.SavedServicesFile)
 	if err != nil {

@@ -10,6 +10,10 @@ import (
 	"github.com/haobox/haobox/internal/services/rivals"
 )
 
+// An inventory describes what the application of a service consists of on this node: its units, accounts, packages and
+// configuration files. This file takes the inventories as a part of each check of readiness, so that the status can
+// show where the nodes differ. The "loop" is the one goroutine that may use the core.
+
 // inventoryWatch is the part of readinessWatch that lets the nodes be compared.
 type inventoryWatch struct {
 	// packages are shared with the preflights.

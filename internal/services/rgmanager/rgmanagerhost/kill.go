@@ -15,7 +15,9 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// serveKill serves a drill. It tells the core nothing, which has to find the damage as it finds that of a crash.
+// serveKill serves a drill, in which an administrator tests the recovery of a service. It returns the processes and
+// addresses of the service, and with in.Kill it also kills them. The core is not told: it must notice the damage by
+// itself, as it would after a real crash.
 func (h *daemonHost) serveKill(ctx context.Context, in *api.KillRequest) (any, error) {
 	var resources []*agents.Call
 	err := h.whenManaging(ctx, func() error {

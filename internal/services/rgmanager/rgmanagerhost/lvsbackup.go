@@ -12,6 +12,10 @@ import (
 	"github.com/haobox/haobox/internal/services/agents/network"
 )
 
+// An lvs resource is a load balancer in the kernel (IPVS). This file keeps every node prepared to take one over,
+// including the kernel's daemons that copy the table of connections between the nodes. A "round" is one call of
+// network.LVSBackup.Keep, which runs outside the daemon's loop.
+
 // lvsBackupEvery is the pause until the connection sync is looked at again. Our choice: an interface may come late,
 // and somebody may stop the kernel's daemons.
 const lvsBackupEvery = 10 * time.Second
@@ -42,7 +46,7 @@ func (h *daemonHost) balancers() (calls []*agents.Call) {
 			for _, v := range n.Values() {
 				params = append(params, agents.Param{Name: v.Name, Value: v.Value})
 			}
-			// It is a check in that modprobe gets no control group of the resource.
+			// The call is made as a status check, so that modprobe does not run in the control group of the resource.
 			if c, err := agent.NewCallFor(h.d.Env, "status", 0, n.Resource.Name(), params); err == nil {
 				c.Log = func(level slog.Level, text string) { h.d.Line(level, text) }
 				calls = append(calls, c)

@@ -28,7 +28,9 @@ const (
 	metricsHeader = 8 << 10
 )
 
-// metricsPlaces leave the descriptors to the services, even with a limit of 1,024.
+// metricsPlaces limits the connections, so that file descriptors are left for the services even if the process may
+// have only 1,024. Silent connections have not been answered yet, talking ones have, and heavy ones have transferred
+// much data.
 var metricsPlaces = gate.Places{Silent: 256, Talking: 128, Heavy: 16}
 
 // sharedPage makes one page for all clients that wait.
@@ -77,7 +79,7 @@ func serveMetricsPort(
 			return
 		}
 		conn := r.Context().Value(connKey{}).(*gate.Conn)
-		conn.Stranger(gate.Address(r.RemoteAddr)) // silent ones can no longer push it out
+		conn.Stranger(gate.Address(r.RemoteAddr)) // It counts as talking now, so silent ones cannot displace it.
 		page, err := shared.get(ctx, conn.Context())
 		replyMetrics(w, page, err)
 	}

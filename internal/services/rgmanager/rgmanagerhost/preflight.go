@@ -27,6 +27,12 @@ import (
 	"github.com/haobox/haobox/platform/volume"
 )
 
+// A preflight checks the services of a new cluster.conf on all nodes before it becomes active. This file carries the
+// questions of package preflight to the members, and answers them on this node.
+//
+// Questions normally travel through the cluster engine, where they could be forged. A question about health checks may
+// contain commands that run as root. It therefore uses the authenticated node API if the cluster has a secret.
+
 // servePreflight has all members check the services that a new configuration adds or changes.
 func (h *daemonHost) servePreflight(ctx context.Context, in *api.PreflightRequest) (any, error) {
 	if in.GiveBack != 0 {
@@ -76,14 +82,18 @@ func (h *daemonHost) serveHealthChecks(ctx context.Context, in *api.HealthTrials
 	if err := h.whenManaging(ctx, func() error { name = h.Name(); return nil }); err != nil {
 		return nil, err
 	}
-	return h.answerQuestion(ctx, h.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, true), nil
+	return h.answerQuestion(ctx, h.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, fromNodeAPI), nil
 }
 
-// trustInGroup says what health checks are worth that come through the engine. Only a cluster without a secret sends
-// them that way. The embedded engine has no network on which to forge anything.
+// trustInGroup says how to treat a question about health checks that has come through the cluster engine. It is
+// accepted only if this node has no secret, because a cluster with a secret uses the node API. It is authentic only
+// with the embedded engine, which has no network on which anybody could forge it.
 func trustInGroup(env platform.Env, conf *config.Config) (accepted, authentic bool) {
 	return !localnode.HasSecret(env, conf), !localnode.StackOf(env).HasNetwork()
 }
+
+// These are values for the argument authentic of answerQuestion.
+const fromNodeAPI, mayBeForged = true, false
 
 // answerQuestion answers a question on this node, outside the loop.
 func (h *daemonHost) answerQuestion(
@@ -136,7 +146,7 @@ func (h *daemonHost) answerPreflight(s executor.Query) {
 		if err := json.Unmarshal(s.Preflight, &q); err != nil {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
 		} else if q.HealthChecks == nil {
-			s.Findings = h.answerQuestion(h.ctx, conf, name, q, false)
+			s.Findings = h.answerQuestion(h.ctx, conf, name, q, mayBeForged)
 		} else if accepted, authentic := trustInGroup(h.d.Env, conf); accepted {
 			s.Findings = h.answerQuestion(h.ctx, conf, name, q, authentic)
 		} else {

@@ -12,6 +12,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// While a service is frozen or maintenance mode is on, people may start and stop it by hand. Afterwards all nodes
+// probe for it, and its record is corrected: that is a "refresh". A "preview" runs the same probes during maintenance
+// mode, and corrects nothing. This file lets a request wait for either.
+
 const (
 	// refreshWait is how long the answer to a thaw or to "haobox cluster maintenance off" waits for the probes, so
 	// that the next command of a script sees their result. Our choice: short, because fenced leaves maintenance mode
@@ -35,6 +39,7 @@ func (h *daemonHost) awaitRefresh(ctx context.Context, service string, limit tim
 
 // preview has the nodes say what runs, if a plan depends on that.
 func (h *daemonHost) preview(ctx context.Context, event string) error {
+	// "arm" is the event for the end of maintenance mode.
 	if strings.TrimSpace(event) != "arm" {
 		return nil
 	}

@@ -81,7 +81,8 @@ func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
 	return found
 }
 
-// releaseGuard leaves a standby if the service continues with other data, as after an upgrade.
+// releaseGuard removes the guard from one data directory, unless the configuration still uses it. The server is left
+// as a standby if it may lack commits, or if its service continues with other data, as after an upgrade.
 func (h *daemonHost) releaseGuard(ctx context.Context, x postgres.Guarded) error {
 	conf := h.d.Conf()
 	used, continues := x.Configured(conf.Doc)

@@ -7,7 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
-// checkReset tells the core whether the watchdog is about to reset this node. Without an answer, the last one stays.
+// checkReset tells the core whether the watchdog is about to reset this node, so that the node takes no services until
+// then. If that cannot be read, the core keeps the last value.
 func (h *daemonHost) checkReset() {
 	if h.d.Conf().Quorumd == nil && !h.resetDue {
 		return

@@ -20,6 +20,10 @@ import (
 	"github.com/haobox/haobox/platform/watch"
 )
 
+// Regular status checks may take many seconds to notice a failure. This file has a resource checked at once when the
+// kernel or systemd reports a change of its address, mount, unit or processes. Such an event decides nothing by
+// itself. A "scan" searches /proc for the processes of the resources, so that they can be watched.
+
 // minCheckInterval is the least time between two checks that events ask for, for one
 // resource. Our choice: a link that flaps must not keep a core busy.
 const minCheckInterval = 100 * time.Millisecond

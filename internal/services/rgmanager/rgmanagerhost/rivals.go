@@ -20,6 +20,13 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
+// A "rival" is anything that would start a resource outside the cluster's control, such as an enabled systemd unit or
+// a line in fstab. A "claim" is a unit or a mount that only the cluster may start. An "inspection" searches this host
+// for the rivals of all claims. It runs regularly, and whenever a node asks.
+//
+// This file also carries questions to all members and collects their answers, both for rivals and for the preflight of
+// a new configuration. In an executor.Query, From is 0 in a question, and names the answering node in an answer.
+
 const (
 	// answersLimit is how long the answers of the nodes are waited for. Our choice: a person waits for them.
 	answersLimit = 4 * time.Second
@@ -151,6 +158,8 @@ func (h *daemonHost) onQuery(s executor.Query) {
 
 // answerRivals answers a question with a new inspection, or after freshLimit with the previous one.
 func (h *daemonHost) answerRivals(q executor.Query) {
+	// reply may be called twice, by the timer and by the inspection. The first call sets q.From, so only that one
+	// answers.
 	reply := func(found []api.Finding) {
 		if q.From == 0 {
 			q.From, q.Findings = h.Self().Node, found

@@ -24,6 +24,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file serves the requests for clones, promotions and node attributes. A clone is a service that runs on several
+// nodes at once, and an instance is its copy on one node.
+
 // bootFile has a random number that rgmanager makes once after each boot. The kernel's own is the same for all
 // containers of a host.
 const bootFile = "/run/haobox/rgmanager.boot"
@@ -71,6 +74,7 @@ func (h *daemonHost) requestInstances(
 		}
 	}
 	all.Wait()
+	// The answer with the lowest rank is the one that the administrator most needs to see.
 	rank := func(a api.Answer) int {
 		switch {
 		case failed(a):
@@ -87,7 +91,8 @@ func (h *daemonHost) requestInstances(
 	return slices.MinFunc(answers, func(a, b api.Answer) int { return rank(a) - rank(b) }), cmp.Or(errs...)
 }
 
-// promote takes a person's word that a node may be promoted.
+// promote carries out an administrator's request to promote the instance on a node. With AcceptLoss, that is allowed
+// even if the instance may lack commits.
 func (h *daemonHost) promote(ctx context.Context, in *api.Promote) (any, error) {
 	tooLong := len(in.By) > maxName || len(in.Service) > maxName
 	if tooLong || strings.ContainsFunc(in.By, unicode.IsControl) {
@@ -109,7 +114,8 @@ func (h *daemonHost) promote(ctx context.Context, in *api.Promote) (any, error) 
 			Service: name, Node: cluster.NodeID(n.ID), AcceptLoss: in.AcceptLoss, RequestedBy: in.By,
 		}, answer)
 	})
-	// After these answers, the word was not used. After all others, and without one, the node may be promoted.
+	// These results prove that the request was refused. After any other result, and after an error, the node may be
+	// promoted with a loss of data, so the event is published.
 	unused := []api.Result{api.ResultInvalid, api.ResultAlreadyRunning, api.ResultAgain, api.ResultFencePending,
 		api.ResultNoNode, api.ResultDepend, api.ResultNoService, api.ResultNoQuorum, api.ResultFrozen}
 	if in.AcceptLoss && !slices.Contains(unused, a.Result) {

@@ -255,7 +255,7 @@ func (h *daemonHost) lock(ctx context.Context, in *api.Lock) (any, error) {
 	return api.Lock{Locked: asksToLock || a.Result == api.ResultYes}, err
 }
 
-// idle takes a person's word about a node.
+// idle takes an administrator's confirmation that no service is running on a member whose rgmanager is not running.
 func (h *daemonHost) idle(ctx context.Context, in *api.Idle) (any, error) {
 	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
 		return nil, unixhttp.Refuse(http.StatusBadRequest,

@@ -11,12 +11,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// With fence_sbd, a node is fenced by a message on a shared disk, the poison pill. The daemon sbd on the victim reads
+// the pill and resets its node. The other nodes assume that this has happened, so a node without a working sbd could
+// keep running services that they take over.
+
 // sbdPause is between two looks at sbd. It is how long the other nodes may trust one that has ended. Our choice.
 const sbdPause = 2 * time.Second
 
-// awaitSBD returns when this node may begin to run services, or the daemon ends. The other nodes take it for off after
-// a poison pill, so sbd must be there first. Services that run already are better off with rgmanager than without.
-// From then on, it keeps the node's report up to date.
+// awaitSBD waits until sbd can fence this node, and returns an error if the daemon ends first. It does not wait if an
+// earlier process has left services running, because these are safer with rgmanager than without it. Afterwards it
+// keeps checking sbd in the background.
 func (h *daemonHost) awaitSBD(ctx context.Context, node string) error {
 	reloaded := make(chan struct{}, 1)
 	h.d.OnReload(func(*config.Config) {

@@ -18,6 +18,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file saves the settings that must survive a reboot, such as which services are disabled or frozen. A disk that
+// hangs must not stop the daemon, so a goroutine does each write, and only one runs at a time. The daemon's loop waits
+// up to settingsWriteLimit for an urgent write, and not at all for others or after a failure. It tells the core when
+// the settings are on the disk.
+
 // settingsWriteLimit is how long the daemon waits for the disk; then the write goes on by
 // itself. Our choice: a disk that hangs must not hold up a failover.
 const settingsWriteLimit = time.Second

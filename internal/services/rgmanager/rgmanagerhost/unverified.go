@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file is rgmanager's part in a change of the configuration that is not verified yet; see docs/rules/changes.md.
+// A new cluster.conf is "pending" until the services have been verified with it, and is rolled back if that fails.
+// This file makes such a failure quick: it confirms the start of a changed script with a status check, and after a
+// failed start it delays the recovery until the rollback. See docs/rules/changes.md.
 
 package rgmanagerhost
 
@@ -33,9 +35,11 @@ type unverifiedChange struct {
 	failed sync.Map
 }
 
-// runAgent runs a job. If it is the start of a service that a pending change alters, it is looked at more closely.
-// After a failure, the next job of that service waits for the rollback: the clients would otherwise wait for the same
-// start on each node.
+// runAgent runs a job. status is the check that confirms the start of a script, and is nil for all other jobs.
+//
+// If the start of a service that a pending change alters has failed, the next stop of that service waits for the
+// rollback. Otherwise the service would try the same broken configuration on each node in turn, while its clients
+// wait.
 func (h *daemonHost) runAgent(
 	ctx context.Context, service string, j resourceexec.Job, status *resourceexec.Job,
 ) resourceexec.Result {

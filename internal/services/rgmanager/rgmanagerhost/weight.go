@@ -13,6 +13,9 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
+// When a cluster splits, both sides may try to fence each other, and the side that runs more should win. The "weight"
+// of a node says how much it runs. This file answers the question for it on the control socket.
+
 // maxWeightWait bounds "wait" of a question for the weight. Our choice: whoever asks
 // wants to know some day that this daemon hangs.
 const maxWeightWait = time.Minute
@@ -26,7 +29,7 @@ func (h *daemonHost) weight(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if wait == 0 {
-		not = -1 // whatever it is
+		not = -1 // No weight is negative, so the answer comes at once.
 	}
 	type answer struct {
 		n   int
