@@ -88,11 +88,11 @@ func (h *host) plugIn() {
 
 func (b *blackout) pass(d time.Duration) {
 	b.run(b.elapsed() + d)
-	b.flow()
+	b.replicateData()
 }
 
 func (b *blackout) cutOff(r *replica) {
-	b.flow()
+	b.replicateData()
 	r.stalledUntil = b.sim.Now() + time.Minute
 }
 

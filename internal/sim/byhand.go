@@ -12,18 +12,21 @@ import (
 // fault happens meanwhile.
 const handLimit = 45 * time.Second
 
-// switchByHand has an administrator freeze a service or disarm the cluster, move the service with its own tools, and
-// hand it back. All rules hold throughout, and the service must stay where it was put.
+// switchByHand has an administrator freeze a service or begin maintenance mode, move the service with its own tools,
+// and hand it back. All rules hold throughout, and the service must stay where it was put.
 func (w *world) switchByHand(s *service, to *host) {
 	from := w.host(s.node)
-	if from == nil || from == to || !w.mayMoveByHand(s, to) {
+	if from == nil || from == to {
+		return
+	}
+	if !w.mayMoveByHand(s, to) {
 		return
 	}
 	leave, resume := w.handOver(s, from)
 	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(3*handLimit)
 	w.sendAll(from, leave)
 	w.sim.After(w.between(2*time.Second, handLimit/2), func() {
-		if s.node == from.id && w.healthyBut() {
+		if s.node == from.id && w.healthyApartFromHandWork() {
 			w.moveByHand(s, from, to)
 		}
 	})
@@ -36,22 +39,30 @@ func (w *world) switchByHand(s *service, to *host) {
 
 // mayMoveByHand reports whether the cluster is at rest, and its rules have nothing against a service on a host.
 func (w *world) mayMoveByHand(s *service, to *host) bool {
-	if s.only != 0 || s.keepOnAdd || len(w.defects) > 0 || !w.healthy() {
+	if s.only != 0 || s.keepOnAdd {
+		return false
+	}
+	if len(w.defects) > 0 || !w.healthy() {
 		return false
 	}
 	st := to.rgmanager.Core().Status()
 	unusual := func(x api.Service) bool { return x.Flags != 0 || x.State != api.ServiceStarted }
-	if st.Locked || st.MaintenanceUntil != 0 || slices.ContainsFunc(st.Services, unusual) ||
-		!w.check.eligible(&st, s, to) {
+	if st.Locked || st.MaintenanceUntil != 0 {
+		return false
+	}
+	if slices.ContainsFunc(st.Services, unusual) || !w.check.eligible(&st, s, to) {
 		return false
 	}
 	return !slices.ContainsFunc(w.databases, func(d *database) bool {
-		return slices.Contains(s.Promotes, d.clone) && (d.score == "" || !d.on(to.name).runs())
+		if !slices.Contains(s.Promotes, d.clone) {
+			return false
+		}
+		return d.score == "" || !d.on(to.name).runs()
 	}) && !slices.ContainsFunc(w.services, func(o *service) bool { return o.avoids(s) && o.touches(to) })
 }
 
-// healthyBut reports whether the cluster is healthy, apart from the work by hand.
-func (w *world) healthyBut() bool {
+// healthyApartFromHandWork reports whether the cluster is healthy, apart from the work by hand.
+func (w *world) healthyApartFromHandWork() bool {
 	return !w.partitioned && !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.ready() })
 }
 
@@ -59,7 +70,8 @@ func (w *world) healthyBut() bool {
 func (w *world) handOver(s *service, h *host) (leave, resume []state.Request) {
 	if w.chance(40) {
 		w.count("moves in maintenance mode")
-		return []state.Request{state.BeginMaintenance{Until: h.now().Add(time.Hour).Unix()}}, []state.Request{state.EndMaintenance{}}
+		begin := state.BeginMaintenance{Until: h.now().Add(time.Hour).Unix()}
+		return []state.Request{begin}, []state.Request{state.EndMaintenance{}}
 	}
 	w.count("moves while frozen")
 	for _, o := range w.services {
@@ -78,7 +90,7 @@ func (w *world) sendAll(h *host, requests []state.Request) {
 	}
 }
 
-// moveByHand moves the resources of a service, and the promotion of its copies.
+// moveByHand moves the resources of a service, and the promotion of its instances.
 func (w *world) moveByHand(s *service, from, to *host) {
 	from.note("somebody moves %s from %s to %s by hand", s.name, from.name, to.name)
 	for _, d := range w.databases {
@@ -92,7 +104,10 @@ func (w *world) moveByHand(s *service, from, to *host) {
 
 // checkAccepted checks that a service is still where a person has put it, unless it prefers another node.
 func (ck *checker) checkAccepted(s *service, moved bool, to *host) {
-	if !moved || s.domain != nil || len(s.Prefer) > 0 || !ck.w.healthyBut() {
+	if !moved || !ck.w.healthyApartFromHandWork() {
+		return
+	}
+	if s.domain != nil || len(s.Prefer) > 0 {
 		return
 	}
 	ck.w.count("accepted moves")

@@ -77,14 +77,22 @@ func (s *service) loadMembers(top *resource.Node) {
 
 // below reports whether something is true of a resource, or of one above it.
 func below(n *resource.Node, is func(*resource.Node) bool) bool {
-	return n != nil && (is(n) || below(n.Parent, is))
+	for ; n != nil; n = n.Parent {
+		if is(n) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkInterval returns the shortest interval of the checks of a resource, or 0 if it has none.
 func checkInterval(n *resource.Node) (least time.Duration) {
 	for _, a := range n.Actions {
 		d := time.Duration(a.Interval) * time.Second
-		if a.Name == "status" && d > 0 && (least == 0 || d < least) {
+		if a.Name != "status" || d <= 0 {
+			continue
+		}
+		if least == 0 || d < least {
 			least = d
 		}
 	}
@@ -99,7 +107,10 @@ func (ck *checker) observeClients(s *service) {
 	var at cluster.NodeID
 	for _, h := range ck.w.hosts {
 		lacks := func(key string) bool { return h.parts[key] != up }
-		if h.running() && s.touches(h) && !slices.ContainsFunc(s.vital, lacks) {
+		if !h.running() || !s.touches(h) {
+			continue
+		}
+		if !slices.ContainsFunc(s.vital, lacks) {
 			at = h.id
 		}
 	}
@@ -118,7 +129,7 @@ func (ck *checker) steady(s *service) bool {
 	return s.clients.servedOn != 0 && ck.w.sim.Now()-s.clients.since >= s.steadyAfter()
 }
 
-// noteAction takes the beginning of an action, and checks that it is not part of a loop.
+// noteAction records the beginning of an action, and checks that it is not part of a loop.
 func (h *host) noteAction(s *service, part, action string) {
 	w, c, now := h.w, &s.clients, h.w.sim.Now()
 	if !slices.Contains([]string{"start", "recover", "stop", actionPromote, actionDemote}, action) {
@@ -166,7 +177,7 @@ func (ck *checker) watchStatus(round int) {
 		return
 	}
 	st := h.rgmanager.Core().Report()
-	page := h.judge(st)
+	page := h.statusPage(st)
 	for _, x := range st.Services {
 		s := ck.w.service(x.Name)
 		if s == nil {
@@ -192,7 +203,10 @@ func (ck *checker) overdue(s *service) bool {
 	c := &s.clients
 	since := max(c.troubledSince, ck.w.disturbedAt, ck.w.faultEnd)
 	limit := s.noticeLimit + statusGrace
-	if !s.autostart || c.servedOn != 0 || ck.w.sim.Now()-since <= limit || ck.blind(s) {
+	if !s.autostart || c.servedOn != 0 {
+		return false
+	}
+	if ck.w.sim.Now()-since <= limit || ck.blind(s) {
 		return false
 	}
 	return !slices.ContainsFunc(ck.w.services, func(o *service) bool {
@@ -204,7 +218,7 @@ func (ck *checker) overdue(s *service) bool {
 func (ck *checker) blind(s *service) bool {
 	return slices.ContainsFunc(ck.w.defects, func(d *defect) bool {
 		return d.blinds() && slices.ContainsFunc(ck.w.hosts, func(h *host) bool {
-			return h.parts[s.name+"/"+d.Resource] == broken && (d.Node == "" || d.Node == h.name)
+			return h.parts[s.name+"/"+d.Resource] == broken && d.appliesTo(h)
 		})
 	})
 }
@@ -227,7 +241,9 @@ func (ck *checker) wanted(st *executor.Status, s *service, x api.Service) bool {
 func (ck *checker) repeated(s *service) *repeat {
 	for _, r := range s.clients.repeats {
 		r.at = ck.recent(r.at)
-		if n := len(r.at); n > shownRepeats && ck.w.sim.Now()-r.at[n-1] < holdLimit && !s.sensor {
+		n := len(r.at)
+		goesOn := n > shownRepeats && ck.w.sim.Now()-r.at[n-1] < holdLimit
+		if goesOn && !s.sensor {
 			return r
 		}
 	}
@@ -273,9 +289,9 @@ func (h *host) noteReset() {
 	}
 }
 
-// judge returns the page of "haobox status" for what rgmanager reports. It assumes that fencing is in order, so that
-// only the services can spoil the verdict.
-func (h *host) judge(st executor.Status) *statuspage.Page {
+// statusPage returns the page of "haobox status" for what rgmanager reports. It assumes that fencing is in order, so
+// that only the services can spoil the verdict.
+func (h *host) statusPage(st executor.Status) *statuspage.Page {
 	f := statuspage.Facts{Now: h.now(), Domain: api.FenceDomain{Joined: true}, Status: &api.Status{
 		Quorate: st.Quorate, Local: h.id, GroupMember: true, Locked: st.Locked, ConfigVersion: st.ConfigVersion,
 		Services: st.Services,
@@ -295,8 +311,11 @@ func (h *host) judge(st executor.Status) *statuspage.Page {
 
 // countGreen counts a run that ends with status 0. If none did, the rule about the status would say nothing.
 func (ck *checker) countGreen() {
-	if h := ck.w.hosts[0]; ck.w.cfg.hasDefects() && h.ready() &&
-		h.judge(h.rgmanager.Core().Report()).Level != api.LevelBad {
+	h := ck.w.hosts[0]
+	if !ck.w.cfg.hasDefects() || !h.ready() {
+		return
+	}
+	if h.statusPage(h.rgmanager.Core().Report()).Level != api.LevelBad {
 		ck.w.count("green ends")
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// In every run, the hosts' clocks differ and jump. That counts as no fault, because no rule may depend on it
-// (docs/adr/0195).
+// In every run, the hosts' clocks differ and jump. That counts as no fault, because no rule may depend on two nodes
+// showing the same time of day.
 
 const (
 	// maxClockError is how far a clock may be from the true time: as far as a time zone is from UTC.
@@ -77,8 +77,16 @@ func (h *host) setClock() {
 // counts as time that has passed.
 func (h *host) watchesClock() bool {
 	w := h.w
-	return h.poweredOn && !w.sim.Frozen(h.id) && (len(w.services) == 0 || h.rgmanager != nil) &&
-		(w.fences == nil || h.fenced.running() && h.fenced.Core().Info().Current)
+	if !h.running() {
+		return false
+	}
+	if len(w.services) > 0 && h.rgmanager == nil {
+		return false
+	}
+	if w.fences == nil {
+		return true
+	}
+	return h.fenced.running() && h.fenced.Core().Info().Current
 }
 
 // jumpClock sets the clock of a running host. Its daemons get their next regular tick at once.

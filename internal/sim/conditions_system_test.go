@@ -16,7 +16,8 @@ import (
 // edit replaces a piece of a file of package fencing. In with, $ stands for "the condition is in force".
 type edit struct{ file, text, with string }
 
-// rejoinConditions are the conditions of docs/adr/0154, each with the edits that remove it.
+// rejoinConditions are the conditions under which a node may rejoin without being fenced, each with the edits that
+// remove it.
 var rejoinConditions = []struct {
 	name string
 	// violation matches the invariants that must fail then.

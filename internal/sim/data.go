@@ -12,7 +12,8 @@ import (
 )
 
 // This file is the truth about replicated data: a log on the disk of each node, a writer, and the links between the
-// nodes. It knows nothing of rgmanager. Time passes in it only when somebody looks (flow), so it costs no events.
+// nodes. It knows nothing of rgmanager. Time passes in it only when somebody calls replicateData, so it costs no
+// events.
 
 // linkDelay is how long a commit needs to reach the disk of a standby.
 const linkDelay = 3 * time.Millisecond
@@ -33,16 +34,22 @@ type position struct {
 
 // has reports whether a log has all commits of another.
 func (p position) has(o position) bool {
-	for p.line != o.line && p.line != nil && p.line.fork.commits >= o.commits {
+	for p.line != o.line && p.line != nil {
+		if p.line.fork.commits < o.commits {
+			break // The other log has gone on beyond this fork.
+		}
 		p = p.line.fork
 	}
-	return o.commits == 0 || p.line == o.line && p.commits >= o.commits
+	if o.commits == 0 {
+		return true
+	}
+	return p.line == o.line && p.commits >= o.commits
 }
 
-// database is one promotable resource of a service with copies.
+// database is one promotable resource of a clone.
 type database struct {
 	w *world
-	// clone is the service with copies, and part is the resource.
+	// clone is the name of the service, and part is the resource.
 	clone, part string
 	// score is the attribute that has the promotion score. It is "" for a synchronous resource; only those have data.
 	score    string
@@ -124,7 +131,7 @@ func (d *database) on(node string) *replica {
 	return nil
 }
 
-// service returns the name of the copy.
+// service returns the name of the instance.
 func (r *replica) service() string { return resource.InstanceName(r.db.clone, r.h.name) }
 
 // runs reports whether the server does anything now.
@@ -137,8 +144,15 @@ func (r *replica) connected(p *replica) bool {
 	w := r.h.w
 	cut := w.partitioned && w.linksCut && slices.Contains(w.side, r.h.id) != slices.Contains(w.side, p.h.id)
 	cut = cut || !r.h.site.reaches(p.h.site, dataTraffic)
-	return !cut && r.runs() && !r.promoted && r.source == p && p.promoted && p.runs()
+	if cut || !r.runs() {
+		return false
+	}
+	follows := !r.promoted && r.source == p
+	return follows && p.servesAsPrimary()
 }
+
+// servesAsPrimary reports whether the server is promoted and runs.
+func (r *replica) servesAsPrimary() bool { return r.promoted && r.runs() }
 
 // streams reports whether a standby receives the log of a primary.
 func (r *replica) streams(p *replica) bool {
@@ -158,11 +172,14 @@ func (r *replica) report(log position) *resource.Position {
 	return new(resource.NewPosition(strconv.FormatBool(r.foreign), history, uint64(log.commits)))
 }
 
-// flow lets the data of all databases move.
-func (w *world) flow() {
+// replicateData lets the data of all databases move.
+func (w *world) replicateData() {
 	for _, d := range w.databases {
+		if d.score != "" {
+			continue // Only a synchronous resource has data.
+		}
 		for _, p := range d.replicas {
-			if d.score == "" && p.promoted && p.runs() && !p.frozen() {
+			if p.servesAsPrimary() && !p.frozen() {
 				p.write()
 			}
 		}
@@ -213,8 +230,11 @@ func (r *replica) promote(standby *replica) {
 		return
 	}
 	role := w.roleOn(r.h, d.clone)
+	exclusive := role == nil || role.only == 0 // A role that is a clone promotes several instances.
 	for _, o := range d.replicas {
-		if o.promoted && o.h.wronglyAckedBoot != o.h.bootCount && (role == nil || role.only == 0) {
+		wronglyAcked := o.h.wronglyAckedBoot == o.h.bootCount
+		rival := o.promoted && !wronglyAcked
+		if rival && exclusive {
 			w.violation("two promoted", "%s is promoted on %s and on %s", d.clone, o.h.name, r.h.name)
 		}
 	}
@@ -284,7 +304,8 @@ func (r *replica) safePosition(standby *replica) *resource.Position {
 // followers returns Report.Followers of a primary.
 func (r *replica) followers() (all []resource.Follower) {
 	for _, s := range r.db.replicas {
-		if s.streams(r) || s.connected(r) && r.h.w.sim.Now() < s.noticedAt {
+		stallUnnoticed := s.connected(r) && r.h.w.sim.Now() < s.noticedAt
+		if s.streams(r) || stallUnnoticed {
 			all = append(all, resource.Follower{Node: s.h.name})
 		}
 	}
@@ -292,7 +313,7 @@ func (r *replica) followers() (all []resource.Follower) {
 	return all
 }
 
-// showRole lets the <promote> of a copy run as long as any of its resources is promoted, so that all rules about
+// showRole lets the <promote> of an instance run as long as any of its resources is promoted, so that all rules about
 // services hold for it.
 func (r *replica) showRole() {
 	h, clone := r.h, r.db.clone
@@ -306,13 +327,13 @@ func (r *replica) showRole() {
 		return
 	}
 	h.set(key, down)
-	role.settle(h)
+	role.forgetIfStopped(h)
 }
 
-// roleOn returns the service that may promote a host's copy of a service, or nil.
+// roleOn returns the service that may promote a host's instance of a clone, or nil.
 func (w *world) roleOn(h *host, clone string) *service {
 	for _, s := range w.services {
-		if slices.Contains(s.Promotes, clone) && (s.only == 0 || s.only == h.id) {
+		if slices.Contains(s.Promotes, clone) && s.canExistOn(h.id) {
 			return s
 		}
 	}
@@ -322,7 +343,7 @@ func (w *world) roleOn(h *host, clone string) *service {
 // noteSplit decides whether a split of the cluster's network also cuts the replication.
 func (w *world) noteSplit(side []cluster.NodeID) {
 	if len(w.databases) > 0 {
-		w.flow()
+		w.replicateData()
 		w.side, w.linksCut = side, w.chance(70)
 	}
 }

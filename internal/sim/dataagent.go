@@ -26,10 +26,12 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 	if r == nil {
 		return nil
 	}
-	if w.idleClients && !w.cfg.hasDefects() && action == resource.ActionFollowers && r.promoted && r.runs() {
+	quiet := w.idleClients && !w.cfg.hasDefects()
+	asksPrimary := action == resource.ActionFollowers && r.servesAsPrimary()
+	if quiet && asksPrimary {
 		return (&followersQuery{p: p, r: r, facts: &facts}).start
 	}
-	flow := w.flow
+	flow := w.replicateData
 	if w.idleClients && action == "status" {
 		flow = func() {}
 	}
@@ -57,14 +59,15 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 		}
 		d, fails := r.troubles(a.Service, action)
 		flaw := h.defectOf(a)
-		acts := (!fails || w.chance(50)) && flaw.Manner.hasEffect()
+		attempted := !fails || w.chance(50)
+		acts := attempted && flaw.Manner.hasEffect()
 		p.After(w.upTo(d), func() {
 			if over {
 				return
 			}
 			flow()
 			if acts {
-				result = r.act(p, action, &facts)
+				result = r.applyAction(p, action, &facts)
 				flow()
 				h.undoLater(flaw, w.service(a.Service), r.key, r.undo(action))
 			}
@@ -99,18 +102,22 @@ type followersQuery struct {
 
 func (q *followersQuery) start(ended func(executor.AgentEnded)) (kill func()) {
 	q.ended = ended
-	q.p.After(time.Millisecond, func() { q.look(queryLimit) })
+	q.p.After(time.Millisecond, func() { q.poll(queryLimit) })
 	return q.hurry
 }
 
-func (q *followersQuery) look(left time.Duration) {
+func (q *followersQuery) poll(left time.Duration) {
 	r := q.r
-	if q.ended == nil || left <= 0 || !r.commits() || !slices.Equal(r.followers(), r.reported) {
+	if q.ended == nil || left <= 0 {
+		q.answer()
+		return
+	}
+	if !r.commits() || !slices.Equal(r.followers(), r.reported) { // There is news.
 		q.answer()
 		return
 	}
 	q.p.query = q
-	q.p.After(queryEvery, func() { q.look(left - queryEvery) })
+	q.p.After(queryEvery, func() { q.poll(left - queryEvery) })
 }
 
 func (q *followersQuery) hurry() { q.p.After(time.Millisecond, q.answer) }
@@ -121,7 +128,7 @@ func (q *followersQuery) answer() {
 		return
 	}
 	q.r.send()
-	result := q.r.act(q.p, resource.ActionFollowers, q.facts)
+	result := q.r.applyAction(q.p, resource.ActionFollowers, q.facts)
 	q.ended, q.p.query, q.r.reported = nil, nil, result.Report.Followers
 	ended(withReason(result))
 }
@@ -136,14 +143,18 @@ var dataActions = []string{
 func (r *replica) troubles(service, action string) (d time.Duration, fails bool) {
 	h, w := r.h, r.h.w
 	during := func(until map[string]time.Duration) bool {
+		if w.sim.Now() < until[service] {
+			return true
+		}
 		role := w.roleOn(h, r.db.clone)
-		return w.sim.Now() < until[service] || role != nil && w.sim.Now() < until[role.name]
+		return role != nil && w.sim.Now() < until[role.name]
 	}
 	switch action {
 	case "status":
 		return 15 * time.Millisecond, false
 	case resource.ActionFollowers:
-		return 15 * time.Millisecond, len(h.startFailsUntil) > 0 && during(h.startFailsUntil) && w.chance(10)
+		startsFail := len(h.startFailsUntil) > 0 && during(h.startFailsUntil)
+		return 15 * time.Millisecond, startsFail && w.chance(10)
 	case resource.ActionDemote:
 		fails = during(h.stopFailsUntil)
 	default:
@@ -155,8 +166,8 @@ func (r *replica) troubles(service, action string) (d time.Duration, fails bool)
 	return 200 * time.Millisecond, fails
 }
 
-// act is the effect of an action.
-func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Instance) (end executor.AgentEnded) {
+// applyAction is the effect of an action.
+func (r *replica) applyAction(p *rgmanagerProcess, action string, facts *resource.Instance) (end executor.AgentEnded) {
 	d, ok := r.db, true
 	switch {
 	case !r.runs() && action == "status":
@@ -174,9 +185,9 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Instan
 			end.Report.Health = r.health()
 		}
 		if d.score != "" && !hasScore(p.Core(), r) {
-			r.rate(p, 5)
+			r.setScore(p, 5)
 		}
-	case action == resource.ActionPromote && !r.promoted && d.w.sim.Now() < max(r.fullUntil, r.frozenUntil):
+	case action == resource.ActionPromote && r.diskPreventsPromotion():
 		ok, r.source = false, nil
 	case action == resource.ActionPromote:
 		r.promote(d.on(facts.SyncStandby))
@@ -197,10 +208,11 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Instan
 	case action == resource.ActionSync:
 		r.h.note("commits of %s on %s wait for %q", d.clone, r.h.name, facts.SyncStandby)
 		r.waitsFor = d.on(facts.SyncStandby)
-		if w := d.w; d.ambush && r.waitsFor != nil && !w.faultsOver {
+		ambushDue := d.ambush && !d.w.faultsOver
+		if ambushDue && r.waitsFor != nil {
 			d.ambush = false
 			r.waitsFor.stall()
-			w.soon(syncLimit+time.Second, r.h.dies)
+			d.w.soon(syncLimit+time.Second, r.h.dies)
 		}
 		r.send()
 		ok = r.waitsFor == nil || r.waitsFor.streams(r)
@@ -211,7 +223,12 @@ func (r *replica) act(p *rgmanagerProcess, action string, facts *resource.Instan
 	return end
 }
 
-// holdsRole reports whether rgmanager has started the role of an OCF resource on the host of this copy.
+// diskPreventsPromotion reports whether the server is not promoted yet, and its disk is full or frozen.
+func (r *replica) diskPreventsPromotion() bool {
+	return !r.promoted && r.db.w.sim.Now() < max(r.fullUntil, r.frozenUntil)
+}
+
+// holdsRole reports whether rgmanager has started the role of an OCF resource on the host of this instance.
 func (r *replica) holdsRole(p *rgmanagerProcess) bool {
 	role := r.h.w.roleOn(r.h, r.db.clone)
 	if role == nil || r.db.score == "" {
@@ -222,8 +239,8 @@ func (r *replica) holdsRole(p *rgmanagerProcess) bool {
 	})
 }
 
-// rate writes the promotion score of an OCF resource. 0 deletes it.
-func (r *replica) rate(p *rgmanagerProcess, score int) {
+// setScore writes the promotion score of an OCF resource. 0 deletes it.
+func (r *replica) setScore(p *rgmanagerProcess, score int) {
 	p.Submit(state.SetAttribute{Delete: score == 0, Attribute: api.Attribute{
 		Node: r.h.name, Name: r.db.score, Value: strconv.Itoa(score), Lifetime: api.UntilReboot,
 	}}, func(executor.Reply) {})
@@ -235,12 +252,19 @@ func hasScore(c *executor.Core, r *replica) bool {
 	})
 }
 
-// changed takes a new condition of the server. One that starts is never promoted.
+// changed records a new condition of the server. One that starts is never promoted.
 func (r *replica) changed(c condition) {
 	r.promoted, r.relapsed = false, false
 	r.showRole()
-	if p := r.h.rgmanager; p != nil && r.db.score != "" && (c == up || c == down) {
-		p.After(0, func() { r.rate(p, map[condition]int{up: 5}[c]) })
+	p := r.h.rgmanager
+	if p == nil || r.db.score == "" {
+		return
+	}
+	switch c {
+	case up:
+		p.After(0, func() { r.setScore(p, 5) })
+	case down:
+		p.After(0, func() { r.setScore(p, 0) })
 	}
 }
 

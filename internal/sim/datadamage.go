@@ -43,7 +43,7 @@ func loseRecord(r, primary *replica) {
 }
 
 // restoreRecord brings the present record back later. One in which this node goes on alone is left out: only a node
-// that may be absent could refute it (docs/adr/0106).
+// that may be absent could refute it.
 func restoreRecord(r, primary *replica) {
 	old := slices.DeleteFunc(slices.Clone(r.h.savedSettings), func(c state.Setting) bool { return !isOfData(c) })
 	if pair := state.Settings(old).Pair(r.db.clone); pair.Primary == r.h.name {
@@ -100,14 +100,14 @@ func freezeDisk(r, primary *replica) {
 	if w.chance(70) {
 		r = primary
 	}
-	w.flow()
+	w.replicateData()
 	r.frozenUntil = w.sim.Now() + w.noteFaultDuration(w.upTo(time.Minute))
 }
 
 // pauseStorage stops the writes of all copies.
 func pauseStorage(r, _ *replica) {
 	w := r.h.w
-	w.flow()
+	w.replicateData()
 	until := w.sim.Now() + w.noteFaultDuration(w.upTo(time.Minute))
 	for _, o := range r.db.replicas {
 		o.frozenUntil = until + w.upTo(2*time.Second)
@@ -127,15 +127,15 @@ func (r *replica) health() *resource.Health {
 	if r.frozen() {
 		h.Stalled = "its disk is frozen"
 	}
-	if !r.promoted && r.fullSeen && r.h.w.sim.Now() < r.fullUntil {
+	seenFull := r.fullSeen && r.h.w.sim.Now() < r.fullUntil
+	if !r.promoted && seenFull {
 		h.Unfit = "its disk is full"
 	}
 	return &h
 }
 
 // stranded reports whether a copy is on a timeline that began in a split, and on which no commit is acknowledged. The
-// winner of the fence race cannot abandon a timeline that it has never heard of, so a person must ask for a rebuild
-// (docs/adr/0106).
+// winner of the fence race cannot abandon a timeline that it has never heard of, so a person must ask for a rebuild.
 func (r *replica) stranded() bool {
 	return r.log.line != nil && r.log.line.inSplit && r.log.line != r.db.acked.line
 }
@@ -148,7 +148,10 @@ func (d *database) attend() {
 	h := w.hosts[w.rng.IntN(len(w.hosts))]
 	role := w.roleOn(h, d.clone)
 	needed := d.misled || slices.ContainsFunc(d.replicas, func(r *replica) bool { return r.refused && r.stranded() })
-	if !needed || h.rgmanager == nil || role == nil {
+	if !needed {
+		return
+	}
+	if h.rgmanager == nil || role == nil {
 		return
 	}
 	all := h.rgmanager.Core().Report().Services
@@ -159,8 +162,10 @@ func (d *database) attend() {
 	g := all[i]
 	waits := g.Wait.For == api.WaitForDecision || g.Wait.For == api.WaitForPromotable
 	for _, r := range d.replicas {
+		safe := waits && d.everPromoted && g.Replication.Primary != "" && g.Replication.On(r.h.name).Complete
+		lostNothing := !r.foreign && r.log.has(d.acked)
 		switch {
-		case waits && d.everPromoted && g.Replication.Primary != "" && g.Replication.On(r.h.name).Complete:
+		case safe:
 			w.count("promotions by an administrator")
 			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id})
 		case !w.faultsOver:
@@ -169,7 +174,7 @@ func (d *database) attend() {
 			r.h.crash()
 			r.log, r.hidden, r.foreign = *r.hidden, nil, false
 			w.soon(5*time.Second, r.h.boot)
-		case waits && !r.foreign && r.log.has(d.acked):
+		case waits && lostNothing:
 			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id, AcceptLoss: true})
 		case r.refused && g.State == api.ServiceStarted:
 			w.sendRequest(h, state.SetAttribute{Attribute: api.Attribute{

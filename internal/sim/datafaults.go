@@ -64,7 +64,7 @@ func (w *world) roleFault() {
 // stall stops the link of a standby for a while. It may come back for a moment.
 func (r *replica) stall() {
 	w := r.h.w
-	w.flow()
+	w.replicateData()
 	d := w.upTo([]time.Duration{3 * time.Second, 30 * time.Second}[w.rng.IntN(2)])
 	r.h.note("%s receives no data of %s for %v", r.h.name, r.db.clone, d.Round(time.Millisecond))
 	r.stalledUntil, r.noticedAt = w.sim.Now()+w.noteFaultDuration(d), w.sim.Now()+w.upTo(time.Second)
@@ -156,8 +156,12 @@ func switchOver(r, primary *replica) {
 
 // newScore lets an OCF agent change its mind.
 func newScore(r, _ *replica) {
-	if p := r.h.rgmanager; p != nil && r.db.score != "" && r.runs() {
-		r.rate(p, r.h.w.rng.IntN(10))
+	p := r.h.rgmanager
+	if p == nil || r.db.score == "" {
+		return
+	}
+	if r.runs() {
+		r.setScore(p, r.h.w.rng.IntN(10))
 	}
 }
 
@@ -167,13 +171,20 @@ func (w *world) nameFirstPrimaries() {
 	again := false
 	for _, d := range w.databases {
 		stranded := slices.ContainsFunc(d.replicas, (*replica).stranded)
-		again = again || d.score == "" && (!d.everPromoted || d.misled || stranded || !w.faultsOver)
+		needsPerson := !d.everPromoted || d.misled || stranded || !w.faultsOver
+		if d.score == "" && needsPerson {
+			again = true
+		}
 		if d.score != "" || d.everPromoted {
 			d.attend()
 			continue
 		}
 		r := d.replicas[w.rng.IntN(len(d.replicas))]
-		if role := w.roleOn(r.h, d.clone); role != nil && role.autostart && r.runs() {
+		role := w.roleOn(r.h, d.clone)
+		if role == nil || !role.autostart {
+			continue
+		}
+		if r.runs() {
 			w.sendRequest(r.h, state.Promote{Service: role.name, Node: r.h.id})
 		}
 	}
@@ -183,16 +194,23 @@ func (w *world) nameFirstPrimaries() {
 }
 
 // mayPromote reports whether a role must be able to start on a node, now that all nodes are back. For synchronous
-// data the simulation does not say which node that is, so every copy must be up to it.
+// data the simulation does not say which node that is, so every instance must be up to it.
 func (w *world) mayPromote(st *executor.Status, s *service, id cluster.NodeID) bool {
 	for _, d := range w.databases {
 		if !slices.Contains(s.Promotes, d.clone) {
 			continue
 		}
 		for _, r := range d.replicas {
-			of := w.service(r.service())
-			if d.score != "" && r.h.id == id && (r.h.rgmanager == nil || !hasScore(r.h.rgmanager.Core(), r)) ||
-				d.score == "" && of.allows(r.h.id) && (!s.allows(r.h.id) || !w.check.fits(st, s, r.h)) {
+			if d.score != "" {
+				if r.h.id == id && !r.hasScore() {
+					return false
+				}
+				continue
+			}
+			if !w.service(r.service()).allows(r.h.id) {
+				continue
+			}
+			if !s.allows(r.h.id) || !w.check.fits(st, s, r.h) {
 				return false
 			}
 		}
@@ -200,20 +218,29 @@ func (w *world) mayPromote(st *executor.Status, s *service, id cluster.NodeID) b
 	return true
 }
 
+// hasScore reports whether the rgmanager of the replica's host runs, and knows a promotion score for it.
+func (r *replica) hasScore() bool { return r.h.rgmanager != nil && hasScore(r.h.rgmanager.Core(), r) }
+
 // checkData checks that a primary commits again, and has a standby if there is one.
 func (ck *checker) checkData(st *executor.Status) {
-	ck.w.flow()
+	ck.w.replicateData()
 	for _, d := range ck.w.databases {
 		for _, p := range d.replicas {
 			role := ck.w.roleOn(p.h, d.clone)
-			if d.score != "" || !p.promoted || role == nil || stateOf(st, role.name) != api.ServiceStarted {
+			if d.score != "" || !p.promoted {
+				continue
+			}
+			if role == nil || stateOf(st, role.name) != api.ServiceStarted {
 				continue
 			}
 			if p.waitsFor != nil && !p.waitsFor.streams(p) {
 				ck.w.violation("commits again", "commits of %s wait for %s forever", d.clone, p.waitsFor.h.name)
 			}
 			for _, r := range d.replicas {
-				if r != p && r.runs() && (p.waitsFor == nil || !r.streams(p)) {
+				if r == p || !r.runs() {
+					continue
+				}
+				if p.waitsFor == nil || !r.streams(p) {
 					ck.w.violation("standby again", "%s is no standby of %s", r.h.name, d.clone)
 				}
 			}

@@ -81,7 +81,8 @@ func (w *world) recordRequest(p *rgmanagerProcess, r state.Request) func(executo
 	asked := w.sim.Now()
 	return func(a executor.Reply) {
 		open := slices.ContainsFunc(c.opposing, func(p *rgmanagerProcess) bool { return !p.dead })
-		if a.Result == api.ResultOK && !open && asked > c.opposedAt+decisionGap {
+		undisputed := !open && asked > c.opposedAt+decisionGap
+		if a.Result == api.ResultOK && undisputed {
 			c.confirmedBy = p.h
 		}
 	}
@@ -117,7 +118,8 @@ func (ck *checker) checkDecisions() {
 // missingFrom describes the decision if a status does not show it.
 func (c *decision) missingFrom(st executor.Status) string {
 	for _, n := range st.Nodes {
-		if c.node != nil && n.ID == c.node.id && !n.Standby {
+		isSubject := c.node != nil && n.ID == c.node.id
+		if isSubject && !n.Standby {
 			return n.Name + " is on standby"
 		}
 	}
@@ -125,10 +127,11 @@ func (c *decision) missingFrom(st executor.Status) string {
 		if x.Name != c.service || x.Flags&api.FlagFrozen != 0 {
 			continue
 		}
+		enabled := x.State == api.ServiceStarted || x.State == api.ServiceStopped
 		switch {
 		case c.kind == state.SettingFrozen:
 			return x.Name + " is frozen"
-		case (x.State == api.ServiceStarted || x.State == api.ServiceStopped) && st.MaintenanceUntil == 0:
+		case enabled && st.MaintenanceUntil == 0:
 			return x.Name + " is disabled"
 		}
 	}

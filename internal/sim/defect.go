@@ -89,6 +89,9 @@ func (d Defect) String() string {
 	return text
 }
 
+// appliesTo reports whether a host is among those that have the defect.
+func (d Defect) appliesTo(h *host) bool { return d.Node == "" || d.Node == h.name }
+
 // blinds reports whether the defect hides failures from the cluster.
 func (d Defect) blinds() bool { return d.Action == actionCheck && d.Manner == DoesNothing }
 

@@ -30,11 +30,11 @@ type defect struct {
 }
 
 // hasDefects reports whether defects and work by hand may happen in the run.
-func (c Config) hasDefects() bool { return len(c.Defects)+c.RandomDefects+c.ByHand > 0 }
+func (c Config) hasDefects() bool { return len(c.Defects) > 0 || c.RandomDefects > 0 || c.ByHand > 0 }
 
 // affects reports whether the defect may still strike a resource on a host.
 func (d *defect) affects(h *host, part string) bool {
-	return !d.spent && d.Resource == part && (d.Node == "" || d.Node == h.name)
+	return !d.spent && d.Resource == part && d.appliesTo(h)
 }
 
 // actionsOf returns the actions of a resource that can have a defect.
@@ -69,7 +69,8 @@ func (w *world) randomDefect(h *host, s *service) {
 	}
 	// Nobody can tell what an action has done if the check lies, too.
 	if !slices.ContainsFunc(w.defects, func(o *defect) bool {
-		return o.Resource == d.Resource && (o.blinds() || d.blinds())
+		eitherBlinds := o.blinds() || d.blinds()
+		return o.Resource == d.Resource && eitherBlinds
 	}) {
 		w.addDefect(d)
 	}
@@ -81,11 +82,16 @@ func pick[T any](w *world, all []T) T { return all[w.rng.IntN(len(all))] }
 func (w *world) placeOf(d Defect) (*service, *host) {
 	for _, s := range w.services {
 		h := w.host(s.clients.servedOn)
-		if h == nil || !slices.Contains(s.members, d.Resource) || d.Node != "" && d.Node != h.name {
+		if h == nil || !d.appliesTo(h) {
 			continue
 		}
-		r := h.replica(s.name + "/" + d.Resource)
-		if d.Action != actionPromote && d.Action != actionDemote || r != nil && r.promoted {
+		if !slices.Contains(s.members, d.Resource) {
+			continue
+		}
+		if d.Action != actionPromote && d.Action != actionDemote {
+			return s, h
+		}
+		if r := h.replica(s.name + "/" + d.Resource); r != nil && r.promoted {
 			return s, h
 		}
 	}
@@ -99,7 +105,10 @@ func (w *world) addDefect(d Defect) {
 	w.noteFaultDuration(peopleLimit)
 	for _, data := range w.databases {
 		// Two such promotions in a row may leave timelines between which a person must choose.
-		data.misled = data.misled || data.part == d.Resource && d.Action == actionPromote && d.Manner == DoesNotHold
+		undoesPromotion := d.Action == actionPromote && d.Manner == DoesNotHold
+		if data.part == d.Resource && undoesPromotion {
+			data.misled = true
+		}
 	}
 	s, h := w.placeOf(d)
 	if s == nil {
@@ -145,14 +154,23 @@ func (h *host) defectOf(a executor.RunAgent) *defect {
 func (h *host) exposes(d *defect, key, action string) bool {
 	switch action {
 	case "start", "recover":
-		return d.Action == actionStart || d.Action == actionRestart && h.starts[key] > 0
+		if d.Action == actionRestart {
+			return h.starts[key] > 0
+		}
+		return d.Action == actionStart
 	case "stop":
 		return d.Action == actionStop && h.parts[key] != down
 	case "status":
-		return d.blinds() && h.parts[key] == broken || d.Action == actionCheck && !d.blinds() && h.parts[key] == up
+		if d.blinds() {
+			return h.parts[key] == broken
+		}
+		return d.Action == actionCheck && h.parts[key] == up
 	case actionDemote:
 		r := h.replica(key)
-		return d.Action == actionDemote && r != nil && (r.promoted || r.relapsed)
+		if d.Action != actionDemote || r == nil {
+			return false
+		}
+		return r.promoted || r.relapsed
 	}
 	return d.Action == action
 }
@@ -216,7 +234,7 @@ func (h *host) stopped(d *defect, s *service, key string) {
 		}
 	}
 	h.set(key, down)
-	s.settle(h)
+	s.forgetIfStopped(h)
 }
 
 // undo returns the function that ends the effect of a promotion or demotion.
@@ -257,13 +275,13 @@ func (w *world) reviveServices() {
 	h := w.hosts[i]
 	for _, x := range h.rgmanager.Core().Status().Services {
 		s := w.service(x.Name)
+		mayBeBarred := x.State == api.ServiceStopped && x.Failures.Count > 0 && w.res.Counts["resets"] > 1
 		switch {
 		case s == nil || !s.autostart:
 			continue
 		case x.State == api.ServiceFailed && w.stopsWork(s, cmp.Or(w.host(x.LastOwner), h)):
 			w.sendRequest(h, state.Disable{Service: x.Name})
-		case x.State == api.ServiceDisabled,
-			x.State == api.ServiceStopped && x.Failures.Count > 0 && w.res.Counts["resets"] > 1: // it may be barred
+		case x.State == api.ServiceDisabled, mayBeBarred:
 			w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true, Lenient: true})
 		case x.Flags&api.FlagPartial != 0:
 			w.sendRequest(h, state.Convalesce{Service: x.Name})
@@ -273,10 +291,23 @@ func (w *world) reviveServices() {
 
 // stopsWork reports whether a person can be sure that a service ends on a host when it is disabled.
 func (w *world) stopsWork(s *service, h *host) bool {
-	return w.faultsOver && len(w.defects) == 0 || !slices.ContainsFunc(w.hosts, s.touches) && h.ready()
+	if w.faultsOver && len(w.defects) == 0 {
+		return true
+	}
+	return !slices.ContainsFunc(w.hosts, s.touches) && h.ready()
 }
 
 // ready reports whether the host's rgmanager is a working member.
-func (h *host) ready() bool { return h.running() && h.rgmanager != nil && h.rgmanager.Core().Ready() }
+func (h *host) ready() bool { return h.running() && h.hasWorkingRgmanager() }
 
+// running reports whether the host is on and not frozen.
 func (h *host) running() bool { return h.poweredOn && !h.w.sim.Frozen(h.id) }
+
+// engineRuns reports whether the host is running, and has its cluster engine.
+func (h *host) engineRuns() bool { return h.running() && h.engineUp }
+
+// hasEngine reports whether the host is on and has its cluster engine, even if it is frozen.
+func (h *host) hasEngine() bool { return h.poweredOn && h.engineUp }
+
+// hasWorkingRgmanager reports whether the host has an rgmanager that is ready, even if the host is frozen.
+func (h *host) hasWorkingRgmanager() bool { return h.rgmanager != nil && h.rgmanager.Core().Ready() }

@@ -50,7 +50,7 @@ func (d draw) group(name, attrs string) string {
 	return fmt.Sprintf(`<service name="%s"%s%s>%s%s</service>`, name, attrs, d.policy(), members, ends)
 }
 
-// role returns copies, and the service that promotes one of them.
+// role returns a clone, and the service that promotes one of its instances.
 func (d draw) role() string {
 	server := `<ocf name="r" agent="ocf:pacemaker:Stateful"`
 	if d.IntN(8) == 0 { // it costs ten times as much
@@ -128,7 +128,7 @@ func TestDefects(t *testing.T) {
 	}
 }
 
-// TestByHand lets an administrator move services and roles while they are frozen, or the cluster is disarmed.
+// TestByHand lets an administrator move services and roles while they are frozen, or in maintenance mode.
 func TestByHand(t *testing.T) {
 	t.Parallel()
 	_, counts := play(t, 2000, 20, handSeeds(t))

@@ -106,7 +106,7 @@ func (w *world) newDisk(rng *rand.Rand, span, slowest time.Duration) {
 type diskHost struct{ *host }
 
 // Executes reports whether the host is running and not frozen.
-func (h diskHost) Executes() bool { return h.poweredOn && h.engineUp && !h.w.sim.Frozen(h.id) }
+func (h diskHost) Executes() bool { return h.engineRuns() }
 
 // Woke reports whether the host has just been thawed.
 func (h diskHost) Woke() bool {
@@ -150,7 +150,7 @@ func (h diskHost) LeaveCluster() {
 	if h.w.diskOnly {
 		h.LoseEngine()
 	}
-	if !h.poweredOn || !h.engineUp || h.w.sim.Frozen(h.id) {
+	if !h.engineRuns() {
 		return
 	}
 	h.w.line(h.id, true, platform.LevelInfo, "%s leaves the cluster", h.name)
@@ -188,7 +188,10 @@ func (h diskHost) Publish(r quorumdisk.Report) {
 
 // startDisk starts qdiskd on a host.
 func (h *host) startDisk() {
-	if h.w.disk == nil || h.qdiskd != nil || !h.poweredOn || !h.engineUp {
+	if h.w.disk == nil || h.qdiskd != nil {
+		return
+	}
+	if !h.hasEngine() {
 		return
 	}
 	e, err := h.w.sim.Engine(h.id)
@@ -215,7 +218,10 @@ func (q *qdiskdProcess) end() {
 
 // checkReset tells rgmanager if the watchdog is about to reset the host.
 func (h *host) checkReset() {
-	if h.rgmanager != nil && h.w.disk != nil && h.w.disk.Member(h.id).ResetDue() {
+	if h.rgmanager == nil || h.w.disk == nil {
+		return
+	}
+	if h.w.disk.Member(h.id).ResetDue() {
 		h.rgmanager.Step(executor.ResetDue(true))
 	}
 }

@@ -61,8 +61,7 @@ func (s fenceCluster) bootWithoutDaemon(n DiskNode) {
 	s.Run(time.Minute)
 }
 
-// TestDiskFence plays one story for each rule of docs/adr/0094. The simulation checks that a fenced node is really
-// off.
+// TestDiskFence plays one story for each rule of fence_qdisk. The simulation checks that a fenced node is really off.
 func TestDiskFence(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {

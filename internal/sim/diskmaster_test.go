@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/sim/disksim"
 )
 
-// stretched is a cluster in the sites a and b, for the stories of docs/adr/0176.
+// stretched is a cluster in the sites a and b, for the stories in which the quorum disk follows the services.
 type stretched struct {
 	paused
 	a, b []DiskNode

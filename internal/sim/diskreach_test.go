@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
-// cabled is the shape of a cluster for the stories of docs/adr/0201.
+// cabled is the shape of a cluster for the stories in which the quorum disk goes where clients can reach.
 type cabled struct {
 	nodes int
 	// votes are those of the disk, or 0 for the default.

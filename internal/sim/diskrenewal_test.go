@@ -42,8 +42,8 @@ func (s fenceCluster) killLate() {
 	s.fence()
 }
 
-// TestDiskFence_SignsOfLife plays stories for the rules of docs/adr/0177. The simulation checks that a fenced node is
-// really off.
+// TestDiskFence_SignsOfLife plays stories in which fence_qdisk waits from the victim's last sign of life. The
+// simulation checks that a fenced node is really off.
 func TestDiskFence_SignsOfLife(t *testing.T) {
 	t.Parallel()
 	const wait, slack = watchdogTimeout * 3 / 2, 3 * time.Second

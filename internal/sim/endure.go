@@ -23,7 +23,10 @@ func (w *world) endure() {
 		slowest = max(slowest, s.steadyAfter())
 	}
 	limit := w.cfg.Settle + time.Duration(shownRepeats*len(w.hosts))*slowest
-	for end := w.elapsed() + limit; w.elapsed() < end && !w.res.Stopped && !w.passes(w.check.checkEndured); {
+	for end := w.elapsed() + limit; w.elapsed() < end; {
+		if w.res.Stopped || w.passes(w.check.checkEndured) {
+			break
+		}
 		w.run(w.elapsed() + healthCheckInterval)
 	}
 	w.check.checkEndured()
@@ -39,14 +42,18 @@ func (ck *checker) checkEndured() {
 	st := ck.w.hosts[0].rgmanager.Core().Status()
 	for _, x := range st.Services {
 		s := ck.w.service(x.Name)
+		if s == nil || !s.autostart {
+			continue
+		}
+		mayBeDisabled := s.disables || s.userDisable
 		switch {
-		case s == nil || !s.autostart || ck.blind(s):
+		case ck.blind(s):
 			continue
 		case x.State == api.ServiceFailed:
 			ck.checkUnfenced(&st, s, ck.w.host(x.LastOwner))
 		case s.disables && x.Flags&api.FlagPartial != 0:
 			continue // such a policy moves nothing
-		case x.State != api.ServiceDisabled || !s.disables && !s.userDisable:
+		case x.State != api.ServiceDisabled || !mayBeDisabled:
 			ck.checkElsewhere(&st, s, x)
 			ck.checkWithoutExtras(&st, s)
 		}
@@ -83,7 +90,13 @@ func (s *service) loadExtras(top *resource.Node) {
 	isServer := func(n *resource.Node) bool {
 		return slices.Contains([]string{"script", "systemd"}, n.Resource.Rule.Type)
 	}
-	passesOn := func(n *resource.Node) bool { return n.Recovery != "" || n.MaxRestarts > 0 && !n.NonCritical }
+	passesOn := func(n *resource.Node) bool {
+		if n.Recovery != "" {
+			return true
+		}
+		return n.MaxRestarts > 0 && !n.NonCritical
+	}
+	isExtra := func(n *resource.Node) bool { return n.Independent && !below(n, passesOn) && !n.HasChildren() }
 	var server *resource.Node
 	s.server, s.extras = "", nil
 	top.All(func(n *resource.Node) {
@@ -95,7 +108,7 @@ func (s *service) loadExtras(top *resource.Node) {
 			return
 		case server == nil:
 			server, s.server = n, n.ID()
-		case n.Independent && !below(n, passesOn) && !n.HasChildren():
+		case isExtra(n):
 			s.extras = append(s.extras, n.ID())
 		}
 	})
@@ -111,18 +124,26 @@ func (s *service) needed() []string {
 // checkUnfenced checks that a service with hardrecovery, which could not be stopped on a host, keeps nothing from
 // running. Other faults, or the fencing of another node, may have made it unsafe to fence.
 func (ck *checker) checkUnfenced(st *executor.Status, s *service, h *host) {
-	if !s.hardRecovery || h == nil || !ck.canFence(h.id) || !ck.onlyDefects() || s.stopFailedInOutage {
+	if !s.hardRecovery || h == nil {
 		return
 	}
-	if other := ck.nodeFor(st, s, s.needed(), h); other != nil && len(s.Require)+len(s.Depend)+len(s.Promotes) == 0 {
+	otherTrouble := !ck.onlyDefects() || s.stopFailedInOutage
+	if !ck.canFence(h.id) || otherTrouble {
+		return
+	}
+	independent := len(s.Require) == 0 && len(s.Depend) == 0 && len(s.Promotes) == 0
+	if other := ck.nodeFor(st, s, s.needed(), h); other != nil && independent {
 		ck.w.violation("fenced for a stop", "%s is failed on %s, although it could run on %s", s.name, h.name,
 			other.name)
 	}
 	for _, o := range ck.w.services {
-		if (s.avoids(o) || o.avoids(s)) && o.allows(h.id) && stateOf(st, o.name) == api.ServiceStopped &&
-			!slices.ContainsFunc(ck.w.defects, func(d *defect) bool {
-				return slices.Contains(o.members, d.Resource)
-			}) {
+		apart := s.avoids(o) || o.avoids(s)
+		if !apart {
+			continue
+		}
+		waits := o.allows(h.id) && stateOf(st, o.name) == api.ServiceStopped
+		ownDefect := func(d *defect) bool { return slices.Contains(o.members, d.Resource) }
+		if waits && !slices.ContainsFunc(ck.w.defects, ownDefect) {
 			ck.w.violation("fenced for a stop", "%s waits for %s, which is failed on %s", o.name, s.name, h.name)
 		}
 	}
@@ -131,8 +152,8 @@ func (ck *checker) checkUnfenced(st *executor.Status, s *service, h *host) {
 // onlyDefects reports whether the run has no other faults.
 func (ck *checker) onlyDefects() bool { return ck.w.cfg.RandomDefects == 100 }
 
-// checkRelapses checks that no copy stays promoted that has promoted itself. One whose role has failed to stop is left
-// to a person, and no other is promoted meanwhile.
+// checkRelapses checks that no instance stays promoted that has promoted itself. One whose role has failed to stop is
+// left to a person, and no other is promoted meanwhile.
 func (ck *checker) checkRelapses(st *executor.Status) {
 	for _, d := range ck.w.databases {
 		for _, r := range d.replicas {
@@ -142,8 +163,8 @@ func (ck *checker) checkRelapses(st *executor.Status) {
 			}) {
 				continue
 			}
-			if r.relapsed && ck.w.sim.Now()-r.relapsedAt > s.steadyAfter() &&
-				stateOf(st, s.name) == api.ServiceStarted {
+			overdue := r.relapsed && ck.w.sim.Now()-r.relapsedAt > s.steadyAfter()
+			if overdue && stateOf(st, s.name) == api.ServiceStarted {
 				ck.w.violation("two promoted", "%s has promoted itself on %s, and stays so", d.part, r.h.name)
 			}
 		}
@@ -198,19 +219,19 @@ func (ck *checker) worksOn(st *executor.Status, s *service, h *host, parts []str
 	}
 	return ck.eligible(st, s, h) && !slices.ContainsFunc(ck.w.services, func(o *service) bool {
 		restless := ck.w.sim.Now()-o.clients.actedAt < o.steadyAfter() || ck.blind(o)
-		return o != s && s.relatesTo(o) && (o.only == 0 || o.only == h.id) && restless
+		return o != s && s.relatesTo(o) && o.canExistOn(h.id) && restless
 	})
 }
 
 // mayBeBarredFor reports whether failed stops of a service may have had a host fenced twice. The service then stays
-// away from it for an hour (docs/adr/0109).
+// away from it for an hour.
 func (h *host) mayBeBarredFor(s *service) bool {
 	return s.hardRecovery && h.bootCount > 2 &&
 		slices.ContainsFunc(s.members, func(part string) bool { return h.hasDefect(part, actionStop) })
 }
 
 // wasLeftBy reports whether a service runs without a subtree on another node, after it has failed on this host. It
-// does not come back to see whether the host has been repaired, because each move interrupts the rest (docs/adr/0109).
+// does not come back to see whether the host has been repaired, because each move interrupts the rest.
 func (h *host) wasLeftBy(st *executor.Status, s *service) bool {
 	return slices.Contains(s.clients.triedOn, h) && slices.ContainsFunc(st.Services, func(x api.Service) bool {
 		return x.Name == s.name && x.Flags&api.FlagPartial != 0 && x.Owner != h.id
@@ -226,7 +247,19 @@ func (h *host) hasDefect(part string, actions ...string) bool {
 
 // relatesTo reports whether the place of a service depends on what another one does.
 func (s *service) relatesTo(o *service) bool {
-	return slices.Contains(s.Depend, o.confName) || slices.Contains(s.Promotes, o.confName) ||
-		slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return c.Service == o.confName }) ||
-		s.exclusive+o.exclusive > 0 || len(s.Uses) > 0 && len(o.Uses) > 0
+	if s.needs(o) {
+		return true
+	}
+	if slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return c.Service == o.confName }) {
+		return true
+	}
+	if s.exclusive+o.exclusive > 0 {
+		return true
+	}
+	return len(s.Uses) > 0 && len(o.Uses) > 0
+}
+
+// needs reports whether a service depends on another one, or promotes it.
+func (s *service) needs(o *service) bool {
+	return slices.Contains(s.Depend, o.confName) || slices.Contains(s.Promotes, o.confName)
 }

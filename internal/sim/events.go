@@ -64,7 +64,10 @@ func (h *host) sendGuestEvent(verb api.VoteVerb) {
 	h.reportedFailed = h.reportedFailed || verb == api.VoteFailed
 	for _, o := range w.hosts {
 		d := o.fenced
-		if d == nil || now < d.deafUntil || h.systemLost || !o.site.reaches(h.site, fenceTraffic) {
+		if d == nil || now < d.deafUntil {
+			continue
+		}
+		if h.systemLost || !o.site.reaches(h.site, fenceTraffic) {
 			continue
 		}
 		d.After(max(d.lateUntil-now, 0)+w.upTo(20*time.Millisecond), func() {
@@ -266,7 +269,10 @@ func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 		return theirs != ring || w.sim.Frozen(id) || w.elapsed()-w.host(id).thawedAt < staleLag
 	}
 	fresh := w.sim.Now()-w.healedAt < staleLag || ring.Seq != d.reported[a.Node].Ring
-	if !w.partitioned && !fresh && !slices.ContainsFunc(members, troubled) {
+	if w.partitioned || fresh {
+		return
+	}
+	if !slices.ContainsFunc(members, troubled) {
 		w.violation("fencing who is well", "%s switches %s off while their ring works", d.h.name, a.Name)
 	}
 }

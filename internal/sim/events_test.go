@@ -61,7 +61,8 @@ func TestEvents_DiskMaster(t *testing.T) {
 	}
 }
 
-// TestSilence: without events, successors take over because the devices are asked at the first silence. All rules hold.
+// TestSilence: without events, successors take over because the devices are asked at the first silence. All rules
+// hold.
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	var all []*config.Config

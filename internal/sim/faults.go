@@ -20,8 +20,12 @@ type ring struct {
 	since   time.Duration
 }
 
+// mayFence reports whether a ring has quorum, and misses a host.
+func (r ring) mayFence(h *host) bool { return r.quorate && !slices.Contains(r.members, h.id) }
+
+// ringOf returns the ring that the rgmanager of a running host knows. The result is false if there is none.
 func (w *world) ringOf(h *host) (ring, bool) {
-	if !h.poweredOn || !h.engineUp || w.sim.Frozen(h.id) || h.rgmanager == nil {
+	if !h.engineRuns() || h.rgmanager == nil {
 		return ring{}, false
 	}
 	return h.rgmanager.ring, h.rgmanager.ring.seq != 0
@@ -46,7 +50,10 @@ func (w *world) watchFencing() {
 		missed := false
 		for _, by := range w.hosts {
 			r, ok := w.ringOf(by)
-			if !ok || !r.quorate || slices.Contains(r.members, h.id) || by == h {
+			if !ok || !r.mayFence(h) {
+				continue
+			}
+			if by == h {
 				continue
 			}
 			missed = true
@@ -71,7 +78,7 @@ func (w *world) fenceLater(by, h *host) {
 		h.beingFenced = false
 		r, ok := w.ringOf(by)
 		switch {
-		case !ok || !r.quorate || slices.Contains(r.members, h.id):
+		case !ok || !r.mayFence(h):
 			return // it came back, or the one that shoots is gone itself
 		case w.sim.Now() < w.fencingFailsUntil:
 			w.line(by.id, true, platform.LevelInfo, "fencing of %s fails", h.name)
@@ -145,6 +152,8 @@ func (w *world) fault() {
 	w.faults++
 	w.disturbedAt = w.sim.Now()
 	w.mendOldDefects()
+	mayPauseSeveral := w.cfg.Together && len(w.hosts) > 1
+	hasEvents := w.cfg.Events > 0 && h.watched
 	switch {
 	case w.cfg.RandomDefects > 0 && w.chance(w.cfg.RandomDefects):
 		w.randomDefect(h, s)
@@ -154,9 +163,9 @@ func (w *world) fault() {
 		w.disk.Fault(w.disk.Members[w.rng.IntN(len(w.disk.Members))])
 	case len(w.databases) > 0 && w.chance(roleFaultShare):
 		w.roleFault()
-	case w.cfg.Together && len(w.hosts) > 1 && w.chance(togetherFaults):
+	case mayPauseSeveral && w.chance(togetherFaults):
 		w.pauseSome()
-	case w.cfg.Events > 0 && h.watched && w.chance(w.cfg.Events):
+	case hasEvents && w.chance(w.cfg.Events):
 		w.eventFault(h, s)
 	case w.cfg.Shortages > 0 && w.chance(w.cfg.Shortages):
 		w.shortage(h, s)
@@ -294,7 +303,10 @@ func (h *host) endDaemon(n int) {
 // what fenced has to say meanwhile, only the last arrives.
 func (h *host) mute() {
 	w, d := h.w, h.fenced
-	if d == nil || w.sim.Frozen(h.id) || h.muted() {
+	if d == nil || w.sim.Frozen(h.id) {
+		return
+	}
+	if h.muted() {
 		return
 	}
 	span := w.noteFaultDuration(w.upTo(45 * time.Second)) // fenced gives up after 30 s
@@ -307,7 +319,7 @@ func (h *host) mute() {
 		h.note("fenced of %s is stopped", h.name)
 		w.fences.toldToLeave[d.Self()] = true
 		for _, s := range w.services {
-			s.settle(h) // a node that leaves in order speaks for its earlier lives, too
+			s.forgetIfStopped(h) // a node that leaves in order speaks for its earlier lives, too
 		}
 		d.Terminate()
 	}
@@ -492,7 +504,7 @@ func (w *world) randomUserRequest(h *host, s *service) {
 	}
 }
 
-// randomMaintenance puts a node on standby, or disarms the cluster.
+// randomMaintenance puts a node on standby, begins maintenance mode, or ends one of the two.
 func (w *world) randomMaintenance(h *host) {
 	pick := w.rng.IntN(5)
 	node := w.anyHost().id
@@ -520,12 +532,18 @@ func (w *world) randomMaintenance(h *host) {
 func (w *world) migrateByHand(s *service) {
 	h := w.host(s.node)
 	to := w.anyHost()
-	if h == nil || to == h || w.partitioned || w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
+	if h == nil || to == h {
+		return
+	}
+	if w.partitioned || w.diskTroubled() {
 		return
 	}
 	for _, o := range w.hosts {
 		r, ok := w.ringOf(o)
-		if !ok || o.beingFenced || !o.rgmanager.Core().Ready() || len(r.members) != len(w.hosts) {
+		if !ok || len(r.members) != len(w.hosts) {
+			return
+		}
+		if o.beingFenced || !o.rgmanager.Core().Ready() {
 			return
 		}
 	}
@@ -534,7 +552,9 @@ func (w *world) migrateByHand(s *service) {
 		return // nobody would find it there
 	}
 	for _, x := range st.Services {
-		if x.Name == s.name && (x.State != api.ServiceStarted || x.Owner != h.id || x.Flags&api.FlagFrozen != 0) {
+		startedHere := x.State == api.ServiceStarted && x.Owner == h.id
+		supervised := startedHere && x.Flags&api.FlagFrozen == 0
+		if x.Name == s.name && !supervised {
 			return // or nobody would look after it
 		}
 	}
@@ -572,8 +592,8 @@ func (w *world) failed(s *service) bool {
 			continue
 		}
 		for _, x := range h.rgmanager.Core().Status().Services {
-			if x.Name == s.name &&
-				(x.State == api.ServiceFailed || x.State == api.ServiceRecoverable || x.State == api.ServiceStopping) {
+			failing := []api.ServiceState{api.ServiceFailed, api.ServiceRecoverable, api.ServiceStopping}
+			if x.Name == s.name && slices.Contains(failing, x.State) {
 				return true
 			}
 		}
@@ -666,8 +686,7 @@ func (w *world) repair() {
 					if x.Flags&api.FlagPartial != 0 {
 						w.sendRequest(h, state.Convalesce{Service: x.Name})
 					}
-					if s := w.service(x.Name); s != nil && s.autostart &&
-						(x.State == api.ServiceDisabled || i > 0 && w.leftStopped(s, x)) {
+					if w.needsEnabling(x, i) {
 						w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true, Lenient: true})
 					}
 				}
@@ -677,8 +696,16 @@ func (w *world) repair() {
 	}
 }
 
-// leftStopped reports whether a person or an event script may have stopped a service. Any
-// other must start without help.
-func (w *world) leftStopped(s *service, x api.Service) bool {
-	return x.State == api.ServiceStopped && (s.userStop || w.cfg.Conf.RM.CentralProcessing)
+// needsEnabling reports whether a person must enable a service in a round of repair. After the first round, that
+// includes one that a person or an event script may have stopped. Any other must start without help.
+func (w *world) needsEnabling(x api.Service, round int) bool {
+	s := w.service(x.Name)
+	if s == nil || !s.autostart {
+		return false
+	}
+	if x.State == api.ServiceDisabled {
+		return true
+	}
+	stoppedOnPurpose := s.userStop || w.cfg.Conf.RM.CentralProcessing
+	return round > 0 && x.State == api.ServiceStopped && stoppedOnPurpose
 }

@@ -41,7 +41,9 @@ func (a *qdiskAgent) status(left time.Duration) {
 	if q != nil {
 		err = q.core.Core().CheckFence(int(a.victim.id))
 	}
-	if a.over != nil && left > 0 && (q == nil || errors.Is(err, quorumdisk.ErrNotReady)) {
+	starting := q == nil || errors.Is(err, quorumdisk.ErrNotReady)
+	mayWait := a.over != nil && left > 0
+	if starting && mayWait {
 		a.h.After(qdiskStatusPause, func() { a.status(left - qdiskStatusPause) })
 		return
 	}
@@ -64,7 +66,7 @@ func (a *qdiskAgent) answer(err error) {
 		if err == nil {
 			a.victim.resetIfExpired()
 			for _, s := range a.h.w.services {
-				s.settle(a.victim)
+				s.forgetIfStopped(a.victim)
 			}
 		}
 		a.end(err)
@@ -98,9 +100,12 @@ func (q *qdiskdProcess) Fenced(result quorumdisk.Fenced) {
 }
 
 // resetIfExpired resets a frozen host whose watchdog has expired meanwhile. fence_qdisk assumes that the watchdog of a
-// paused machine goes on (docs/adr/0094).
+// paused machine goes on.
 func (h *host) resetIfExpired() {
-	if d := h.w.disk; d != nil && !h.w.diskOnly && h.w.sim.Frozen(h.id) && d.Member(h.id).WatchdogExpired() {
+	if h.w.disk == nil || h.w.diskOnly {
+		return
+	}
+	if h.w.sim.Frozen(h.id) && h.w.disk.Member(h.id).WatchdogExpired() {
 		diskHost{h}.Reboot("its watchdog expired")
 	}
 }

@@ -64,7 +64,7 @@ func (f *fenceWorld) ledgerOf(h *host) *agentproto.Ledger {
 	return f.ledgers[key]
 }
 
-// attempt is an attempt to fence a host, or to look (Look).
+// attempt is an attempt to fence a host, or only to ask whether it is off (StatusOnly).
 type attempt struct {
 	fencing.Fence
 	d         *fencedProcess
@@ -262,24 +262,36 @@ func (f *fenceWorld) fencedOff(h *host, why string) {
 	h.off(why)
 	w.markIdle(h)
 	h.fencedOff = true
-	// Of two nodes that lose each other one survives. That says nothing of a
-	// node that was frozen, which finds the other one gone and shoots later, nor
-	// of two that came up without each other.
-	race, _ := fencing.ParseRace(w.cfg.Conf.FenceDaemon.Race)
-	if was && !h.systemLost && w.story == nil && len(w.hosts) == 2 && race != fencing.RaceNone {
-		o := w.hosts[0]
-		if o == h {
-			o = w.hosts[1]
-		}
-		calm := func(t time.Duration) bool { return t == 0 || w.elapsed()-t > time.Minute }
-		if o.fencedOff && !o.poweredOn && calm(f.lastFaultAt) && calm(h.thawedAt) && calm(o.thawedAt) &&
-			calm(h.frozenSince) &&
-			calm(o.frozenSince) &&
-			calm(h.engineStartedAt) && calm(o.engineStartedAt) {
-			w.violation("fence race", "%s and %s shot each other", w.hosts[0].name, w.hosts[1].name)
-		}
+	if was && !h.systemLost {
+		f.checkRaceSurvivor(h)
 	}
 	h.bootLater()
+}
+
+// checkRaceSurvivor checks, as a host is fenced, that one of two nodes that lose each other survives. That says
+// nothing of a node that was frozen, which finds the other one gone and shoots later, nor of two that came up without
+// each other.
+func (f *fenceWorld) checkRaceSurvivor(h *host) {
+	w := f.w
+	race, _ := fencing.ParseRace(w.cfg.Conf.FenceDaemon.Race)
+	racingPair := len(w.hosts) == 2 && race != fencing.RaceNone
+	if w.story != nil || !racingPair {
+		return
+	}
+	o := w.hosts[0]
+	if o == h {
+		o = w.hosts[1]
+	}
+	if !o.fencedOff || o.poweredOn {
+		return
+	}
+	disturbances := []time.Duration{
+		f.lastFaultAt, h.thawedAt, o.thawedAt, h.frozenSince, o.frozenSince, h.engineStartedAt, o.engineStartedAt,
+	}
+	recent := func(t time.Duration) bool { return t != 0 && w.elapsed()-t <= time.Minute }
+	if !slices.ContainsFunc(disturbances, recent) {
+		w.violation("fence race", "%s and %s shot each other", w.hosts[0].name, w.hosts[1].name)
+	}
 }
 
 // fail has SMAPI of one system, or all other devices, fail for a while.
@@ -310,7 +322,8 @@ func (f *fenceWorld) repair() {
 // none is left to fence them, so a person starts them again.
 func (f *fenceWorld) restartCutOffNodes() {
 	for _, h := range f.w.hosts {
-		if h.poweredOn && (h.fenced == nil || !h.fenced.Core().Stale()) {
+		cutOff := h.fenced != nil && h.fenced.Core().Stale()
+		if h.poweredOn && !cutOff {
 			return
 		}
 	}
@@ -324,8 +337,11 @@ func (f *fenceWorld) restartCutOffNodes() {
 
 // startFenced starts fenced on a host.
 func (h *host) startFenced() {
-	if h.w.fences == nil || h.fenced != nil || !h.poweredOn || !h.engineUp || h.halted ||
-		h.w.sim.Now() < h.stoppedUntil {
+	if h.w.fences == nil || h.fenced != nil {
+		return
+	}
+	heldBack := h.halted || h.w.sim.Now() < h.stoppedUntil
+	if !h.hasEngine() || heldBack {
 		return
 	}
 	e, err := h.w.sim.Engine(h.id)
@@ -456,7 +472,7 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 	case fenced.Busy:
 		answer(uint32(len(d.h.savedServices)), nil)
 	case fenced.Idle:
-		answer(map[bool]uint32{true: 1}[d.h.idle], nil)
+		answer(oneIf(d.h.idle), nil)
 	case fenced.DiskNext:
 		if q := d.h.qdiskd; q != nil && q.core.Core().NextInLine() {
 			answer(1, nil)
@@ -464,14 +480,22 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 			answer(0, nil)
 		}
 	case fenced.UsesDLM:
-		answer(map[bool]uint32{true: 1}[d.h.usesDLM], nil)
+		answer(oneIf(d.h.usesDLM), nil)
 	case fenced.Restarting:
-		answer(map[bool]uint32{true: 1}[d.restarting], nil)
+		answer(oneIf(d.restarting), nil)
 	case fenced.DiskMaster:
 	default:
 		answer(0, nil)
 	}
 	return func() {}
+}
+
+// oneIf returns 1 for yes, and 0 for no.
+func oneIf(yes bool) uint32 {
+	if yes {
+		return 1
+	}
+	return 0
 }
 
 // Checker returns 0, because fence_check never runs in a simulation.
@@ -521,7 +545,7 @@ func (d *fencedProcess) Do(a fencing.Action) {
 	case fenced.Attempted:
 		if !a.Early && !a.Probe {
 			d.ended(a)
-		} else if o := d.h.w.host(a.Node); a.StatusOnly && a.Result.OK && !o.poweredOn {
+		} else if o := d.h.w.host(a.Node); foundOff(a, o) {
 			d.h.w.markIdle(o) // An agent other than z/VM's also knows of a crash.
 		}
 	case fencing.Permit:
@@ -535,6 +559,11 @@ func (d *fencedProcess) Do(a fencing.Action) {
 	case fencing.Kill:
 		d.h.w.sim.After(time.Millisecond, d.h.w.host(a.Node).loseEngine)
 	}
+}
+
+// foundOff reports whether an attempt has only asked for the status of a host, and has rightly found it off.
+func foundOff(a fenced.Attempted, victim *host) bool {
+	return a.StatusOnly && a.Result.OK && !victim.poweredOn
 }
 
 // begin records the start of an attempt.
@@ -569,7 +598,7 @@ func (d *fencedProcess) ended(a fenced.Attempted) {
 	switch {
 	case a.Canceled:
 		d.checkAttemptCanceled(at)
-	case a.StatusOnly && a.Result.OK && !at.victim.poweredOn:
+	case foundOff(a, at.victim):
 		w.markIdle(at.victim)
 	case a.Result.OK && !a.StatusOnly:
 		w.count("fenced")
@@ -597,10 +626,15 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 	h, w := d.h, d.h.w
 	before, quorateNow := d.ring()
 	// The votes of a disk come and go without a new ring.
-	quorateNow = quorateNow || w.disk != nil && w.disk.Member(h.id).JustQuorate()
+	if w.disk != nil && w.disk.Member(h.id).JustQuorate() {
+		quorateNow = true
+	}
 	var others []*attempt // of nodes that are together with this one
 	for _, o := range w.fences.attempts {
-		if o == at || o.victim != at.victim || !o.d.running() || w.fences.lastMemberAt[at.victim.id] > o.startedAt {
+		if o == at || o.victim != at.victim {
+			continue
+		}
+		if !o.d.running() || w.fences.lastMemberAt[at.victim.id] > o.startedAt {
 			continue // one goes on when its victim comes back, to switch it on again
 		}
 		if theirs, _ := o.d.ring(); theirs == before {
@@ -629,11 +663,15 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 			if o == d || !o.running() {
 				continue
 			}
-			if theirs, _ := o.ring(); theirs != mine || mine != before ||
-				!slices.Contains(o.Core().Info().Members, x.id) || !o.Core().Info().Current {
+			if theirs, _ := o.ring(); theirs != mine || mine != before {
 				continue
 			}
-			if k := o.reported[h.id]; k.Ring != 0 && k.State == api.NodeVictim && k.Instance == d.Self().Instance {
+			if in := o.Core().Info(); !slices.Contains(in.Members, x.id) || !in.Current {
+				continue
+			}
+			k := o.reported[h.id]
+			aboutThisProcess := k.Ring != 0 && k.Instance == d.Self().Instance
+			if aboutThisProcess && k.State == api.NodeVictim {
 				w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows",
 					h.name, at.victim.name, x.name)
 			}
@@ -645,11 +683,15 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 // may be ended half-way because its victim came back.
 func (d *fencedProcess) checkAttemptCanceled(at *attempt) {
 	w, in := d.h.w, d.Core().Info()
-	if !at.ordered || w.sim.Now()-at.startedAt < disksim.RuleGrace || !in.Joined || in.Stale {
+	if !at.ordered || w.sim.Now()-at.startedAt < disksim.RuleGrace {
+		return
+	}
+	if !in.Joined || in.Stale {
 		return
 	}
 	for _, n := range in.Nodes {
-		if n.ID == at.victim.id && !n.Victim && n.LastHow == api.HowMember {
+		cameBack := !n.Victim && n.LastHow == api.HowMember
+		if n.ID == at.victim.id && cameBack {
 			w.violation("half-way", "%s stops fencing %s half-way", d.h.name, at.victim.name)
 		}
 	}
@@ -679,7 +721,9 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 	if w.disk != nil && path.Base(a.Agent) == config.AgentQdisk {
 		return (&qdiskAgent{h, victim, over}).start(in.Action, caller)
 	}
-	if (isZVM(a.Agent) || w.story != nil) && w.fences.hv != nil && in.Complete() {
+	forZVM := isZVM(a.Agent) || w.story != nil // The bad agent of a story also talks to z/VM.
+	simulated := w.fences.hv != nil && in.Complete()
+	if forZVM && simulated {
 		return w.fences.hv.StartAgent(h, in, caller, func(o zvm.Outcome) {
 			e := method.Ended{}
 			switch {
@@ -752,60 +796,84 @@ func (d *fencedProcess) Changed() {
 func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
 	w, f := d.h.w, d.h.w.fences
 	old, seen := d.reported[n.ID]
-	now, was := reportedNode{n, old.bootCount}, cluster.Member{Node: n.ID, Instance: old.Instance}
-	relied := f.wasMember[was]
+	was := cluster.Member{Node: n.ID, Instance: old.Instance}
+	is := cluster.Member{Node: n.ID, Instance: n.Instance}
+	wasReliedOnVictim := old.State == api.NodeVictim && f.wasMember[was]
 	if n.State == api.NodeMember {
-		f.wasMember[cluster.Member{Node: n.ID, Instance: n.Instance}] = true
+		f.wasMember[is] = true
 		f.lastMemberAt[n.ID] = w.sim.Now()
 	}
-	if n.ProvenOffAt != 0 && o.poweredOn && o.bootCount == f.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}] {
+	if n.ProvenOffAt != 0 && o.runsBoot(f.bootOf[is]) {
 		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
 	}
-	if n.State == api.NodeOff && old.State == api.NodeVictim && relied {
+	if n.State == api.NodeOff && wasReliedOnVictim {
 		f.calledOff = append(f.calledOff, deed{d.Self(), was})
 	}
-	is := cluster.Member{Node: n.ID, Instance: n.Instance}
-	wasLost := old.State == api.NodeVictim && is == was && relied || slices.Contains(f.calledOff, deed{d.Self(), is})
-	if n.State == api.NodeMember && seen && old.State != api.NodeMember && wasLost {
+	sameVictim := wasReliedOnVictim && is == was
+	wasLost := sameVictim || slices.Contains(f.calledOff, deed{d.Self(), is})
+	wasOutside := seen && old.State != api.NodeMember
+	returns := n.State == api.NodeMember && wasOutside
+	if returns && wasLost {
 		d.checkRejoin(is)
 	}
+	now := reportedNode{n, old.bootCount}
 	switch {
 	case n.State == api.NodeMember, n.State == api.NodeVictim && n.Instance != 0:
-		now.bootCount = f.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}]
+		now.bootCount = f.bootOf[is]
 	case n.State == api.NodeVictim && old.State != api.NodeVictim:
 		now.bootCount = 0
-		if seen && old.State == api.NodeUnknown && o.poweredOn {
+		wasUnknown := seen && old.State == api.NodeUnknown
+		if wasUnknown && o.poweredOn {
 			now.bootCount = o.bootCount
 		}
-	case n.State == api.NodeOff && (old.State == api.NodeVictim || old.State == api.NodeMember):
-		if o.poweredOn && o.bootCount == old.bootCount && o.wronglyAckedBoot != o.bootCount {
+	case n.State == api.NodeOff:
+		mayHaveRun := old.State == api.NodeVictim || old.State == api.NodeMember
+		stillRuns := o.runsBoot(old.bootCount) && o.wronglyAckedBoot != o.bootCount
+		if mayHaveRun && stillRuns {
 			w.violation("called off", "fenced of %s calls %s off, which runs", d.h.name, o.name)
 		}
-	case self && d.wasMember && old.Instance != 0 && n.State != api.NodeVictim && n.State != api.NodeOff &&
-		(old.State == api.NodeVictim || old.State == api.NodeMember && !f.toldToLeave[was]):
-		// A victim, or a member that did not leave cleanly, must end as off. The only exception is a node whose
-		// daemon was restarted or had never been relied on.
-		back := f.newest[n.ID] != old.Instance || !f.wasMember[was]
-		for _, i := range d.Core().Info().Nodes {
-			if i.ID == n.ID && (i.LastHow != api.HowMember || !back) {
-				w.violation("forgotten", "fenced of %s forgets %s: it was %s, is %s, last how %s, back %v",
-					d.h.name, o.name, old.State, n.State, i.LastHow, back)
-			}
+	case n.State != api.NodeVictim:
+		if self && d.wasMember {
+			d.checkNotForgotten(n, old, o)
 		}
 	}
 	d.reported[n.ID] = now
 }
 
+// checkNotForgotten checks a node that fenced now calls neither a member, nor a victim, nor off. A victim, or a member
+// that did not leave cleanly, must end as off. The only exception is a node whose daemon was restarted or had never
+// been relied on.
+func (d *fencedProcess) checkNotForgotten(n api.FenceNode, old reportedNode, o *host) {
+	f, was := d.h.w.fences, cluster.Member{Node: n.ID, Instance: old.Instance}
+	vanished := old.State == api.NodeMember && !f.toldToLeave[was]
+	mustEndOff := old.State == api.NodeVictim || vanished
+	if old.Instance == 0 || !mustEndOff {
+		return
+	}
+	back := f.newest[n.ID] != old.Instance || !f.wasMember[was]
+	for _, i := range d.Core().Info().Nodes {
+		excused := i.LastHow == api.HowMember && back
+		if i.ID == n.ID && !excused {
+			d.h.w.violation("forgotten", "fenced of %s forgets %s: it was %s, is %s, last how %s, back %v",
+				d.h.name, o.name, old.State, n.State, i.LastHow, back)
+		}
+	}
+}
+
 // notifyRgmanager passes fenced's view to rgmanager on the same host. It does nothing if d is nil.
 func (d *fencedProcess) notifyRgmanager() {
-	if d == nil || d.dead || d.h.rgmanager == nil || d.h.muted() {
+	if d == nil || d.dead {
+		return
+	}
+	if d.h.rgmanager == nil || d.h.muted() {
 		return
 	}
 	for _, n := range d.Core().Nodes() {
 		if d.h.rgmanager == nil {
 			return // it ended by what it heard
 		}
-		if !d.h.rgmanager.KnowsFenceNode(n) && (n.State == api.NodeOff || n.State == api.NodeLeft) {
+		gone := n.State == api.NodeOff || n.State == api.NodeLeft
+		if !d.h.rgmanager.KnowsFenceNode(n) && gone {
 			d.h.w.line(d.h.id, true, platform.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
 				n.Name, n.State, n.Ring)
 		}

@@ -67,13 +67,18 @@ type host struct {
 	wronglyAckedBoot      int    // the bootCount at which a person wrongly acknowledged it as off
 }
 
+// runsBoot reports whether the host is on, and still in the boot with a bootCount.
+func (h *host) runsBoot(count int) bool { return h.poweredOn && h.bootCount == count }
+
 // boot switches a machine on.
 func (h *host) boot() {
 	if h.systemLost {
 		return
 	}
-	if f := h.w.fences; f != nil && f.hv != nil && h.guest != "" && f.hv.State(h.guest) != zvmsim.On {
-		f.hv.Do(zvmsim.LogOn{Guest: h.guest}) // changed has the rest
+	f := h.w.fences
+	isGuest := f != nil && f.hv != nil && h.guest != ""
+	if isGuest && f.hv.State(h.guest) != zvmsim.On {
+		f.hv.Do(zvmsim.LogOn{Guest: h.guest}) // guestChanged does the rest.
 		return
 	}
 	h.powerOn()
@@ -85,7 +90,7 @@ func (h *host) powerOn() {
 	}
 	h.fencedOff, h.halted = false, false
 	h.w.line(h.id, true, platform.LevelInfo, "%s boots", h.name)
-	h.span("off", h.offSince)
+	h.recordSpan("off", h.offSince)
 	h.poweredOn, h.offNow, h.offRing = true, false, 0
 	if h.w.story == nil && h.w.clockRNG.IntN(4) == 0 {
 		h.setClock()
@@ -146,7 +151,7 @@ func (h *host) off(why string) {
 		return
 	}
 	h.w.line(h.id, true, platform.LevelInfo, "%s is off: %s", h.name, why)
-	h.w.flow()
+	h.w.replicateData()
 	for _, r := range h.replicas {
 		r.promoted, r.relapsed = false, false
 	}
@@ -154,7 +159,7 @@ func (h *host) off(why string) {
 	h.bootCount++
 	h.offSince = h.w.elapsed()
 	if h.w.sim.Frozen(h.id) {
-		h.span("frozen", h.frozenSince)
+		h.recordSpan("frozen", h.frozenSince)
 	}
 	h.backlog = nil
 	if h.rgmanager != nil {
@@ -215,7 +220,7 @@ func (h *host) thawIn(d time.Duration) {
 
 func (h *host) loseEngine() {
 	w := h.w
-	if !h.poweredOn || !h.engineUp || w.sim.Frozen(h.id) {
+	if !h.engineRuns() {
 		return
 	}
 	w.line(h.id, true, platform.LevelInfo, "the cluster engine of %s ends", h.name)
@@ -239,7 +244,7 @@ func (h *host) engineEnded() {
 }
 
 func (h *host) freeze() {
-	h.w.flow()
+	h.w.replicateData()
 	h.frozenSince = h.w.elapsed()
 	h.w.sim.Freeze(h.id)
 	h.paused = true
@@ -252,7 +257,7 @@ func (h *host) thaw() {
 		return
 	}
 	h.w.line(h.id, true, platform.LevelInfo, "%s resumes", h.name)
-	h.span("frozen", h.frozenSince)
+	h.recordSpan("frozen", h.frozenSince)
 	h.thawedAt = h.w.elapsed()
 	h.w.sim.Thaw(h.id)
 	late := h.backlog
@@ -268,7 +273,7 @@ func (h *host) restartEngine() {
 	h.startEngine(time.Second, 3*time.Second)
 }
 
-func (h *host) span(what string, from time.Duration) {
+func (h *host) recordSpan(what string, from time.Duration) {
 	if h.w.cfg.Trace && h.w.elapsed() > from {
 		h.w.res.Spans = append(h.w.res.Spans, Span{h.id, what, from, h.w.elapsed()})
 	}

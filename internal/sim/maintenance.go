@@ -22,11 +22,11 @@ func (s *story) maintenance() {
 		w.faults++
 		switch h := w.anyHost(); w.rng.IntN(4) {
 		case 0:
-			until = (time.Time{})
+			until = time.Time{}
 			if w.chance(70) {
 				until = w.now().Add(24 * time.Hour)
 			}
-			s.decide(h, until)
+			s.setMaintenance(h, until)
 		case 1:
 			s.powerCycle(nil)
 		default:
@@ -40,9 +40,9 @@ func (s *story) maintenance() {
 	}
 }
 
-// decide disarms or arms at a host. Sometimes another one misses that, and then is the
-// first to start after a power failure.
-func (s *story) decide(h *host, until time.Time) {
+// setMaintenance begins or ends maintenance mode at a host. Sometimes another one misses that, and then is the first
+// to start after a power failure.
+func (s *story) setMaintenance(h *host, until time.Time) {
 	w, absent := s.w, s.w.anyHost()
 	misses := absent != h && w.chance(50)
 	if misses {

@@ -98,10 +98,11 @@ func (s *story) cleanOutage() {
 	}
 	s.awaitCalm()
 	w.count("clean outages")
+	mustKeepServices := stopped == nil && w.cfg.Conf.Cman.TwoNode
 	switch b, o := w.totals(); {
 	case b != boots:
 		w.violation("rejoin", "a node was fenced after an outage of the whole network")
-	case o != outages && stopped == nil && w.cfg.Conf.Cman.TwoNode:
+	case o != outages && mustKeepServices:
 		w.violation("rejoin", "a pair has stopped a service because of an outage of the whole network")
 	}
 }
@@ -147,7 +148,11 @@ func (w *world) totals() (boots, outages int) {
 func (s *story) roughOutage() {
 	w, hv := s.w, s.w.fences.hv
 	hv.Unreachable = w.chance(50)
-	w.count(map[bool]string{true: "outages without z/VM", false: "outages with z/VM"}[hv.Unreachable])
+	if hv.Unreachable {
+		w.count("outages without z/VM")
+	} else {
+		w.count("outages with z/VM")
+	}
 	w.note("the network goes down; z/VM is cut off: %v", hv.Unreachable)
 	s.splitsAtPermit = w.chance(30)
 	if w.chance(50) {
@@ -243,7 +248,10 @@ func (s *story) duringOutage() {
 // ackBlindly is a person who confirms that a victim is off, and does not check.
 func (s *story) ackBlindly(at *host) {
 	w := s.w
-	if !at.fenced.running() || len(at.fenced.Core().Info().Victims) == 0 || s.Services {
+	if !at.fenced.running() || len(at.fenced.Core().Info().Victims) == 0 {
+		return
+	}
+	if s.Services {
 		return // The rules for services cannot hold after that.
 	}
 	x := w.host(at.fenced.Core().Info().Victims[0])

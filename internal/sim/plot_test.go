@@ -176,7 +176,7 @@ func (p *plot) stopFails(service int) {
 			for _, part := range s.parts {
 				h.set(s.name+"/"+part, down)
 			}
-			s.settle(h)
+			s.forgetIfStopped(h)
 			w.sendRequest(h, state.Enable{Service: s.name, Node: w.hosts[to].id, Lenient: true})
 		})
 	if p.IntN(3) == 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 )
 
-// This file is the oracle: it records what status promises, and compares the outcome with it (docs/adr/0179).
+// This file is the oracle: it records what status promises, and compares the outcome with it.
 
 const (
 	// promiseLimit is how long the cluster has to keep a promise. Ours: twice the limit of fence_qdisk with the
@@ -104,7 +104,10 @@ func promiseOf(f statuspage.Facts, e whatif.Event) whatif.Answer {
 	planned := whatif.Ask(f.Cluster(), e)
 	f.Schedule = statuspage.Recorded(forecasts) // The other promises of the page need not be played.
 	for _, a := range statuspage.Judge(f).Promises {
-		if a.Event.Kind == e.Kind && a.Event.Name == e.Name && (e.Name != "" || slices.Equal(a.Event.Nodes, e.Nodes)) {
+		if a.Event.Kind != e.Kind || a.Event.Name != e.Name {
+			continue
+		}
+		if e.Name != "" || slices.Equal(a.Event.Nodes, e.Nodes) {
 			return a
 		}
 	}
@@ -126,23 +129,33 @@ func (w *world) beginTrial(promise whatif.Answer) *trial {
 	return t
 }
 
-// served names the services that clients can use now. One copy is enough, and a database must acknowledge commits.
+// served names the services that clients can use now. One instance of a clone is enough, and a database must
+// acknowledge commits.
 func (w *world) served() (names []string) {
 	for _, s := range w.services {
 		h := w.host(s.node)
-		if h != nil && !slices.Contains(names, s.confName) && !slices.ContainsFunc(h.replicas, func(r *replica) bool {
+		if h == nil || slices.Contains(names, s.confName) {
+			continue
+		}
+		withholdsCommits := func(r *replica) bool {
 			return r.db.score == "" && slices.Contains(s.Promotes, r.db.clone) && !r.commits()
-		}) {
+		}
+		if !slices.ContainsFunc(h.replicas, withholdsCommits) {
 			names = append(names, s.confName)
 		}
 	}
 	return names
 }
 
-// commits reports whether a client gets its commits acknowledged by this copy.
+// commits reports whether a client gets its commits acknowledged by this replica.
 func (r *replica) commits() bool {
-	return r.promoted && r.runs() && !r.frozen() &&
-		(r.waitsFor == nil && !r.db.needsStandby || r.waitsFor != nil && r.waitsFor.streams(r))
+	if !r.servesAsPrimary() || r.frozen() {
+		return false
+	}
+	if r.waitsFor == nil {
+		return !r.db.needsStandby
+	}
+	return r.waitsFor.streams(r)
 }
 
 // binds reports whether the promise says anything about the fault. It does if its conditions are true, and it warns of
@@ -151,27 +164,49 @@ func (t *trial) binds() bool {
 	return t.covered() && !slices.ContainsFunc(t.promise.Gaps, func(g whatif.Gap) bool { return g.Service == "" })
 }
 
+// covered reports whether the fault is one that the promise is about, and the conditions of the promise are true.
 func (t *trial) covered() bool {
-	// A promise with a gap does not name its conditions, but it names the methods.
-	needsNews := strings.Contains(t.promise.Condition(), "SSI") || strings.Contains(t.promise.Condition(), "HMC") ||
-		!t.promise.Survives && t.promise.Event.Name != "" &&
-			slices.ContainsFunc(t.promise.Fencings, func(f whatif.Fencing) bool {
-				return f.Agent != config.AgentQdisk
-			})
-	return t.covers != coversNothing && (t.seen || !needsNews) && !t.rivalled()
+	if t.covers == coversNothing {
+		return false
+	}
+	if t.needsNews() && !t.seen {
+		return false
+	}
+	return !t.rivalled()
 }
+
+// needsNews reports whether the promise holds only if the HMC or the SSI cluster sees the failure.
+func (t *trial) needsNews() bool {
+	p := t.promise
+	if strings.Contains(p.Condition(), "SSI") || strings.Contains(p.Condition(), "HMC") {
+		return true
+	}
+	if p.Survives || p.Event.Name == "" {
+		return false
+	}
+	// A promise with a gap does not name its conditions, but it names the methods.
+	return slices.ContainsFunc(p.Fencings, func(f whatif.Fencing) bool { return f.Agent != config.AgentQdisk })
+}
+
+// bindsFully reports whether the promise binds, is about this very fault, and says which side survives it.
+func (t *trial) bindsFully() bool { return t.binds() && t.covers == coversAll && !t.promise.EitherSide }
 
 // rivalled reports whether the promise has the condition whatif.IfNoRival, and that is false.
 func (t *trial) rivalled() bool {
 	p := t.promise
-	return (slices.Contains(p.Conditions, whatif.IfNoRival) || !p.Survives && t.w.qnetd != nil) &&
-		slices.ContainsFunc(t.missing, (*host).running)
+	implied := !p.Survives && t.w.qnetd != nil // A promise with a gap does not name its conditions.
+	conditional := slices.Contains(p.Conditions, whatif.IfNoRival) || implied
+	return conditional && slices.ContainsFunc(t.missing, (*host).running)
 }
 
 // owed returns the services that are down although they were promised.
 func (t *trial) owed() []string {
+	if !t.binds() {
+		return nil
+	}
 	// If any side may win, then the warnings about one side say nothing about the other.
-	if !t.binds() || !t.promise.Survives && (t.promise.EitherSide || t.covers != coversAll) {
+	anySideMayWin := t.promise.EitherSide || t.covers != coversAll
+	if !t.promise.Survives && anySideMayWin {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(t.down), func(name string) bool {
@@ -195,7 +230,8 @@ func (t *trial) await() {
 		if len(down) < len(t.down) {
 			t.outage = now - began
 		}
-		if !slices.Equal(down, t.down) || now < w.faultEnd || !w.atRest() {
+		changing := !slices.Equal(down, t.down) || now < w.faultEnd
+		if changing || !w.atRest() {
 			restless = now
 		}
 		for _, name := range down {
@@ -206,7 +242,8 @@ func (t *trial) await() {
 		if content && now-restless >= hold {
 			return
 		}
-		if since >= promiseLimit || !t.binds() && since >= t.patience {
+		outOfPatience := !t.binds() && since >= t.patience
+		if since >= promiseLimit || outOfPatience {
 			t.down = slices.DeleteFunc(slices.Clone(t.served), func(s string) bool { return now >= steadyAt[s] })
 			return
 		}
@@ -229,7 +266,7 @@ func (t *trial) breach() string {
 	if owed := t.owed(); len(owed) > 0 {
 		return "clients cannot use " + strings.Join(owed, ", ")
 	}
-	if !t.binds() || t.covers != coversAll || t.promise.EitherSide {
+	if !t.bindsFully() {
 		return ""
 	}
 	for _, h := range t.w.hosts {
@@ -247,19 +284,27 @@ func (t *trial) breach() string {
 
 // leftBehind names a service that is still on a drained node although it was to go, or returns "".
 func (t *trial) leftBehind() string {
+	if !t.promise.Survives || t.promise.Event.Kind != whatif.Standby {
+		return ""
+	}
 	for _, s := range t.w.services {
 		h := t.w.host(s.node)
-		stays := func(e whatif.Effect) bool { return e.Service == s.name && (e.Stays || e.To == h.name) }
-		if h != nil && t.promise.Survives && t.promise.Event.Kind == whatif.Standby && s.only == 0 &&
-			slices.Contains(t.promise.Event.Nodes, h.name) && !slices.ContainsFunc(t.promise.Effects, stays) {
+		if h == nil || s.only != 0 {
+			continue
+		}
+		stays := func(e whatif.Effect) bool {
+			remains := e.Stays || e.To == h.name
+			return e.Service == s.name && remains
+		}
+		if slices.Contains(t.promise.Event.Nodes, h.name) && !slices.ContainsFunc(t.promise.Effects, stays) {
 			return s.name + " is still on " + h.name
 		}
 	}
 	return ""
 }
 
-// judge waits for the outcome, and counts the verdict. A broken promise is a violation.
-func (t *trial) judge() (verdict string) {
+// awaitVerdict waits for the outcome, and counts the verdict. A broken promise is a violation.
+func (t *trial) awaitVerdict() (verdict string) {
 	t.await()
 	switch breach := t.breach(); {
 	case !t.w.goesOn():
@@ -274,7 +319,7 @@ func (t *trial) judge() (verdict string) {
 		verdict = verdictKept
 	case len(t.down) == 0:
 		verdict = verdictBetter
-	case t.binds() && t.covers == coversAll && !t.promise.EitherSide:
+	case t.bindsFully():
 		verdict = verdictPartly
 	default:
 		verdict = verdictWarned

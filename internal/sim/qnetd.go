@@ -37,7 +37,11 @@ func (q *qnetd) round() {
 	for _, cast := range []bool{false, true} { // The old votes go first.
 		for _, h := range q.w.hosts {
 			ring, _ := q.w.sim.Ring(h.id)
-			if h.running() && h.engineUp && cast == (ring == q.holder && h.reachesArbiter()) {
+			if !h.engineRuns() {
+				continue
+			}
+			getsVotes := ring == q.holder && h.reachesArbiter()
+			if cast == getsVotes {
 				q.vote(h, ring, cast)
 			}
 		}
@@ -50,10 +54,12 @@ func (q *qnetd) winner() (winner cluster.RingID) {
 	for _, h := range w.hosts {
 		ring, members := w.sim.Ring(h.id)
 		tooSmall := w.cfg.Conf.Qdevice.Algorithm == config.QdeviceFFSplit && 2*len(members) < len(w.hosts)
-		if !h.running() || !h.reachesArbiter() || tooSmall {
+		reaches := h.running() && h.reachesArbiter()
+		if !reaches || tooSmall {
 			continue
 		}
-		if ring == q.holder && 2*len(members) <= len(w.hosts) && w.partitioned {
+		halfOrLess := w.partitioned && 2*len(members) <= len(w.hosts)
+		if ring == q.holder && halfOrLess {
 			return ring // Newcomers do not take the votes from a ring that has not changed.
 		}
 		rank := 2 * len(members)

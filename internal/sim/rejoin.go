@@ -11,7 +11,9 @@ import (
 	"github.com/haobox/haobox/internal/sim/vmsim"
 )
 
-// This file checks the rules of docs/adr/0154 against what the agents have really sent.
+// This file checks when a victim may rejoin without being fenced, against what the agents have really sent. An order
+// cannot be taken back, so a node must not rejoin once an order to switch it off has gone out, or once it was called
+// off. The rules are in docs/rules/fencing.md.
 
 // bootGrace is how long a node that is back in the cluster is safe from the orders for its last boot, at least.
 const bootGrace = 10 * time.Second
@@ -46,19 +48,26 @@ func (d *fencedProcess) ordering(victim *host) {
 	f.orders = append(f.orders, deed{d.Self(), target})
 	for _, o := range w.hosts {
 		_, together := d.memberSince[o.id]
-		if p := o.fenced; p != nil && together && known.State == api.NodeVictim {
+		witnesses := together && known.State == api.NodeVictim
+		if p := o.fenced; p != nil && witnesses {
 			p.witnessed = append(p.witnessed, deed{d.Self(), target})
 		}
 	}
 	for _, at := range f.attempts {
-		at.ordered = at.ordered || at.d == d && at.victim == victim
+		if at.d == d && at.victim == victim {
+			at.ordered = true
+		}
 	}
 	since, member := d.memberSince[victim.id]
-	if known.State != api.NodeVictim || !member || !victim.poweredOn || d.memberBoot[victim.id] != victim.bootCount {
+	if known.State != api.NodeVictim {
+		return
+	}
+	if !member || !victim.runsBoot(d.memberBoot[victim.id]) {
 		return
 	}
 	back := w.sim.Now() - since
-	if victim.bootCount != f.bootOf[target] && back > disksim.RuleGrace && back < bootGrace {
+	inGrace := back > disksim.RuleGrace && back < bootGrace
+	if victim.bootCount != f.bootOf[target] && inGrace {
 		w.violation("next boot", "%s sends an order for an earlier boot of %s, which has been back for %v",
 			d.h.name, victim.name, back)
 	}
@@ -90,8 +99,14 @@ func (d *fencedProcess) checkRejoin(back cluster.Member) {
 	counts := func(x deed) bool {
 		_, together := d.memberSince[x.by.Node]
 		by := w.host(x.by.Node).fenced
-		present := by != nil && by.Self() == x.by && (together || by == d)
-		return x.to == back && (present || slices.Contains(d.witnessed, x)) || x.by == back && isMember(x.to)
+		inRing := together || by == d
+		stillRuns := by != nil && by.Self() == x.by
+		present := stillRuns && inRing
+		known := present || slices.Contains(d.witnessed, x)
+		if x.to == back && known {
+			return true
+		}
+		return x.by == back && isMember(x.to)
 	}
 	for _, x := range f.orders {
 		if counts(x) {

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file has the rules about copies, conditions and capacity.
+// This file has the rules about clones, conditions and capacity.
 
 // touches reports whether anything of a service is on a host.
 func (s *service) touches(h *host) bool {
@@ -26,20 +26,23 @@ func (ck *checker) checkRelations(h *host, s *service) {
 	if s.touches(h) {
 		return // it has its place already
 	}
-	copies := 1
+	instances := 1
 	for _, o := range ck.w.services {
 		if o == s {
 			continue
 		}
-		if (s.avoids(o) || o.avoids(s) && !o.leftToPeople) && o.touches(h) {
+		avoided := o.avoids(s) && !o.leftToPeople
+		apart := s.avoids(o) || avoided
+		if apart && o.touches(h) {
 			ck.w.violation("apart", "%s is started on %s beside %s", s.name, h.name, o.name)
 		}
-		if s.Instances > 0 && o.confName == s.confName && o.touches(ck.w.host(o.only)) {
-			copies++
+		sameClone := s.Instances > 0 && o.confName == s.confName
+		if sameClone && o.touches(ck.w.host(o.only)) {
+			instances++
 		}
 	}
-	if s.Instances > 0 && copies > s.Instances {
-		ck.w.violation("too many copies", "%s is started as copy %d", s.name, copies)
+	if s.Instances > 0 && instances > s.Instances {
+		ck.w.violation("too many copies", "%s is started as copy %d", s.name, instances)
 	}
 	if !ck.hasRoom(h, s, func(o *service) bool { return o.touches(h) }) {
 		ck.w.violation("capacity", "%s is started on %s, where it does not fit", s.name, h.name)
@@ -73,7 +76,8 @@ func (ck *checker) hasRoom(h *host, s *service, there func(*service) bool) bool 
 func (ck *checker) holds(c resource.Condition, h *host) bool {
 	if c.Service != "" {
 		return c.Not != slices.ContainsFunc(ck.w.services, func(o *service) bool {
-			return o.confName == c.Service && (o.node == h.id || o.clients.servedOn == h.id)
+			here := o.node == h.id || o.clients.servedOn == h.id
+			return o.confName == c.Service && here
 		})
 	}
 	return c.Holds(func(name string) (string, bool) {
@@ -94,34 +98,53 @@ func (ck *checker) holds(c resource.Condition, h *host) bool {
 // fits reports whether the relations of a stopped service let it start on a host. A failed service may be anywhere.
 func (ck *checker) fits(st *executor.Status, s *service, h *host) bool {
 	failed := func(o *service) bool { return stateOf(st, o.name) == api.ServiceFailed }
-	copies := 0
+	instances := 0
 	for _, o := range ck.w.services {
-		needed := slices.Contains(s.Depend, o.confName) || slices.Contains(s.Promotes, o.confName)
-		if needed && (o.only == 0 || o.only == h.id) && stateOf(st, o.name) != api.ServiceStarted ||
-			s.avoids(o) && failed(o) {
+		needed := s.needs(o) && o.canExistOn(h.id)
+		if needed && stateOf(st, o.name) != api.ServiceStarted {
+			return false
+		}
+		if s.avoids(o) && failed(o) {
 			return false
 		}
 		// What is broken, or could not be stopped, is still in the way.
-		if (s.avoids(o) || o.avoids(s) && failed(o)) && o.touches(h) {
+		cannotGiveWay := o.avoids(s) && failed(o)
+		apart := s.avoids(o) || cannotGiveWay
+		if apart && o.touches(h) {
 			return false
 		}
-		if o != s && o.confName == s.confName && (o.node != 0 || failed(o)) {
-			copies++
+		if o == s || o.confName != s.confName {
+			continue
+		}
+		if o.node != 0 || failed(o) {
+			instances++
 		}
 	}
-	return (s.Instances <= 0 || copies < s.Instances) &&
-		!slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return !ck.holds(c, h) }) &&
-		ck.hasRoom(h, s, func(o *service) bool {
-			return o.node == h.id || failed(o) || slices.ContainsFunc(st.Services, func(x api.Service) bool {
-				return s.only != 0 && x.Name == o.name && x.Successor == h.name // A successor gives way to all but copies.
-			})
+	if s.Instances > 0 && instances >= s.Instances {
+		return false
+	}
+	if slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return !ck.holds(c, h) }) {
+		return false
+	}
+	return ck.hasRoom(h, s, func(o *service) bool {
+		if o.node == h.id || failed(o) {
+			return true
+		}
+		// A successor gives way to all but the instances of clones.
+		return s.only != 0 && slices.ContainsFunc(st.Services, func(x api.Service) bool {
+			return x.Name == o.name && x.Successor == h.name
 		})
+	})
 }
 
 // checkRequired checks the conditions of a service that runs in a cluster at rest.
 func (ck *checker) checkRequired(st *executor.Status, s *service) {
+	h := ck.w.host(s.node)
+	if h == nil {
+		return
+	}
 	for _, c := range s.Require {
-		if h := ck.w.host(s.node); h != nil && !ck.holds(c, h) && stateOf(st, c.Service) != api.ServiceFailed {
+		if !ck.holds(c, h) && stateOf(st, c.Service) != api.ServiceFailed {
 			ck.w.violation("required", "%s runs on %s without %s", s.name, h.name, c)
 		}
 	}
@@ -137,6 +160,9 @@ func stateOf(st *executor.Status, name string) api.ServiceState {
 
 // hasElement reports whether there is an element of a name anywhere below e, which may be nil.
 func hasElement(e *xmldoc.Element, name string) bool {
-	return e != nil && (e.Child(name) != nil ||
-		slices.ContainsFunc(e.Elements(), func(child *xmldoc.Element) bool { return hasElement(child, name) }))
+	if e == nil {
+		return false
+	}
+	return e.Child(name) != nil ||
+		slices.ContainsFunc(e.Elements(), func(child *xmldoc.Element) bool { return hasElement(child, name) })
 }

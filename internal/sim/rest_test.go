@@ -29,7 +29,7 @@ type idleHour struct {
 	bursts           int
 }
 
-// TestAtRest holds the messages and the timer events of an idle hour (docs/adr/0203). The timers are those of the
+// TestAtRest holds the messages and the timer events of an idle hour. The timers are those of the
 // daemons' portable parts, with the end of each agent. After an intended change, run it with -update.
 func TestAtRest(t *testing.T) {
 	t.Parallel()
@@ -127,7 +127,7 @@ func rest(t *testing.T, nodes, services int, successors, sameClocks bool) idleHo
 	}
 	for _, s := range w.hosts[0].rgmanager.Core().Status().Services {
 		if s.State != api.ServiceStarted || (s.Successor != "") != successors {
-			t.Errorf("%s is %v, and has the heir %q", s.Name, s.State, s.Successor)
+			t.Errorf("%s is %v, and has the successor %q", s.Name, s.State, s.Successor)
 		}
 	}
 	w.finish()

@@ -25,7 +25,7 @@ type rgmanagerProcess struct {
 	dead          bool
 	quorate       bool
 	ring          ring
-	runningAgents int // agents
+	runningAgents int
 	wake          uint64
 	announcedOff  map[cluster.NodeID]uint64 // the ring as of which each host was announced as off
 	query         *followersQuery           // the one that holds its answer back, or nil
@@ -35,11 +35,16 @@ type rgmanagerProcess struct {
 	unsaved       []state.Setting
 }
 
-// startRgmanager starts rgmanager.
+// startRgmanager starts rgmanager, if the host is still in the boot that life counts.
 func (h *host) startRgmanager(life int) {
 	h.run(func() {
-		if h.bootCount != life || h.rgmanager != nil || !h.poweredOn || !h.engineUp || h.halted ||
-			h.rgmanagerOff || len(h.w.services) == 0 {
+		if h.bootCount != life || !h.hasEngine() {
+			return
+		}
+		if h.rgmanager != nil || len(h.w.services) == 0 {
+			return
+		}
+		if h.halted || h.rgmanagerOff {
 			return
 		}
 		e, err := h.w.sim.Engine(h.id)

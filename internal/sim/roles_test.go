@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// The services of the clusters with copies. PORT is what a new version of the configuration changes.
+// The services of the clusters with clones. PORT is what a new version of the configuration changes.
 const (
 	synchronousServices = `<service name="pg" copies="all"><postgres name="main" data="/srv/pg" PORT/></service>
 <service name="db" recovery="relocate"><promote service="pg"><ip address="10.0.0.1"/></promote></service>`
@@ -79,7 +79,7 @@ func roleSeeds(t testing.TB, sets ...string) func(seed uint64, trace bool) *Resu
 	}
 }
 
-// TestRoles_Relations runs random faults against clusters with copies, OCF roles, conditions and capacity.
+// TestRoles_Relations runs random faults against clusters with clones, OCF roles, conditions and capacity.
 func TestRoles_Relations(t *testing.T) {
 	t.Parallel()
 	play(t, 4000, 40, roleSeeds(t, ocfServices, relatedServices, numberedServices))
@@ -91,8 +91,8 @@ func TestRoles_Ordered(t *testing.T) {
 	play(t, 2000, 12, roleSeeds(t, orderedServices))
 }
 
-// TestRoles_StartBesideTakeover has seeds in which a start was due on a node that had just taken over, as a successor, a
-// service that must not run beside it.
+// TestRoles_StartBesideTakeover has seeds in which a start was due on a node that had just taken over, as a successor,
+// a service that must not run beside it.
 func TestRoles_StartBesideTakeover(t *testing.T) {
 	t.Parallel()
 	run := roleSeeds(t, ocfServices, relatedServices, numberedServices)

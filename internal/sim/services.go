@@ -16,7 +16,7 @@ type service struct {
 	resource.Relations
 	name      string
 	confName  string         // its name in cluster.conf
-	only      cluster.NodeID // the node of a copy, or 0
+	only      cluster.NodeID // the node of an instance of a clone, or 0
 	parts     []string       // resources with a start action
 	keys      []string       // theirs in host.parts
 	checked   []string       // those of them with a status action
@@ -45,7 +45,8 @@ type service struct {
 	userStop   bool // a person has asked to stop it
 	// userDisable says that a person has asked to disable it.
 	userDisable bool
-	// leftToPeople says that it was frozen or disarmed, or that a stop of it has failed. Nobody waits for it then.
+	// leftToPeople says that it was frozen or in maintenance mode, or that a stop of it has failed. Nobody waits for
+	// it then.
 	leftToPeople bool
 	// stopFailedInOutage says that some node was not a working member when a defect last made its stop fail.
 	stopFailedInOutage bool
@@ -65,7 +66,7 @@ const (
 // already: some of clustersim's delays of 1 ms.
 const staleLag = 20 * time.Millisecond
 
-// loadServices adds the services of a configuration to the simulation. Each copy is one.
+// loadServices adds the services of a configuration to the simulation. Each instance of a clone is one.
 func (w *world) loadServices(c *config.Config) {
 	set := c.Set(w.cfg.Rules)
 	var promoted []string
@@ -111,9 +112,12 @@ func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *s
 	return s
 }
 
+// canExistOn reports whether the service is an ordinary one, or the instance of a clone on a node.
+func (s *service) canExistOn(id cluster.NodeID) bool { return s.only == 0 || s.only == id }
+
 // allows reports whether the failover domain lets the service run on a node.
 func (s *service) allows(id cluster.NodeID) bool {
-	if s.only != 0 && s.only != id {
+	if !s.canExistOn(id) {
 		return false
 	}
 	return s.domain == nil || !s.domain.Restricted ||
@@ -132,7 +136,7 @@ func (w *world) service(name string) *service {
 // migrated moves all of a service to another host, if that is there.
 func (h *host) migrated(s *service, target string) bool {
 	for _, o := range h.w.hosts {
-		if o.name != target || !o.poweredOn || h.w.sim.Frozen(o.id) {
+		if o.name != target || !o.running() {
 			continue
 		}
 		for _, part := range s.parts {
@@ -140,7 +144,7 @@ func (h *host) migrated(s *service, target string) bool {
 			o.set(s.name+"/"+part, up)
 		}
 		s.mayRunOn[o.id] = true
-		s.settle(h)
+		s.forgetIfStopped(h)
 		return true
 	}
 	return false
@@ -148,7 +152,7 @@ func (h *host) migrated(s *service, target string) bool {
 
 // set changes the condition of a part.
 func (h *host) set(key string, c condition) {
-	h.w.flow()
+	h.w.replicateData()
 	if c == down {
 		delete(h.parts, key)
 	} else {
@@ -160,8 +164,8 @@ func (h *host) set(key string, c condition) {
 	h.w.observe()
 }
 
-// settle forgets that a service may run on a host where all of it was stopped.
-func (s *service) settle(h *host) {
+// forgetIfStopped forgets that a service may run on a host where all of it was stopped.
+func (s *service) forgetIfStopped(h *host) {
 	for _, part := range s.parts {
 		if h.parts[s.name+"/"+part] != down {
 			return
@@ -201,18 +205,30 @@ func (ck *checker) checkStart(p *rgmanagerProcess, s *service) {
 	if !s.allows(h.id) {
 		ck.w.violation("restricted domain", "%s is started on %s", s.name, h.name)
 	}
-	// With two_node both sides of a split go on. A pause below the limit cannot
-	// be noticed; the simulated engine leaves a node out at once when another
-	// one boots meanwhile, where corosync waits for its consensus timeout.
-	short := h.thawedAt != 0 && ck.w.elapsed()-h.thawedAt < staleLag && h.thawedAt-h.frozenSince <= ck.w.pause()
-	if mine, ok := ck.w.ringOf(h); ok && !ck.w.cfg.Conf.Cman.TwoNode && !short {
-		for _, o := range ck.w.hosts {
-			if r, ok := ck.w.ringOf(o); ok && o != h && r.quorate && r.seq > mine.seq &&
-				ck.w.sim.Now()-r.since > staleLag &&
-				!slices.Contains(r.members, h.id) {
-				ck.w.violation("stale node", "%s starts something of %s after it was cut off from the cluster",
-					h.name, s.name)
-			}
+	ck.checkNotCutOff(h, s)
+}
+
+// checkNotCutOff checks that a host which starts a service has not been left out of a newer ring with quorum.
+func (ck *checker) checkNotCutOff(h *host, s *service) {
+	mine, ok := ck.w.ringOf(h)
+	if !ok || ck.w.cfg.Conf.Cman.TwoNode { // With two_node, both sides of a split go on.
+		return
+	}
+	// A pause below the limit cannot be noticed. The simulated engine leaves a node out at once when another one boots
+	// meanwhile, where corosync waits for its consensus timeout.
+	justThawed := h.thawedAt != 0 && ck.w.elapsed()-h.thawedAt < staleLag
+	if justThawed && h.thawedAt-h.frozenSince <= ck.w.pauseLimit() {
+		return
+	}
+	for _, o := range ck.w.hosts {
+		r, ok := ck.w.ringOf(o)
+		if !ok || o == h {
+			continue
+		}
+		supersedes := r.seq > mine.seq && ck.w.sim.Now()-r.since > staleLag
+		if supersedes && r.mayFence(h) {
+			ck.w.violation("stale node", "%s starts something of %s after it was cut off from the cluster",
+				h.name, s.name)
 		}
 	}
 }
@@ -227,7 +243,7 @@ func (ck *checker) checkRecovered() {
 	var st *executor.Status
 	for _, h := range ck.w.hosts {
 		switch {
-		case !h.poweredOn || h.rgmanager == nil || !h.rgmanager.Core().Ready():
+		case !h.poweredOn || !h.hasWorkingRgmanager():
 			ck.w.violation("back again", "%s is not a working member %v after the faults ended", h.name,
 				ck.w.cfg.Settle)
 		case st == nil:
@@ -236,8 +252,9 @@ func (ck *checker) checkRecovered() {
 		default:
 			x := h.rgmanager.Core().Status()
 			for i := range x.Services {
-				if i >= len(st.Services) || x.Services[i].State != st.Services[i].State ||
-					x.Services[i].Owner != st.Services[i].Owner {
+				agree := i < len(st.Services) && x.Services[i].State == st.Services[i].State &&
+					x.Services[i].Owner == st.Services[i].Owner
+				if !agree {
 					ck.w.violation("one state", "%s and %s differ about %s", h.name, ck.w.hosts[0].name,
 						x.Services[i].Name)
 				}
@@ -278,16 +295,28 @@ func (ck *checker) hasEligibleNode(st *executor.Status, s *service) bool {
 // eligible reports whether a node may run a service. An exclusive service needs a node for itself. With central
 // processing it may take the node of a weaker one, which has a larger number.
 func (ck *checker) eligible(st *executor.Status, s *service, h *host) bool {
-	if !s.allows(h.id) || !ck.fits(st, s, h) || !ck.w.mayPromote(st, s, h.id) {
+	if !s.allows(h.id) {
+		return false
+	}
+	if !ck.fits(st, s, h) || !ck.w.mayPromote(st, s, h.id) {
 		return false
 	}
 	return !slices.ContainsFunc(st.Services, func(x api.Service) bool {
 		o := ck.w.service(x.Name)
-		if o == nil || o == s || o.only != 0 || s.only != 0 || x.State != api.ServiceStarted || x.Owner != h.id {
+		if o == nil || o == s {
 			return false
 		}
-		weaker := ck.w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
-		return s.exclusive > 0 && !weaker || s.exclusive == 0 && o.exclusive > 0
+		if o.only != 0 || s.only != 0 {
+			return false // Clones run beside exclusive services.
+		}
+		if x.State != api.ServiceStarted || x.Owner != h.id {
+			return false
+		}
+		if s.exclusive > 0 {
+			weaker := ck.w.cfg.Conf.RM.CentralProcessing && o.exclusive > s.exclusive
+			return !weaker
+		}
+		return s.exclusive == 0 && o.exclusive > 0
 	})
 }
 
@@ -302,22 +331,14 @@ func (w *world) observe() {
 		}
 		var at cluster.NodeID
 		for _, h := range w.hosts {
-			if !h.poweredOn || w.sim.Frozen(h.id) {
-				continue
-			}
-			all := len(s.parts) > 0
-			for i, key := range s.keys {
-				// A <service> runs nothing itself. It stays stopped when its resources are repaired after a demotion.
-				all = all && (h.parts[key] == up || i == 0 && len(s.members) > 0 && s.members[0] != s.parts[0])
-			}
-			if all {
+			if h.running() && s.runsWhollyOn(h) {
 				at = h.id
 			}
 		}
 		if at == s.node {
 			continue
 		}
-		w.account(s, now)
+		w.accountTime(s, now)
 		if s.node != 0 && w.cfg.Trace {
 			w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
 		}
@@ -337,7 +358,22 @@ func (w *world) observe() {
 	}
 }
 
-func (w *world) account(s *service, now time.Duration) {
+// runsWhollyOn reports whether all parts of a service are up on a host.
+func (s *service) runsWhollyOn(h *host) bool {
+	for i, key := range s.keys {
+		if h.parts[key] == up {
+			continue
+		}
+		// A <service> runs nothing itself. It stays stopped when its resources are repaired after a demotion.
+		isContainer := i == 0 && len(s.members) > 0 && s.members[0] != s.parts[0]
+		if !isContainer {
+			return false
+		}
+	}
+	return len(s.parts) > 0
+}
+
+func (w *world) accountTime(s *service, now time.Duration) {
 	if !s.everRan {
 		return
 	}

@@ -16,7 +16,11 @@ func (w *world) seesHeartbeats() bool { return w.cfg.Fencing && w.story == nil }
 // noticeSilence is called when nodes may have stopped hearing each other. Single heartbeats are not simulated.
 func (w *world) noticeSilence() {
 	for _, h := range w.hosts {
-		if d := h.fenced; d != nil && w.seesHeartbeats() && w.cfg.Conf.FenceDaemon.Events {
+		d := h.fenced
+		if d == nil {
+			continue
+		}
+		if w.seesHeartbeats() && w.cfg.Conf.FenceDaemon.Events {
 			d.silences++
 			d.reportSilenceIn(w.between(missedHeartbeats, missedHeartbeats+fenced.HeartbeatPoll))
 		}

@@ -80,8 +80,8 @@ type Config struct {
 	Defects []Defect
 	// RandomDefects is how many of a hundred faults are the beginning of a random Defect.
 	RandomDefects int
-	// ByHand is how many of a hundred faults are these: a person freezes a service or disarms the
-	// cluster, moves the service without rgmanager, and hands it back.
+	// ByHand is how many of a hundred faults are these: a person freezes a service or begins maintenance mode, moves
+	// the service without rgmanager, and hands it back.
 	ByHand int
 	// Releases gives each daemon that starts a random release, as in an update that goes
 	// back and forth: it knows only the protocol versions of that release.
@@ -261,7 +261,8 @@ func (w *world) build() {
 		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2
 	}
 	setups, why := diskSetups(c)
-	if c.Cman.ExpectedVotes > 0 && c.Qdevice == nil && (c.Quorumd == nil || why == "") {
+	votesLeftOut := c.Qdevice != nil || why != ""
+	if c.Cman.ExpectedVotes > 0 && !votesLeftOut {
 		sc.Expected = c.Cman.ExpectedVotes
 	}
 	if setups != nil {
@@ -336,7 +337,9 @@ func (w *world) elapsed() time.Duration { return w.sim.Now() + w.skipped }
 // run goes on until a time of the story.
 func (w *world) run(end time.Duration) {
 	w.until(end-w.elapsed(), func() bool {
-		w.res.Stopped = w.res.Stopped || w.cfg.Stop != nil && w.cfg.Stop()
+		if !w.res.Stopped && w.cfg.Stop != nil {
+			w.res.Stopped = w.cfg.Stop()
+		}
 		return w.elapsed() >= end || w.res.Stopped
 	})
 }
@@ -402,8 +405,8 @@ func (w *world) conf() *config.Config {
 	return w.cfg.Conf
 }
 
-// pause is Options.Pause.
-func (w *world) pause() time.Duration { return executor.PauseFor(w.cfg.Conf) }
+// pauseLimit is Options.Pause.
+func (w *world) pauseLimit() time.Duration { return executor.PauseFor(w.cfg.Conf) }
 
 // finish completes the statistics of the run.
 func (w *world) finish() {
@@ -412,7 +415,7 @@ func (w *world) finish() {
 		if s.only != 0 && !s.allows(s.only) {
 			continue
 		}
-		w.account(s, now)
+		w.accountTime(s, now)
 		if s.node != 0 && w.cfg.Trace {
 			w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
 		}
@@ -423,7 +426,7 @@ func (w *world) finish() {
 	}
 	for _, h := range w.hosts {
 		if !h.poweredOn {
-			h.span("off", h.offSince)
+			h.recordSpan("off", h.offSince)
 		}
 		if h.rgmanager != nil {
 			h.rgmanager.Close()

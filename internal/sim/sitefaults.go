@@ -156,7 +156,10 @@ func cutReplication(s *siteStory, at *host) {
 	at.site.block(dataTraffic)
 	for _, h := range s.hosts {
 		for _, r := range h.replicas {
-			s.unseen = s.unseen || r.promoted && r.db.needsStandby && len(r.followers()) == 0
+			strictPrimary := r.promoted && r.db.needsStandby
+			if strictPrimary && len(r.followers()) == 0 {
+				s.unseen = true
+			}
 		}
 	}
 }
@@ -179,7 +182,8 @@ func (s *siteStory) promiseWithoutArbiter() whatif.Answer {
 	for _, h := range s.members() {
 		a.Survivors = append(a.Survivors, h.name)
 	}
-	a.Survives = len(a.Survivors) == len(s.hosts) && (s.disk == nil || s.cfg.Conf.RemoteDisk())
+	diskBesideData := s.disk != nil && !s.cfg.Conf.RemoteDisk()
+	a.Survives = len(a.Survivors) == len(s.hosts) && !diskBesideData
 	if !a.Survives {
 		a.Gaps = []whatif.Gap{{Topic: whatif.OfQuorum, Text: "a node is missing, or the disk is beside the data"}}
 	}

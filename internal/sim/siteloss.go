@@ -39,7 +39,8 @@ func LoseSites(cfg Config) (losses []SiteLoss, results []*Result) {
 	sites := cfg.Conf.Sites()
 	for i, site := range sites {
 		for _, link := range []bool{false, true} {
-			if len(sites) == 1 || !site.Named && !link {
+			playedAsSystem := !site.Named && !link // LoseSystems plays that.
+			if len(sites) == 1 || playedAsSystem {
 				continue
 			}
 			l := SiteLoss{Site: site.Name, Link: link}
@@ -77,6 +78,6 @@ func (w *world) playSiteLoss(index int, l *SiteLoss) {
 		site.loseMachines(false)
 	}
 	t.patience = promiseLimit
-	t.judge()
+	t.awaitVerdict()
 	l.Promise, l.Down, l.Seconds = t.promise.Sentence(), append([]string{}, t.down...), t.outage.Seconds()
 }

@@ -70,7 +70,9 @@ func (w *world) buildSites() {
 			h.site, s.hosts = s, append(s.hosts, h)
 		}
 		w.sites = append(w.sites, s)
-		if c.Quorumd != nil && c.Quorumd.Site == s.name || c.Qdevice != nil && c.Qdevice.Site == s.name {
+		hasDisk := c.Quorumd != nil && c.Quorumd.Site == s.name
+		hasDevice := c.Qdevice != nil && c.Qdevice.Site == s.name
+		if hasDisk || hasDevice {
 			w.arbiterSite = s
 		}
 	}
@@ -78,7 +80,11 @@ func (w *world) buildSites() {
 		shared := slices.ContainsFunc(w.hosts, func(o *host) bool {
 			return o.site != h.site && o.system() == h.system()
 		})
-		if s := h.site; s != nil && h.guest != "" && !shared && !slices.Contains(s.systems, h.system()) {
+		s := h.site
+		if s == nil || h.guest == "" {
+			continue
+		}
+		if !shared && !slices.Contains(s.systems, h.system()) {
 			s.systems = append(s.systems, h.system())
 		}
 	}
@@ -95,7 +101,12 @@ func (h *host) system() string {
 func (s *site) blocks(t traffic) bool { return s != nil && s.blocked&t != 0 }
 
 // reaches reports whether traffic passes between two sites. Either may be nil.
-func (s *site) reaches(o *site, t traffic) bool { return s == o || !s.blocks(t) && !o.blocks(t) }
+func (s *site) reaches(o *site, t traffic) bool {
+	if s == o {
+		return true
+	}
+	return !s.blocks(t) && !o.blocks(t)
+}
 
 // reachesSystem reports whether the host can talk to the z/VM system at an address.
 func (h *host) reachesSystem(address string) bool {
@@ -115,8 +126,11 @@ func (h *host) fencedByStorage(agent string) bool {
 
 // reachesArbiter reports whether the host can talk to the quorum disk or device.
 func (h *host) reachesArbiter() bool {
+	if h.site.blocks(arbiterTraffic) {
+		return false
+	}
 	at := h.w.arbiterSite
-	return !h.site.blocks(arbiterTraffic) && (at == nil || h.site.reaches(at, voteTraffic))
+	return at == nil || h.site.reaches(at, voteTraffic)
 }
 
 func (s *site) block(t traffic)   { s.setBlocked(s.blocked | t) }
@@ -127,7 +141,7 @@ func (s *site) setBlocked(t traffic) {
 	if changed == 0 {
 		return
 	}
-	w.flow()
+	w.replicateData()
 	s.blocked = t
 	var names []string
 	for i, name := range []string{"corosync", "replication", "fence devices", "votes of other sites", "all votes"} {

@@ -47,11 +47,14 @@ func newSiteStory(rules resource.Rules, seed uint64, trace bool) *siteStory {
 
 func (s *siteStory) play() {
 	s.begin()
-	for more := true; more && s.goesOn() && len(s.members()) > 0; more = s.chance(25) && s.carryOn() {
+	for s.goesOn() && len(s.members()) > 0 {
 		if s.chance(35) {
 			s.weaken(pick(s.world, weaknesses))
 		}
 		s.strike(s.randomFault(), s.anyMember(), complications)
+		if !s.chance(25) || !s.carryOn() {
+			break
+		}
 	}
 	s.end()
 }
@@ -103,9 +106,16 @@ func (w *world) within(limit time.Duration, done func() bool) bool {
 
 // whole reports whether all nodes are members, and all runs that can run.
 func (w *world) whole() bool {
-	return len(w.members()) == len(w.hosts) && (w.disk == nil || !w.disk.Faulty()) &&
-		!slices.ContainsFunc(w.hosts, func(h *host) bool { return h.whyNotFenceMember() != "" }) &&
-		w.passes(w.check.checkRecovered)
+	if len(w.members()) != len(w.hosts) {
+		return false
+	}
+	if w.disk != nil && w.disk.Faulty() {
+		return false
+	}
+	if slices.ContainsFunc(w.hosts, func(h *host) bool { return h.whyNotFenceMember() != "" }) {
+		return false
+	}
+	return w.passes(w.check.checkRecovered)
 }
 
 // anyMember returns a working member, or nil.
@@ -138,13 +148,15 @@ func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 	h.note("FAULT at %s in site %s: %s", h.name, h.site.name, f.name)
 	s.fences.lastFaultAt = s.elapsed()
 	f.do(s, h)
-	if f.covers == coversAll && f.kind != arbiterLoss && extras != nil && s.chance(15) {
+	testsStatus := f.covers == coversAll && f.kind != arbiterLoss
+	mayComplicate := testsStatus && extras != nil
+	if mayComplicate && s.chance(15) {
 		s.complicate(pick(s.world, extras))
 	}
 	if s.unseen {
 		t.covers = coversNothing
 	}
-	t.judge()
+	t.awaitVerdict()
 }
 
 // bindingAnswer asks with the facts of one member. For the millisecond in which a message has reached only some
@@ -165,10 +177,12 @@ func (s *siteStory) bindingAnswer(facts statuspage.Facts, e whatif.Event) whatif
 // carryOn prepares the next fault, and reports whether there can be one. What was lost stays away, or boots behind the
 // cut, or comes back.
 func (s *siteStory) carryOn() bool {
-	switch {
-	case !s.goesOn():
+	if !s.goesOn() {
 		return false
-	case s.unseen || !s.atRest() || s.chance(25):
+	}
+	mustMend := s.unseen || !s.atRest()
+	switch {
+	case mustMend || s.chance(25):
 		s.mend()
 		return s.within(RecoveryLimit, s.whole)
 	case s.chance(75):

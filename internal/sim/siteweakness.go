@@ -145,7 +145,7 @@ func stallSite(s *siteStory, h *host) bool {
 }
 
 func stallNode(s *siteStory, h *host) bool {
-	s.flow()
+	s.replicateData()
 	for _, r := range h.replicas {
 		if !r.promoted {
 			r.stalledUntil = wholeRun

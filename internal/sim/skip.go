@@ -93,17 +93,32 @@ func (w *world) passes(check func()) bool {
 
 // healthy reports whether nothing is wrong and no change is under way.
 func (w *world) healthy() bool {
-	if w.partitioned || w.sim.Now() < max(w.fencingFailsUntil, w.faultEnd) ||
-		w.disk != nil && (w.disk.Faulty() || w.disk.Settled() != "") {
+	if w.partitioned || w.sim.Now() < max(w.fencingFailsUntil, w.faultEnd) {
+		return false
+	}
+	if w.diskTroubled() {
 		return false
 	}
 	return !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.healthy() })
 }
 
+// diskTroubled reports whether there is a quorum disk that has a fault, or whose daemons do not agree on a master.
+func (w *world) diskTroubled() bool {
+	if w.disk == nil {
+		return false
+	}
+	return w.disk.Faulty() || w.disk.Settled() != ""
+}
+
+// healthy reports whether the host is a working member, and nothing is broken or changing on it.
 func (h *host) healthy() bool {
-	if !h.poweredOn || !h.engineUp || h.w.sim.Frozen(h.id) || h.beingFenced || h.rgmanager == nil ||
-		h.rgmanager.runningAgents > 0 ||
-		!h.rgmanager.Core().Ready() || !h.rgmanager.quorate {
+	if !h.engineRuns() || h.beingFenced {
+		return false
+	}
+	if h.rgmanager == nil || h.rgmanager.runningAgents > 0 {
+		return false
+	}
+	if !h.rgmanager.Core().Ready() || !h.rgmanager.quorate {
 		return false
 	}
 	if h.w.fences != nil && h.whyNotFenceMember() != "" {
@@ -116,9 +131,11 @@ func (h *host) healthy() bool {
 	}
 	st := h.rgmanager.Core().Status()
 	return !slices.ContainsFunc(st.Services, func(s api.Service) bool {
-		if x := h.w.service(s.Name); x != nil && s.State == api.ServiceStopped && (x.Instances > 0 ||
-			len(x.Require)+len(x.Uses) > 0) && !h.w.check.hasEligibleNode(&st, x) {
-			return false // it is spare, or has no place
+		if x := h.w.service(s.Name); x != nil && s.State == api.ServiceStopped {
+			constrained := x.Instances > 0 || len(x.Require) > 0 || len(x.Uses) > 0
+			if constrained && !h.w.check.hasEligibleNode(&st, x) {
+				return false // it is spare, or has no place
+			}
 		}
 		return s.State != api.ServiceStarted && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
 	})

@@ -12,8 +12,8 @@ import (
 // the answer is that the work has begun.
 var slowOrders = []string{"stall-id", "stall-id,count=1", "late", "late,count=1", "async"}
 
-// slowZVM is the story of docs/adr/0197. Nodes fail one at a time, and nobody helps. Each must come back by itself,
-// and no order for its old boot may hit the new one.
+// slowZVM is the story of a z/VM that executes orders late. Nodes fail one at a time, and nobody helps. Each must come
+// back by itself, and no order for its old boot may hit the new one.
 func (s *story) slowZVM() {
 	w := s.w
 	s.awaitCalm()

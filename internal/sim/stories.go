@@ -38,7 +38,7 @@ type Story struct {
 	Together bool
 	// Services makes rgmanager a part of the story, Disk a quorum disk.
 	Services, Disk bool
-	// Upkeep is a story without faults, in which people restart, stop and disarm.
+	// Upkeep is a story without faults, in which people restart and stop daemons, and use maintenance mode.
 	Upkeep bool
 	// TimedMaintenance is a story without faults, in which maintenance mode runs out. It needs Services.
 	TimedMaintenance bool
@@ -152,7 +152,8 @@ const falseSuccessAgent = "fence_old"
 // badAgent says how an agent fails before it has done anything; nil if it hangs.
 func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 	r := s.w.rng
-	if !s.w.faultsOver && !s.Split && s.Outages != CleanOutages && !s.SlowZVM {
+	agentsMustWork := s.Split || s.Outages == CleanOutages || s.SlowZVM
+	if !s.w.faultsOver && !agentsMustWork {
 		switch r.IntN(20) {
 		case 0:
 			return &method.Ended{Failure: method.CannotExec, Detail: "no such file"}, true
@@ -162,7 +163,8 @@ func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 			return nil, true
 		}
 	}
-	return &method.Ended{}, agent == falseSuccessAgent && action != "status" && r.IntN(2) == 0
+	mayLie := agent == falseSuccessAgent && action != "status"
+	return &method.Ended{}, mayLie && r.IntN(2) == 0
 }
 
 // clusterConf writes the cluster.conf of the story. Guests may run on any member of
@@ -370,7 +372,8 @@ func (s *story) split() {
 	for range w.rng.IntN(6) {
 		w.sim.After(w.upTo(20*time.Millisecond), func() {
 			d := w.anyHost().fenced
-			if s.Disk && (d == nil || s.Race == fencing.RaceQdisk) {
+			diskDecides := d == nil || s.Race == fencing.RaceQdisk
+			if s.Disk && diskDecides {
 				return // The disk decides, and an evicted node may be down.
 			}
 			if s.Race == fencing.RaceQdisk {
@@ -389,7 +392,10 @@ func (s *story) split() {
 	}
 	s.advance(3 * time.Minute)
 	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.poweredOn })
-	if s.w.violated() || len(alive) == 2 && w.hosts[0].bootCount+w.hosts[1].bootCount != lives {
+	if s.w.violated() {
+		return
+	}
+	if len(alive) == 2 && w.hosts[0].bootCount+w.hosts[1].bootCount != lives {
 		return // one lost the disk as well and rebooted: it waits for the other, or for a person
 	}
 	if s.Refusals && s.fencingProblem() == "" {
@@ -407,8 +413,8 @@ func (s *story) split() {
 		}
 		// The engine notices; post_fail_delay is up to 3 s, a node's delay up to 4 s;
 		// who is second waits for a turn, which is longer than all that.
-		if late := w.fences.lastAttemptAt -
-			split; s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
+		late := w.fences.lastAttemptAt - split
+		if s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
 			w.violation("fence race",
 				"node %d has the master of the disk and fences %v after the split: as if it came second", master, late)
 		}
@@ -521,13 +527,18 @@ func (s *story) fault() {
 		s.fenceNode(h)
 	case k == 25:
 		// A person starts a node although others are missing, rightly or not.
-		if d := h.fenced; d.running() && s.Nodes == 2 && !s.Disk {
+		twoNode := s.Nodes == 2 && !s.Disk
+		if d := h.fenced; d.running() && twoNode {
 			w.note("%s is started alone", h.name)
 			_ = d.engine.(cluster.Admin).SetExpected(context.Background(), 1) // refused while both are there
 		}
 	default:
 		s.fencedFault(h)
-		if s.Services && h.rgmanager != nil && !w.sim.Frozen(h.id) && w.chance(50) {
+		if !s.Services {
+			return
+		}
+		rgmanagerRuns := h.rgmanager != nil && !w.sim.Frozen(h.id)
+		if rgmanagerRuns && w.chance(50) {
 			w.note("rgmanager of %s is killed", h.name)
 			h.rgmanager.kill()
 			life := h.bootCount
@@ -635,7 +646,8 @@ func (s *story) fenceNode(h *host) {
 	}
 	run.Go(w.now, actions, h.program(nil), func(done method.Done) {
 		w.note("fence_node %s: off %v, as of ring %d", victim.name, done.Result.OK, ring)
-		if d := h.fenced; done.Result.OK && ring != 0 && d != nil {
+		reportable := done.Result.OK && ring != 0
+		if d := h.fenced; d != nil && reportable {
 			// a person may take a while
 			d.After(w.upTo(5*time.Second), func() { d.Step(fencing.ExternalFence{Node: victim.id, Ring: ring}) })
 		}
@@ -686,9 +698,9 @@ const operatorWaitRounds = 30
 func (s *story) operate(h *host) {
 	w := s.w
 	s.start(h)
-	bad := w.fences.hv.State(h.guest) == zvmsim.On &&
-		(!h.poweredOn || !h.engineUp || !h.fenced.running() || h.fenced.Core().Stale())
-	if !bad {
+	inDomain := h.fenced.running() && !h.fenced.Core().Stale()
+	works := h.hasEngine() && inDomain
+	if w.fences.hv.State(h.guest) != zvmsim.On || works {
 		s.badRounds[h.id] = 0
 		return
 	}
@@ -701,9 +713,9 @@ func (s *story) operate(h *host) {
 		if !o.fenced.running() {
 			continue
 		}
-		if in := o.fenced.Core().
-			Info(); in.Established && in.Wait == api.PhaseFencing &&
-			o.fenced.reported[h.id].State == api.NodeVictim {
+		in := o.fenced.Core().Info()
+		stillFencing := in.Established && in.Wait == api.PhaseFencing
+		if stillFencing && o.fenced.reported[h.id].State == api.NodeVictim {
 			w.violation("fenced by itself", "%s has not fenced %s, although nothing has been wrong for five minutes",
 				o.name, h.name)
 		}

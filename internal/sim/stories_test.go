@@ -79,8 +79,8 @@ func TestStories_SlowZVM(t *testing.T) {
 	}, "slow fencings", "lost masters")
 }
 
-// TestStories_Upkeep: no restart or stop of fenced gets a node fenced, and no power failure arms a cluster or disarms
-// it.
+// TestStories_Upkeep: no restart or stop of fenced gets a node fenced, and no power failure begins or ends
+// maintenance mode.
 func TestStories_Upkeep(t *testing.T) {
 	t.Parallel()
 	storiesWith(t, 2000, 30, func(seed uint64) Story {

@@ -61,9 +61,11 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 		} else if other != nil {
 			return zvmLayout{}, fmt.Errorf("two z/VM systems have a guest %s", guest.Name)
 		}
-		homes[guest.Name], l.guests[n.ID], home.Guests = home, guest.Name, append(home.Guests, guest)
-		if c.FenceDaemon.Events && method.UntrustedAgent(c, &n, nil) == "" &&
-			slices.ContainsFunc(inputs, func(in vmsim.Input) bool { return len(in.Members) == len(home.Addresses) }) {
+		homes[guest.Name], l.guests[n.ID] = home, guest.Name
+		home.Guests = append(home.Guests, guest)
+		usesEvents := c.FenceDaemon.Events && method.UntrustedAgent(c, &n, nil) == ""
+		namesAllMembers := func(in vmsim.Input) bool { return len(in.Members) == len(home.Addresses) }
+		if usesEvents && slices.ContainsFunc(inputs, namesAllMembers) {
 			l.watched = append(l.watched, n.ID)
 		}
 	}

@@ -86,7 +86,7 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 	}
 	w.bootWithServicesOn(lost)
 	before := slices.DeleteFunc(slices.Clone(w.services), func(s *service) bool {
-		return s.node == 0 || slices.Contains(lost, w.host(s.only)) // a copy ends with its node
+		return s.node == 0 || slices.Contains(lost, w.host(s.only)) // an instance ends with its node
 	})
 	for _, s := range before {
 		s.stats.Longest = 0
@@ -120,10 +120,11 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 func withoutPower(agent, action string, victim *host) (e method.Ended, known bool) {
 	switch path.Base(agent) {
 	case config.AgentHostLPAR:
+		switchesOff := action != agentproto.Status && action != agentproto.On
 		switch {
 		case action == agentproto.Status && victim.lparOff:
 			e.Exit = 2
-		case action != agentproto.Status && action != agentproto.On && !victim.lparOff:
+		case switchesOff && !victim.lparOff:
 			e.Exit, e.Detail = 1, "the LPAR is not deactivated"
 		}
 		return e, true
@@ -141,7 +142,11 @@ func (w *world) bootWithServicesOn(to []*host) {
 	w.nameFirstPrimaries()
 	w.run(RecoveryLimit)
 	for i, s := range w.services {
-		if h := w.host(s.node); h != nil && s.only == 0 && !slices.Contains(to, h) {
+		h := w.host(s.node)
+		if h == nil || s.only != 0 {
+			continue
+		}
+		if !slices.Contains(to, h) {
 			w.sendRequest(h, state.Relocate{Service: s.name, Node: to[i%len(to)].id, Lenient: true})
 		}
 	}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -9,27 +10,32 @@ import (
 	"github.com/haobox/haobox/internal/config/whatif"
 )
 
+// recovery says whether a service comes back after its z/VM system was shut down, and after it has crashed.
+type recovery struct{ afterShutdown, afterCrash bool }
+
 // TestLoseSystems plays the loss of each z/VM system, and compares what the daemons do with what the validator,
 // explain and doctor predict.
 func TestLoseSystems(t *testing.T) {
 	t.Parallel()
 	const twoNode, disk = `<cman two_node="1" expected_votes="1"/>`, `<cman expected_votes="3"/><quorumd label="q"/>`
+	never, ifShutDown := recovery{}, recovery{afterShutdown: true}
+	always := recovery{afterShutdown: true, afterCrash: true}
 	for name, tc := range map[string]struct {
 		head string
 		// nodes have the devices of their methods.
 		nodes []string
-		// want has two letters for each system, for its shutdown and its crash: y if the service comes back.
-		want string
+		// want has an entry for each system.
+		want []recovery
 	}{
-		"one system":          {twoNode, []string{"a scsi", "a scsi"}, "nn"},
-		"two systems":         {twoNode, []string{"a", "b"}, "nnnn"},
-		"a dump is no help":   {twoNode, []string{"kdump a", "kdump b"}, "nnnn"},
-		"reservations on one": {twoNode, []string{"a scsi", "b"}, "yynn"},
-		"the HMC":             {twoNode, []string{"a hmc", "b hmc"}, "ynyn"},
-		"the SSI":             {twoNode, []string{"ssi", "ssi"}, "ynyn"},
-		"a disk alone":        {disk, []string{"a", "b"}, "nnnn"},
-		"the watchdog":        {disk, []string{"a qdisk", "b qdisk"}, "yyyy"},
-		"two of three":        {"", []string{"a scsi", "a scsi", "b scsi"}, "nnyy"},
+		"one system":          {twoNode, []string{"a scsi", "a scsi"}, []recovery{never}},
+		"two systems":         {twoNode, []string{"a", "b"}, []recovery{never, never}},
+		"a dump is no help":   {twoNode, []string{"kdump a", "kdump b"}, []recovery{never, never}},
+		"reservations on one": {twoNode, []string{"a scsi", "b"}, []recovery{always, never}},
+		"the HMC":             {twoNode, []string{"a hmc", "b hmc"}, []recovery{ifShutDown, ifShutDown}},
+		"the SSI":             {twoNode, []string{"ssi", "ssi"}, []recovery{ifShutDown, ifShutDown}},
+		"a disk alone":        {disk, []string{"a", "b"}, []recovery{never, never}},
+		"the watchdog":        {disk, []string{"a qdisk", "b qdisk"}, []recovery{always, always}},
+		"two of three":        {"", []string{"a scsi", "a scsi", "b scsi"}, []recovery{never, always}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -54,28 +60,30 @@ func TestLoseSystems(t *testing.T) {
 					t.Errorf("%s %q", r.Failure, r.Violations)
 				}
 			}
-			got, predicted := "", ""
-			for _, l := range losses {
-				got += map[bool]string{true: "y", false: "n"}[len(l.Down) == 0 && l.Seconds > 0]
+			if len(losses) != 2*len(tc.want) {
+				t.Fatalf("want a shutdown and a crash of %d systems, got %v", len(tc.want), losses)
+			}
+			comesBack := func(l Loss) bool { return len(l.Down) == 0 && l.Seconds > 0 }
+			var got, predicted []recovery
+			for pair := range slices.Chunk(losses, 2) {
+				got = append(got, recovery{afterShutdown: comesBack(pair[0]), afterCrash: comesBack(pair[1])})
 			}
 			for _, a := range c.Disasters() {
-				letters := "nn"
-				if a.Survives {
-					letters = map[bool]string{true: "yn", false: "yy"}[strings.Contains(a.Condition(), "LPAR") ||
-						strings.Contains(a.Condition(), "go down")]
+				if a.Event.Kind != whatif.HostLoss {
+					continue
 				}
-				if a.Event.Kind == whatif.HostLoss {
-					predicted += strings.Repeat(letters, 1+strings.Count(a.Event.Name, ","))
-				}
+				needsShutdown := strings.Contains(a.Condition(), "LPAR") || strings.Contains(a.Condition(), "go down")
+				each := recovery{afterShutdown: a.Survives, afterCrash: a.Survives && !needsShutdown}
+				predicted = append(predicted, slices.Repeat([]recovery{each}, 1+strings.Count(a.Event.Name, ","))...)
 			}
-			if got != tc.want || predicted != tc.want {
-				t.Errorf("got %s, predicted %s, want %s: %v", got, predicted, tc.want, losses)
+			if !slices.Equal(got, tc.want) || !slices.Equal(predicted, tc.want) {
+				t.Errorf("got %+v, predicted %+v, want %+v: %v", got, predicted, tc.want, losses)
 			}
 		})
 	}
 }
 
-// TestLoseSystems_Roles: the role counts, and the copies of the lost nodes do not.
+// TestLoseSystems_Roles: the role counts, and the instances of the lost nodes do not.
 func TestLoseSystems_Roles(t *testing.T) {
 	t.Parallel()
 	losses, _ := LoseSystems(Config{Conf: roleScene(t, 2, synchronousServices).conf, Rules: resource.Builtin()})

@@ -109,6 +109,9 @@ type node struct {
 	device         device
 }
 
+// running reports whether the node is up and not frozen. n may be nil.
+func (n *node) running() bool { return n != nil && n.up && !n.frozen }
+
 // device is the quorum device of a node.
 type device struct {
 	name        string
@@ -216,7 +219,12 @@ type event struct {
 	do     func()
 }
 
-func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.serial < o.serial }
+func (e event) before(o event) bool {
+	if e.at != o.at {
+		return e.at < o.at
+	}
+	return e.serial < o.serial
+}
 
 // events is a binary heap. container/heap would allocate twice for each event.
 type events []event
@@ -330,14 +338,15 @@ func (s *Sim) down(id cluster.NodeID, why error) {
 // see them as Died, and see the node leave without a token timeout.
 func (s *Sim) Stop(id cluster.NodeID) {
 	n := s.node(id)
-	if n == nil || !n.up || n.frozen {
+	if !n.running() {
 		return
 	}
 	n.end(cluster.ErrLost)
 	life := n.ring
 	var gone func()
 	gone = func() {
-		if len(n.outbox) > 0 && n.ring == life && !s.broken(n.ring) {
+		hasUnsent := len(n.outbox) > 0 && n.ring == life
+		if hasUnsent && !s.broken(n.ring) {
 			s.After(s.cfg.Delay, gone)
 			return
 		}
@@ -350,7 +359,7 @@ func (s *Sim) Stop(id cluster.NodeID) {
 // Freeze stops a node as a paused virtual machine stops: nothing runs on it,
 // and nothing tells it.
 func (s *Sim) Freeze(id cluster.NodeID) {
-	if n := s.node(id); n != nil && n.up && !n.frozen {
+	if n := s.node(id); n.running() {
 		n.frozen = true
 		s.detect()
 	}
@@ -387,7 +396,10 @@ func (s *Sim) Ring(id cluster.NodeID) (cluster.RingID, []cluster.NodeID) {
 // has neither. A node that is down has none.
 func (s *Sim) Votes(id cluster.NodeID) (quorate, device bool) {
 	n := s.node(id)
-	if n == nil || !n.up || n.waitsForDevice() {
+	if n == nil || !n.up {
+		return false, false
+	}
+	if n.waitsForDevice() {
 		return false, false
 	}
 	return n.quorate, n.device.counts(n.ring)
@@ -397,7 +409,10 @@ func (s *Sim) Votes(id cluster.NodeID) (quorate, device bool) {
 // members have quorum without the votes of a device.
 func (s *Sim) NodeQuorum(id cluster.NodeID) bool {
 	n := s.node(id)
-	if n == nil || !n.up || s.broken(n.ring) {
+	if n == nil || !n.up {
+		return false
+	}
+	if s.broken(n.ring) {
 		return false
 	}
 	votes := n.totalVotes()
@@ -447,7 +462,7 @@ func (s *Sim) resume() {
 	for _, id := range s.ids {
 		n := s.node(id)
 		n.sendPending()
-		if r := n.ring; n.up && !n.frozen && !s.broken(r) {
+		if r := n.ring; n.running() && !s.broken(r) {
 			r.timeoutAt = 0
 			n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
 			s.At(n.lastDeliveryAt, func() {
@@ -465,7 +480,10 @@ func (s *Sim) resume() {
 // detect makes silence noticed after the token and the consensus.
 func (s *Sim) detect() {
 	for _, n := range s.nodes {
-		if s.cfg.FullTimeout && n.up && n.ring.timeoutAt == 0 && s.broken(n.ring) {
+		if !s.cfg.FullTimeout || !n.up {
+			continue
+		}
+		if n.ring.timeoutAt == 0 && s.broken(n.ring) {
 			n.ring.timeoutAt = s.now + s.cfg.Token + s.cfg.Consensus
 		}
 	}
@@ -509,7 +527,10 @@ func (s *Sim) partitions() [][]cluster.NodeID {
 // broken reports whether the token of a ring fails to come round.
 func (s *Sim) broken(r *ring) bool {
 	for _, id := range r.members {
-		if n := s.node(id); n.ring != r || n.frozen || s.partitionOf[id] != s.partitionOf[r.members[0]] {
+		if n := s.node(id); n.ring != r || n.frozen {
+			return true
+		}
+		if s.partitionOf[id] != s.partitionOf[r.members[0]] {
 			return true
 		}
 	}
@@ -618,9 +639,13 @@ func (r *ring) order(s *Sim, e entry) {
 		n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
 		s.At(n.lastDeliveryAt, func() {
 			n.run(func() {
+				if n.ring != r || n.next >= len(r.log) {
+					return
+				}
 				// What is under way when the token is lost arrives or not;
 				// the rest is settled when the next ring forms.
-				if n.ring == r && n.next < len(r.log) && !(s.broken(r) && s.rng.IntN(2) == 0) {
+				lost := s.broken(r) && s.rng.IntN(2) == 0
+				if !lost {
 					n.deliverNext()
 				}
 			})
@@ -656,7 +681,10 @@ func (n *node) pumpLater() {
 }
 
 func (n *node) pump() {
-	if n.up && len(n.outbox) > 0 && !n.sim.broken(n.ring) {
+	if !n.up || len(n.outbox) == 0 {
+		return
+	}
+	if !n.sim.broken(n.ring) {
 		e := n.outbox[0]
 		n.outbox = n.outbox[1:]
 		n.ring.order(n.sim, e)
@@ -773,7 +801,8 @@ func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string
 					Group: name, Ring: next.id, Members: slices.Clone(stay), Left: left, Transitional: len(came) > 0,
 				})
 			}
-			if g.joined && !g.gone && len(came) > 0 {
+			stillMember := g.joined && !g.gone // The view before may have ended the process.
+			if stillMember && len(came) > 0 {
 				g.deliver(cluster.View{Group: name, Ring: next.id, Members: slices.Clone(groups[name]), Joined: came})
 			}
 		}
@@ -824,11 +853,12 @@ func (n *node) quorumVotes() int {
 	return cluster.QuorumNeeded(n.sim.expected, n.totalVotes(), n.sim.cfg.TwoNode, len(n.ring.members))
 }
 
+// count decides whether the node has quorum. With TwoNode, it has none until it has seen all nodes, or one that has
+// quorum.
 func (n *node) count() {
-	if n.waiting && len(n.ring.members) < len(n.sim.ids) &&
-		!slices.ContainsFunc(n.ring.members, func(id cluster.NodeID) bool {
-			return !n.sim.node(id).waiting && n.sim.node(id).quorate
-		}) {
+	established := func(id cluster.NodeID) bool { return !n.sim.node(id).waiting && n.sim.node(id).quorate }
+	waitsForAll := n.waiting && len(n.ring.members) < len(n.sim.ids)
+	if waitsForAll && !slices.ContainsFunc(n.ring.members, established) {
 		n.quorate = false
 		return
 	}
@@ -919,7 +949,10 @@ func (e *engine) Watch(deliver func(cluster.Event)) (func(), error) {
 			if !w.stopped {
 				w.deliver(cluster.Membership{Ring: n.ringID(), Members: n.ringMembers()})
 			}
-			if !w.stopped && (n.ring == nil || !n.waitsForDevice()) {
+			if w.stopped {
+				return
+			}
+			if n.ring == nil || !n.waitsForDevice() {
 				w.deliver(cluster.Quorum{Ring: n.ringID(), Quorate: n.quorate})
 			}
 		})
@@ -1038,7 +1071,9 @@ func (e *engine) RegisterDevice(_ context.Context, name string) error {
 	switch {
 	case e.err != nil:
 		return e.err
-	case e.n.sim.cfg.DeviceVotes == 0 || d.name != "" && d.name != name:
+	case e.n.sim.cfg.DeviceVotes == 0:
+		return cluster.ErrRefused
+	case d.name != "" && d.name != name:
 		return cluster.ErrRefused
 	}
 	d.name = name
@@ -1062,7 +1097,8 @@ func (e *engine) PollDevice(_ context.Context, name string, cast bool, ring clus
 	polls, life := d.polls, n.bootCount
 	n.sim.After(n.sim.cfg.DeviceTimeout, func() {
 		n.run(func() {
-			if n.up && n.bootCount == life && n.device.polls == polls {
+			sameBoot := n.up && n.bootCount == life
+			if sameBoot && n.device.polls == polls {
 				waited := n.waitsForDevice()
 				n.device.alive, n.device.cast = false, false
 				n.recount(waited)
@@ -1091,8 +1127,8 @@ func (e *engine) SetExpected(_ context.Context, votes int) error {
 		return e.err
 	}
 	n, total := e.n, e.n.totalVotes()
-	if votes < total ||
-		n.quorate && total < cluster.QuorumNeeded(votes, total, n.sim.cfg.TwoNode, len(n.ring.members)) {
+	losesQuorum := n.quorate && total < cluster.QuorumNeeded(votes, total, n.sim.cfg.TwoNode, len(n.ring.members))
+	if votes < total || losesQuorum {
 		return fmt.Errorf("expected votes %d: %w", votes, cluster.ErrRefused)
 	}
 	if n.waiting {

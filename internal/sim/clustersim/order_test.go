@@ -193,9 +193,8 @@ func snapshots(m *member) int { return m.snapshots }
 func drops(m *member) int     { return len(m.dropped) }
 func voids(m *member) int     { return m.voids }
 
-// After a partition, the history counts that was last known to be quorate, then that of
-// more members, then that of the lowest one (docs/adr/0004). The others are told that
-// theirs is void.
+// After a partition, the history counts that was last known to be quorate, then that of more members, then that of
+// the lowest one. The others are told that theirs is void.
 func TestReplica_WhichHistoryCounts(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -390,7 +389,7 @@ func TestReplica_LongHistory(t *testing.T) {
 	}
 }
 
-// Several releases work together (docs/adr/0024), so each must make the same sums of views
+// Several releases work together, so each must make the same sums of views
 // and histories. These bytes must not change.
 func TestReplica_Wire(t *testing.T) {
 	t.Parallel()

@@ -107,8 +107,10 @@ type Stats struct {
 
 // Add adds another simulation's counts.
 func (s *Stats) Add(o Stats) {
-	s.Faults, s.Kills, s.Masters, s.Evictions = s.Faults+o.Faults, s.Kills+o.Kills, s.Masters+
-		o.Masters, s.Evictions+o.Evictions
+	s.Faults += o.Faults
+	s.Kills += o.Kills
+	s.Masters += o.Masters
+	s.Evictions += o.Evictions
 }
 
 // RuleGrace is how long a change may take to propagate before a rule counts as
@@ -169,16 +171,25 @@ type voter struct {
 // compare checks two voters that are in different rings.
 func (c *Cluster) compare(a, b *voter) {
 	apart := !slices.ContainsFunc(a.ring, func(id cluster.NodeID) bool { return slices.Contains(b.ring, id) })
+	bothVote := a.votes && b.votes
+	bothQuorate := a.quorate && b.quorate
 	switch {
-	case apart && a.votes && b.votes:
+	case apart && bothVote:
 		c.Violate("the disk's votes count on %s in %v and on %s in %v", a.Name, a.ring, b.Name, b.ring)
-	case apart && a.quorate && b.quorate:
+	case apart && bothQuorate:
 		c.Violate("%s in %v and %s in %v have quorum", a.Name, a.ring, b.Name, b.ring)
-	case a.votes && b.votes && !a.Host.Woke() && !b.Host.Woke() &&
-		(a.hasEvicted(b.Member, a.ring) || b.hasEvicted(a.Member, b.ring)):
+	case bothVote && evictionIgnored(a, b):
 		c.Violate("the disk's votes count on %s in %v and on %s in %v, and one has evicted the other",
 			a.Name, a.ring, b.Name, b.ring)
 	}
+}
+
+// evictionIgnored reports whether one of two voters has evicted the other, and both have had the time to notice that.
+func evictionIgnored(a, b *voter) bool {
+	if a.Host.Woke() || b.Host.Woke() {
+		return false
+	}
+	return a.hasEvicted(b.Member, a.ring) || b.hasEvicted(a.Member, b.ring)
 }
 
 // hasEvicted reports whether m has evicted o, and goes on in a ring without it.
@@ -326,12 +337,22 @@ func (c *Cluster) Repair() {
 
 // Faulty reports whether a disk fault is in effect.
 func (c *Cluster) Faulty() bool {
-	return c.Disk.Slow > HealthyLatency || c.Disk.Torn > 0 || c.resetPossible() ||
-		slices.ContainsFunc(c.Members, func(m *Member) bool {
-			d := m.Host.Daemon()
-			return m.Port.path != PathGood || m.Clock.Stuck || slices.Contains(m.fails, true) ||
-				slices.Contains(m.hangs, true) || d == nil || d.stopped
-		})
+	if c.Disk.Slow > HealthyLatency || c.Disk.Torn > 0 {
+		return true
+	}
+	return c.resetPossible() || slices.ContainsFunc(c.Members, (*Member).faulty)
+}
+
+// faulty reports whether the node's path, clock, heuristics or daemon have a fault.
+func (m *Member) faulty() bool {
+	if m.Port.path != PathGood || m.Clock.Stuck {
+		return true
+	}
+	if slices.Contains(m.fails, true) || slices.Contains(m.hangs, true) {
+		return true
+	}
+	d := m.Host.Daemon()
+	return d == nil || d.stopped
 }
 
 // Settled returns "" if all nodes know the same master. Otherwise it describes what is wrong.

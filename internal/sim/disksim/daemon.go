@@ -62,7 +62,7 @@ func (m *Member) Start(process Process, engine cluster.Engine) (*Daemon, error) 
 	}
 	if m.Network != nil {
 		d.looks = true
-		process.After(time.Duration(m.c.Rand.Int64N(int64(time.Second))), d.look)
+		process.After(time.Duration(m.c.Rand.Int64N(int64(time.Second))), d.watchNetwork)
 	}
 	err := d.Daemon.Start()
 	d.watchdog.armed = d.watchdog.armed && err == nil

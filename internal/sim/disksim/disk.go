@@ -240,10 +240,12 @@ func (p *Port) write(land, tear func(), tell func(error)) {
 					err = errIO
 				}
 				// A failed write may have reached the disk anyway.
-				if err == nil || p.path == PathFails && d.rng.IntN(2) == 0 {
+				landsAnyway := p.path == PathFails && d.rng.IntN(2) == 0
+				if err == nil || landsAnyway {
 					if d.rng.Float64() < d.Torn {
 						tear()
-						if err == nil && process.Alive() || d.rng.IntN(2) == 0 {
+						completes := err == nil && process.Alive()
+						if completes || d.rng.IntN(2) == 0 {
 							d.sim.After(after, land) // the rest comes, or never
 						}
 					} else {

@@ -33,7 +33,8 @@ func (m *Member) expired(w *watchdog) bool {
 // closeWatchdog feeds the watchdog once more, as Linux does when its last descriptor is closed. Only
 // fence_qdisk depends on that.
 func (d *Daemon) closeWatchdog() {
-	if d.m.Setup.Fencing && !d.Setup().WatchdogKeptOpen && !d.m.expired(&d.watchdog) {
+	lastDescriptor := d.m.Setup.Fencing && !d.Setup().WatchdogKeptOpen
+	if lastDescriptor && !d.m.expired(&d.watchdog) {
 		d.watchdog.fedAt = d.m.c.Sim.Now()
 	}
 }
@@ -54,7 +55,7 @@ func (m *Member) Fence(victim *Member) {
 	})
 }
 
-// fenced checks the rule of fence_qdisk against the machines, whatever the daemons believe (docs/adr/0094).
+// fenced checks the rule of fence_qdisk against the machines, whatever the daemons believe.
 // Services run only with quorum. So after a success, the victim's last boot that had quorum at the time of the request
 // must have ended.
 func (d *Daemon) fenced(result quorumdisk.Fenced) {
@@ -64,7 +65,9 @@ func (d *Daemon) fenced(result quorumdisk.Fenced) {
 	v := c.Member(cluster.NodeID(result.Node))
 	c.Trace("%s has tried to fence %s: %v", d.m.Name, v.Name, result.Err)
 	reset := slices.ContainsFunc(v.watchdogs, func(w *watchdog) bool { return w.boot == boot && v.expired(w) })
-	if result.Err == nil && boot != 0 && v.Host.Boot() == boot && !reset {
+	sameBoot := boot != 0 && v.Host.Boot() == boot
+	stillRuns := sameBoot && !reset
+	if result.Err == nil && stillRuns {
 		c.Violate("safety rule: %s says that %s is fenced, but it runs", d.m.Name, v.Name)
 	}
 }

@@ -28,11 +28,11 @@ func (m *Member) Reconnect() {
 	}
 }
 
-// look tells the daemon of its network every second.
-func (d *Daemon) look() {
+// watchNetwork tells the daemon of its network every second.
+func (d *Daemon) watchNetwork() {
 	d.sawRouter = d.sawRouter || d.m.Network.Router
 	d.Deliver(*d.m.Network)
-	d.process.After(time.Second, d.look)
+	d.process.After(time.Second, d.watchNetwork)
 }
 
 // yieldCycles is how many cycles a master may need to give the disk up, beyond the token timeout: to notice the
@@ -59,13 +59,18 @@ func (m *Member) knowsOfCut() bool {
 		return false
 	}
 	d := m.Host.Daemon()
-	return d != nil && d.looks && (!m.Network.Link || d.sawRouter && !m.Network.Router)
+	if d == nil || !d.looks {
+		return false
+	}
+	lostRouter := d.sawRouter && !m.Network.Router
+	return !m.Network.Link || lostRouter
 }
 
 // withholdsDisk reports whether the node is a master that can tell that it is cut off from the clients, while the
 // disk works for all, and the nodes that clients reach are in other rings and have enough votes.
 func (m *Member) withholdsDisk() bool {
-	if !m.knowsOfCut() || m.Host.Daemon().master != int(m.ID) || m.c.Faulty() {
+	cutOffMaster := m.knowsOfCut() && m.Host.Daemon().master == int(m.ID)
+	if !cutOffMaster || m.c.Faulty() {
 		return false
 	}
 	_, ring := m.c.Sim.Ring(m.ID)

@@ -14,6 +14,7 @@ func (m *Member) WatchdogExpired() bool {
 func (m *Member) ResetDue() bool {
 	d := m.Host.Daemon()
 	return slices.ContainsFunc(m.watchdogs, func(w *watchdog) bool {
-		return w.boot == m.Host.Boot() && w.armed && (d == nil || w != &d.watchdog)
+		fed := d != nil && w == &d.watchdog
+		return w.boot == m.Host.Boot() && w.armed && !fed
 	})
 }

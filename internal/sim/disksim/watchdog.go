@@ -13,7 +13,7 @@ import (
 const watchdogCheckInterval = 250 * time.Millisecond
 
 // watchdog is the watchdog that one daemon has armed. It outlives that daemon, and no later one
-// feeds it. A frozen machine is reset when it goes on. These are its rules (docs/adr/0056):
+// feeds it. A frozen machine is reset when it goes on. These are its rules:
 //
 //   - A node is reset if it has had neither a heartbeat on the disk nor quorum of nodes in a
 //     working ring for the timeout and the limit of a proof.
@@ -72,8 +72,9 @@ func (d *Daemon) recordActualState() {
 	// A disk that is slow or was gone may take two cycles to be missed. The proof gets two more.
 	const cycles = 4
 	known, _ := m.votes() // not while a new ring waits for the disk
+	visible := quorate && known && d.answers() && !m.lacksObserver()
 	switch {
-	case !quorate || !known || !d.answers() || m.lacksObserver():
+	case !visible:
 		w.quorumHiddenAt = now
 	case now-w.quorumHiddenAt > cycles*m.Setup.Interval:
 		w.quorumVisibleAt = now - cycles*m.Setup.Interval
@@ -86,7 +87,7 @@ func (d *Daemon) answers() bool {
 }
 
 // lacksObserver reports whether the quorum of nodes depends on a machine whose watchdog is armed, and whose daemon
-// does not answer. With fence_qdisk, such a quorum feeds no watchdog (docs/adr/0177).
+// does not answer. With fence_qdisk, such a quorum feeds no watchdog, because that machine is about to be reset.
 func (m *Member) lacksObserver() bool {
 	if !m.Setup.Fencing || !config.QuorumNeedsAll(m.Setup.NodeVotes[:], m.Setup.Quorum) {
 		return false
@@ -94,7 +95,11 @@ func (m *Member) lacksObserver() bool {
 	return slices.ContainsFunc(m.c.Members, func(o *Member) bool {
 		d := o.Host.Daemon()
 		return slices.ContainsFunc(o.watchdogs, func(w *watchdog) bool {
-			return w.armed && w.boot == o.Host.Boot() && (d == nil || w != &d.watchdog || !d.answers())
+			if !w.armed || w.boot != o.Host.Boot() {
+				return false
+			}
+			orphaned := d == nil || w != &d.watchdog
+			return orphaned || !d.answers()
 		})
 	})
 }
@@ -103,12 +108,14 @@ func (m *Member) lacksObserver() bool {
 func (d *Daemon) feed() {
 	m, w, now := d.m, &d.watchdog, d.m.c.Sim.Now()
 	d.recordActualState()
-	// During a pause of the storage, a lease may feed it (docs/adr/0130).
+	// During a pause of the storage, a lease may feed it.
 	longestLease := m.Setup.MaxPause + 2*m.Setup.Interval*time.Duration(m.Setup.TKO)
 	leased := m.Setup.MaxPause > 0 && now-w.wroteAt <= longestLease
 	// With fence_qdisk, the renewal of the fence block may come between the heartbeat and the feeding.
-	wrote := now == w.wroteAt || m.Setup.Fencing && now-w.wroteAt <= m.Setup.ProofLimit()
-	if w.armed && !wrote && now-w.quorateAt > m.Setup.ProofLimit() && !leased {
+	wroteRecently := m.Setup.Fencing && now-w.wroteAt <= m.Setup.ProofLimit()
+	hadQuorum := now-w.quorateAt <= m.Setup.ProofLimit()
+	justified := now == w.wroteAt || wroteRecently || hadQuorum || leased
+	if w.armed && !justified {
 		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum",
 			m.Name, now-w.quorateAt)
 	}

@@ -69,7 +69,10 @@ func (h *HMC) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := &call{Request: r}
 	a := refuse(http.StatusBadRequest, 9, "The request body is not valid JSON.")
 	text, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
-	if err == nil && (len(text) == 0 || json.Unmarshal(text, &c.body) == nil) {
+	if err == nil && len(text) > 0 {
+		err = json.Unmarshal(text, &c.body)
+	}
+	if err == nil {
 		a = h.answer(c)
 	}
 	if c.lost {
@@ -192,6 +195,7 @@ func (h *HMC) operate(c *call) answer {
 		return notFound()
 	}
 	l := h.lpars[i]
+	needsForce := !l.cpc.DPM && l.loaded && !l.paused
 	h.counts.Operations++
 	switch {
 	case !slices.Contains(c.user.Tasks, task):
@@ -200,8 +204,7 @@ func (h *HMC) operate(c *call) answer {
 		return refuse(http.StatusConflict, 6, "The state of the CPC does not allow the operation.")
 	case l.task != "" || h.happens(faultBusy):
 		return refuse(http.StatusConflict, 2, "The partition is busy with another operation.")
-	case l.cpc.DPM && l.activated == (task == "start"),
-		!l.cpc.DPM && l.loaded && !l.paused && !c.body.Force:
+	case l.cpc.DPM && l.activated == (task == "start"), needsForce && !c.body.Force:
 		return refuse(http.StatusConflict, 1, "The state of the partition does not allow the operation.")
 	case h.ctx.Err() != nil:
 		return refuse(http.StatusServiceUnavailable, 3, "The HMC takes no more jobs.")
@@ -249,7 +252,7 @@ func (h *HMC) work(j *job, l *lpar, fails, lies bool) {
 func (h *HMC) serveJob(c *call) answer {
 	j := h.jobs[c.URL.Path]
 	switch {
-	case j == nil || j.user != c.user || c.Method != "GET" && c.Method != "DELETE":
+	case j == nil || j.user != c.user, c.Method != "GET" && c.Method != "DELETE":
 		return notFound()
 	case c.Method == "GET":
 		return answer{http.StatusOK, j.body}

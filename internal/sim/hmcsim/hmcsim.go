@@ -5,7 +5,7 @@
 //	api.go       answers clients
 //	operator.go  has what a person or a fault does
 //
-// Sources: IBM's client zhmcclient, and runs of the Python fence_ibmz. docs/adr/0095 lists what is assumed.
+// Sources: IBM's client zhmcclient, and runs of the Python fence_ibmz. None of it has met a real HMC.
 package hmcsim
 
 import (
@@ -79,7 +79,8 @@ func (c Config) Validate() error {
 		unique("CPC", cpc.Name)
 		for _, l := range cpc.LPARs {
 			unique("partition", cpc.Name+"/"+l.Name)
-			if cpc.Name == "" || l.Name == "" || strings.Contains(cpc.Name, "/") {
+			badCPC := cpc.Name == "" || strings.Contains(cpc.Name, "/")
+			if badCPC || l.Name == "" {
 				errs = append(errs, fmt.Errorf("partition %q is not CPC/PARTITION", cpc.Name+"/"+l.Name))
 			}
 			if l.Member != "" {
@@ -237,8 +238,14 @@ func (h *HMC) shown(l *lpar) string {
 	if !l.cpc.lost.IsZero() {
 		at = l.cpc.lost
 	}
-	for len(l.history) > 1 && l.history[1].at.Add(h.cfg.Lag).Compare(at) <= 0 &&
-		(l.cpc.lost.IsZero() || l.history[1].at.Before(at)) {
+	for len(l.history) > 1 {
+		next := l.history[1].at
+		if next.Add(h.cfg.Lag).After(at) {
+			break
+		}
+		if !l.cpc.lost.IsZero() && !next.Before(at) {
+			break // The change came too late to be seen.
+		}
 		l.history = l.history[1:]
 	}
 	return l.history[0].status
@@ -290,8 +297,9 @@ func (h *HMC) finish(ctx context.Context, l *lpar) error {
 
 // plan changes a copy of a partition as its task will, and returns what that does to the system in it.
 func (l *lpar) plan() (effects []Effect, err error) {
+	activates := l.task == "activate" || l.task == "start"
 	switch {
-	case !l.activated && l.task != "activate" && l.task != "start":
+	case !l.activated && !activates:
 		return nil, errors.New("the partition is not activated")
 	case l.task == "pause" || l.task == "resume":
 		if !l.loaded {
@@ -307,8 +315,12 @@ func (l *lpar) plan() (effects []Effect, err error) {
 	if l.loaded || l.Member != "" {
 		effects = []Effect{Kill}
 	}
-	l.activated, l.paused = l.task != "deactivate" && l.task != "stop", false
-	l.loaded = l.task == "load" || l.task == "start" || l.task == "activate" && l.LoadOnActivate
+	l.activated = l.task != "deactivate" && l.task != "stop"
+	l.paused = false
+	l.loaded = l.task == "load" || l.task == "start"
+	if l.task == "activate" {
+		l.loaded = l.LoadOnActivate
+	}
 	if l.loaded {
 		effects = append(effects, Boot)
 	}

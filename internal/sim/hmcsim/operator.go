@@ -75,7 +75,7 @@ func (h *HMC) accept(c Command) (*lpar, error) {
 		l.forced = c.Status
 		h.note(l)
 		return nil, nil
-	case !l.cpc.has(c.Do) && c.Do != "pause" && c.Do != "resume":
+	case !l.cpc.has(c.Do) && !slices.Contains([]string{"pause", "resume"}, c.Do):
 		return nil, fmt.Errorf("%q is not status, fault, pause, resume, or a task of this machine: "+
 			"activate, load and deactivate in classic mode, start and stop with DPM", c.Do)
 	case l.task != "":

@@ -15,6 +15,7 @@ func Holds(w *World, expr string) (bool, error) {
 	if !ok || want == "" {
 		return false, unknownExpression(expr)
 	}
+	yesOrNo := want == "yes" || want == "no"
 	switch {
 	case what == "leader" && node == "":
 		return len(w.Parts) > 0 && w.Parts[0].Leader == want, nil
@@ -22,8 +23,10 @@ func Holds(w *World, expr string) (bool, error) {
 		return w.Placed(ksys.ResourceGroup, want) == "ONLINE", nil
 	case what == "vmr" && node != "":
 		return n != nil && n.VMR().State == want, nil
-	case what == "up" && node != "" && (want == "yes" || want == "no"):
-		return n != nil && n.Up == (want == "yes"), nil
+	case what == "up" && node != "":
+		if yesOrNo {
+			return n != nil && n.Up == (want == "yes"), nil
+		}
 	}
 	return false, unknownExpression(expr)
 }

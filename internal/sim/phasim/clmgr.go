@@ -79,7 +79,8 @@ func (w *World) clmgr(c Call, n *Node, args []string) Answer {
 		}
 		attrs = append(attrs, Attr{strings.ToUpper(k), v})
 	}
-	if w.Cluster == nil && !(action == "add" && class == "cluster") {
+	createsCluster := action == "add" && class == "cluster"
+	if w.Cluster == nil && !createsCluster {
 		return Answer{Stderr: "ERROR: no cluster is defined.\n", Code: 1}
 	}
 	if class == "cluster" {

@@ -211,7 +211,8 @@ func (w *World) longStatus(n *Node, name string) Answer {
 	if s.State != stateActive {
 		return down
 	}
-	if name == ksys.DaemonName && (w.silent(n) || w.has(n, "vmr no-status")) {
+	givesNoStatus := w.silent(n) || w.has(n, "vmr no-status")
+	if name == ksys.DaemonName && givesNoStatus {
 		return Answer{Hang: true}
 	}
 	return Answer{Stdout: fmt.Sprintf("Subsystem         : %s\nPID               : %d\n", name, s.PID)}
@@ -278,7 +279,10 @@ func (w *World) clrsh(c Call, n *Node, args []string) Answer {
 		return Answer{Stderr: "usage: cl_rsh node command\n", Code: 1}
 	}
 	m := w.Node(args[0])
-	if m == nil || !m.reachable() || !n.reachable() {
+	if m == nil {
+		return Answer{Code: 1}
+	}
+	if !m.reachable() || !n.reachable() {
 		return Answer{Code: 1}
 	}
 	return w.Exec(Call{Node: m.Name, Argv: args[1:], Scope: c.Scope, Files: c.Files})
@@ -337,7 +341,8 @@ func (w *World) rpdomain(n *Node, verb string, args []string) Answer {
 			fmt.Sprintf("%-*s %-14s %-17s %-13s %-6s %s\n",
 				width, w.Peer.Name, state, "3.2.4.0", "No", "12347", "12348")}
 	}
-	if len(args) == 0 || args[len(args)-1] != w.Peer.Name || w.Peer.Name == "" {
+	namesDomain := len(args) > 0 && args[len(args)-1] == w.Peer.Name
+	if w.Peer.Name == "" || !namesDomain {
 		return Answer{Stderr: verb + ": 2632-047 The peer domain does not exist.\n", Code: 2}
 	}
 	if verb == "startrpdomain" {

@@ -114,7 +114,8 @@ func (d *Dir) lock() (func(), error) {
 			return release, nil
 		}
 		var l interface{ Locked() bool }
-		if !errors.As(err, &l) || !l.Locked() || d.Clock.Now().Sub(began) > lockTimeout {
+		heldByAnother := errors.As(err, &l) && l.Locked()
+		if !heldByAnother || d.Clock.Now().Sub(began) > lockTimeout {
 			return nil, err
 		}
 		if err := d.Clock.Sleep(context.Background(), lockPause); err != nil {
@@ -285,7 +286,7 @@ func (c *clock) Sleep(ctx context.Context, d time.Duration) error {
 	})
 }
 
-// After never delivers: who waits for a command would move its time.
+// After never delivers: otherwise the wait for a command would move the virtual time.
 func (c *clock) After(time.Duration) (<-chan time.Time, func()) { return nil, func() {} }
 
 // hangCode is the exit status by which a simulated command says that it

@@ -51,15 +51,17 @@ func (w *World) ParseInjection(node string, words []string, after, lasting time.
 	}
 	for _, k := range kinds {
 		value, ok := strings.CutPrefix(text, k.what)
-		if !ok || value != "" && value[0] != ' ' {
+		wholeWords := value == "" || value[0] == ' '
+		if !ok || !wholeWords {
 			continue
 		}
 		value = strings.TrimSpace(value)
 		i := Injection{
 			At: w.Now + after.Milliseconds(), Node: node, What: k.what, Value: value, For: lasting.Milliseconds(),
 		}
+		needsValue := k.value != "" && k.value[0] != '['
 		switch {
-		case k.value == "" && value != "", k.value != "" && k.value[0] != '[' && value == "":
+		case k.value == "" && value != "", needsValue && value == "":
 			return i, fmt.Errorf("inject %q: the form is %s %s", text, k.what, k.value)
 		case strings.Contains(k.value, "seconds") && value != "", k.value == "count":
 			if _, err := strconv.ParseFloat(value, 64); err != nil {
@@ -209,8 +211,10 @@ func (w *World) writeFault(n *Node) error {
 // the given words.
 func (w *World) faultOf(n *Node, what, begin string) (string, bool) {
 	for _, f := range w.Faults {
-		rest, ok := strings.CutPrefix(f.Value, begin)
-		if f.Node == n.Name && f.What == what && ok && !w.processGone(f) {
+		if f.Node != n.Name || f.What != what {
+			continue
+		}
+		if rest, ok := strings.CutPrefix(f.Value, begin); ok && !w.processGone(f) {
 			return strings.TrimSpace(rest), true
 		}
 	}

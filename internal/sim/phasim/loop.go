@@ -81,7 +81,10 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 			if l.Dir.Speed == 0 {
 				w.AdvanceTo(next)
 			}
-			done = w.Now >= end || stop != nil && stop(w)
+			done = w.Now >= end
+			if !done && stop != nil {
+				done = stop(w)
+			}
 			return nil
 		})
 		if err != nil || done {

@@ -295,7 +295,7 @@ func (m *PowerHA) done(now time.Time, code int) []any {
 	return nil
 }
 
-// failed: a stop that failed leaves the group in ERROR for an operator.
+// failed handles a stop that has failed. It leaves the group in ERROR for an operator.
 func (m *PowerHA) failed() []any {
 	m.state, m.stuck, m.timer, m.errorOn = groupError, true, 0, m.node
 	return []any{SetState{m.node, "ERROR"}}

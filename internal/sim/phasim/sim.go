@@ -81,8 +81,10 @@ func (s *Sim) at(t int64, do func()) {
 func (s *Sim) RunUntil(t int64, stop func() bool) {
 	for {
 		// The World goes first when both have something due.
-		switch due := s.World.nextDue(); {
-		case len(s.queue) > 0 && s.queue[0].at < due && s.queue[0].at <= t:
+		due := s.World.nextDue()
+		queueFirst := len(s.queue) > 0 && s.queue[0].at < due
+		switch {
+		case queueFirst && s.queue[0].at <= t:
 			next := s.queue[0]
 			s.queue = s.queue[1:]
 			s.World.AdvanceTo(max(next.at, s.World.Now))

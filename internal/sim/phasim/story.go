@@ -100,10 +100,12 @@ func (t *story) show(node, line string) {
 	if piped {
 		var kept strings.Builder
 		for l := range strings.Lines(out) {
+			namesNodeOrState := strings.Contains(l, "NODE") || strings.Contains(l, "state")
+			firstLeader := strings.Contains(l, " GroupLeader: ") && kept.Len() == 0
 			switch {
-			case strings.HasPrefix(filter, "egrep") && (strings.Contains(l, "NODE") || strings.Contains(l, "state")):
+			case strings.HasPrefix(filter, "egrep") && namesNodeOrState:
 				kept.WriteString(l)
-			case strings.HasPrefix(filter, "grep -w") && strings.Contains(l, " GroupLeader: ") && kept.Len() == 0:
+			case strings.HasPrefix(filter, "grep -w") && firstLeader:
 				_, name, _ := strings.Cut(l, ": ")
 				name, _, _ = strings.Cut(name, ",")
 				kept.WriteString(name + "\n")
@@ -147,7 +149,9 @@ func (t *story) work() {
 	w := t.sim.World
 	owner, online, _ := t.sim.PowerHA.Group()
 	var pid int
-	if n := w.Node(owner); online && n != nil && n.Up && n.VMR().State == stateActive {
+	n := w.Node(owner)
+	daemonRuns := n != nil && n.Up && n.VMR().State == stateActive
+	if online && daemonRuns {
 		pid = n.VMR().PID
 	}
 	v := &t.vm
@@ -155,6 +159,7 @@ func (t *story) work() {
 		v.left -= w.Now - v.since
 	}
 	v.since = w.Now
+	workDone := v.by != 0 && v.left <= 0
 	switch {
 	case v.state == "crashed" && pid != 0:
 		v.state, v.by, v.left = "recovering", pid, vmWork*1000
@@ -167,7 +172,7 @@ func (t *story) work() {
 		if pid != 0 {
 			t.say("vm1 restart and cleanup resumes: IBM.VMR %d on %s", pid, owner)
 		}
-	case v.state == "recovering" && v.by != 0 && v.left <= 0:
+	case v.state == "recovering" && workDone:
 		v.state = "running"
 		t.say("vm1 running on the next host of its host group")
 	}

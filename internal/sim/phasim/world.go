@@ -452,7 +452,8 @@ func (w *World) elect(part int) {
 	p := &w.Parts[part]
 	p.Leader = ""
 	for _, n := range w.Nodes {
-		if !n.Up || n.Part != part || n.subsystem("IBM.ConfigRM").State != stateActive {
+		works := n.Up && n.subsystem("IBM.ConfigRM").State == stateActive
+		if n.Part != part || !works {
 			continue
 		}
 		if p.Leader == "" || n.Name == p.Next {

@@ -68,7 +68,8 @@ func (f Flags) Setup(read func(name string) ([]byte, error)) (Setup, error) {
 	if len(errs) == 0 {
 		note("guests, --authorize", setup.Sim.Validate())
 	}
-	if len(setup.Endpoints) == 0 && setup.Control == "" && setup.HMC == nil {
+	listens := len(setup.Endpoints) > 0 || setup.Control != "" || setup.HMC != nil
+	if !listens {
 		errs = append(errs, errors.New("nothing to listen at: give --listen tcp:HOST:PORT or another endpoint"))
 	}
 	if len(errs) > 0 {
@@ -87,7 +88,8 @@ func (f Flags) apply(setup *Setup, read func(name string) ([]byte, error), note 
 	systems := setup.Sim.Systems
 	for _, name := range strings.FieldsFunc(f.Guests, func(r rune) bool { return r == ',' || r == ' ' }) {
 		name, state, given := strings.Cut(name, "=")
-		if given && state != "off" && state != "on" {
+		valid := state == "off" || state == "on"
+		if given && !valid {
 			note("guests", fmt.Errorf("guest %s is %q; a guest is NAME, NAME=on or NAME=off", name, state))
 		}
 		systems[0].Guests = append(systems[0].Guests, zvmsim.Guest{Name: name, On: state != "off"})
@@ -185,7 +187,7 @@ func SetSwitch(s *zvmsim.Switches, text string) error {
 		if f.key == name {
 			f.set(textNode(value), name)
 			for i, err := range r.errs {
-				// Without the place in a file that there is not.
+				// There is no file, so the place is left out.
 				_, what, _ := strings.Cut(err.Error(), ErrConfigFile.Error()+": ")
 				r.errs[i] = fmt.Errorf("%w: %s", ErrConfigFile, what)
 			}

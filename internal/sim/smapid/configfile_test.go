@@ -2,7 +2,6 @@ package smapid
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"strings"
 	"testing"
@@ -258,15 +257,28 @@ func TestFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := got.Sim.Systems[0]
-	summary := fmt.Sprint(len(got.Endpoints), got.Endpoints[1].Peer, s.Guests, s.Switches.StrictCase,
-		s.Switches.Errors, s.Delays.Logoff, s.Delays.Logon,
-		s.Delays.Answer, got.Sim.Seed, got.ClockRate, got.Control, got.OnLogoff.Args, len(got.Sim.Faults),
-		got.Certificate.Names)
-	want := "2CNODE2[{CNODE1  true false [] <nil> <nil> false false} {CNODE2  true false [] <nil> <nil> false " +
-		"false} {CNODE3  false false [] <nil> <nil> false false}]" +
-		" true 2 0s 500ms 1s 9 10ctl[./off] 1 [localhost]"
-	if diff := cmp.Diff(want, summary); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+	for _, field := range []struct {
+		name      string
+		got, want any
+	}{
+		{"endpoints", len(got.Endpoints), 2},
+		{"peer", got.Endpoints[1].Peer, "CNODE2"},
+		{"guests", s.Guests, []zvmsim.Guest{{Name: "CNODE1", On: true}, {Name: "CNODE2", On: true}, {Name: "CNODE3"}}},
+		{"strict_case", s.Switches.StrictCase, true},
+		{"errors", s.Switches.Errors, zvmsim.ErrorsText},
+		{"logoff delay", s.Delays.Logoff, time.Duration(0)},
+		{"logon delay", s.Delays.Logon, 500 * time.Millisecond},
+		{"answer delay", s.Delays.Answer, time.Second},
+		{"seed", got.Sim.Seed, uint64(9)},
+		{"clock rate", got.ClockRate, 10.0},
+		{"control", got.Control, "ctl"},
+		{"logoff hook", got.OnLogoff.Args, []string{"./off"}},
+		{"faults", len(got.Sim.Faults), 1},
+		{"certificate names", got.Certificate.Names, []string{"localhost"}},
+	} {
+		if diff := cmp.Diff(field.want, field.got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", field.name, diff)
+		}
 	}
 	auth, faults := zvmsim.ParseAuthList(s.Members[0].AuthList, true)
 	wantAuth := []zvmsim.Entry{{Requester: "CMANAGER", Target: "ALL", Function: "ALL"},

@@ -51,7 +51,8 @@ func (r *reader) parse(text []byte) ast.Node {
 			GetToken() *token.Token
 			GetMessage() string
 		}
-		if errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil {
+		hasPlace := errors.As(err, &at) && at.GetToken() != nil && at.GetToken().Position != nil
+		if hasPlace {
 			r.errs = append(r.errs,
 				fmt.Errorf("%s:%d: %w: %s", r.name, at.GetToken().Position.Line, ErrConfigFile, at.GetMessage()))
 		} else {
@@ -260,7 +261,8 @@ func (r *reader) boolean(to *bool) setter {
 func (r *reader) integer(to *int, least, most int) setter {
 	return value(r, to, func(s string) (int, error) {
 		v, err := strconv.Atoi(s)
-		if err != nil || v < least || v > most {
+		inRange := least <= v && v <= most
+		if err != nil || !inRange {
 			return 0, fmt.Errorf("%q is not a number from %d to %d", s, least, most)
 		}
 		return v, nil

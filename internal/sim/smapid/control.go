@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -151,8 +152,8 @@ func (j *journal) after(n int) ([]LogLine, <-chan struct{}) {
 	return append([]LogLine{}, j.lines[i:]...), j.more
 }
 
-// serveControl answers on the control socket once everything is open: who has
-// an answer can connect to the simulated systems.
+// serveControl answers on the control socket once everything is open, so that a client that has an answer can connect
+// to the simulated systems.
 func (d *Daemon) serveControl(ctx context.Context) {
 	select {
 	case <-d.opened:
@@ -278,8 +279,11 @@ func (d *Daemon) getGuest(r *http.Request) (any, error) {
 		changed := d.guests
 		d.mu.Unlock()
 		g, err := d.guest(q.Get("system"), r)
-		if err != nil || q.Get("state") == "" || strings.EqualFold(g.State.String(), q.Get("state")) {
+		if err != nil {
 			return g, err
+		}
+		if want := q.Get("state"); want == "" || strings.EqualFold(g.State.String(), want) {
+			return g, nil
 		}
 		select {
 		case <-changed:
@@ -356,7 +360,7 @@ func (d *Daemon) putAuthority(r *http.Request, in AuthorityRequest) (any, error)
 	if in.AuthList != nil {
 		ev.AuthList = []byte(*in.AuthList)
 	}
-	// Lines that match nothing are told to who sent them.
+	// Lines that match nothing are reported to the sender.
 	reply := AuthorityReply{Warnings: []string{}}
 	for _, a := range d.server.Do(ev) {
 		switch a := a.(type) {
@@ -390,7 +394,8 @@ func (d *Daemon) postTLS(r *http.Request, in TLSRequest) (any, error) {
 	}
 	n := 0
 	for _, e := range d.endpoints {
-		if isTLS(e.Text) && (in.Endpoint == "" || in.Endpoint == e.text() || in.Endpoint == e.Text) {
+		selected := slices.Contains([]string{"", e.text(), e.Text}, in.Endpoint)
+		if isTLS(e.Text) && selected {
 			e.setFault(f)
 			n++
 		}

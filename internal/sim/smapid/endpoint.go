@@ -208,7 +208,7 @@ func (e *endpoint) setOpen(open bool, fault TLSFault) {
 const settleLimit = 5 * time.Second
 
 // settle waits until the endpoints are as their members and faults say, so
-// that who asked for a change sees it.
+// that the client that has asked for a change sees it.
 func (d *Daemon) settle(ctx context.Context) error {
 	due, stop := d.cfg.Clock.After(settleLimit)
 	defer stop()
@@ -216,7 +216,10 @@ func (d *Daemon) settle(ctx context.Context) error {
 		for {
 			state, _ := e.member.now()
 			e.mu.Lock()
-			done := e.open == !state.Refuses() && (!e.open || e.openFault == e.fault)
+			done := e.open && e.openFault == e.fault
+			if state.Refuses() {
+				done = !e.open
+			}
 			settled := e.settled
 			e.mu.Unlock()
 			if done {
@@ -306,7 +309,7 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 		}
 		place := room.Admit(conn)
 		wg.Go(func() {
-			// Why a connection was no use, the audit and the client know.
+			// The audit and the client already know why a connection has failed.
 			_ = session.Serve(ctx, resettable{place, conn, e.d.cfg.Network})
 		})
 	}

@@ -327,7 +327,8 @@ func (d *Daemon) prepareHooks() error {
 }
 
 func matchesGuest(h GuestHooks, system, guest string) bool {
-	return strings.EqualFold(h.Guest, guest) && (h.System == "" || strings.EqualFold(h.System, system))
+	inSystem := h.System == "" || strings.EqualFold(h.System, system)
+	return inSystem && strings.EqualFold(h.Guest, guest)
 }
 
 // command is the command for a hook.
@@ -394,7 +395,7 @@ func (d *Daemon) member(name string) *memberState {
 	return nil
 }
 
-// writeAudit writes before the answer is sent, so that who has the answer
+// writeAudit writes before the answer is sent, so that a client that has the answer
 // finds the line.
 func (d *Daemon) writeAudit(a zvmsim.Audit) {
 	if d.audit == nil {

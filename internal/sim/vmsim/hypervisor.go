@@ -109,7 +109,11 @@ func (h *Hypervisor) Do(ev zvmsim.Event) {
 				c.got = append(c.got, a.Bytes()...)
 			}
 		case zvmsim.Close:
-			if c := h.conn(a.Conn); c != nil && a.How != zvmsim.EndSilence && !c.cut() {
+			c := h.conn(a.Conn)
+			if c == nil || a.How == zvmsim.EndSilence {
+				continue
+			}
+			if !c.cut() {
 				h.end(c, a.Refused)
 			}
 		}
@@ -163,7 +167,12 @@ func (h *Hypervisor) Call(
 	}
 	h.last++
 	c := &conn{id: h.last, done: done}
-	c.cut = func() bool { return h.Unreachable || reaches != nil && !reaches(address) }
+	c.cut = func() bool {
+		if h.Unreachable {
+			return true
+		}
+		return reaches != nil && !reaches(address)
+	}
 	h.conns = append(h.conns, c)
 	var connect func()
 	pause := time.Second // TCP's first one, which it doubles.

@@ -62,7 +62,8 @@ func ParseAuthList(text []byte, comments bool) ([]Entry, []LineFault) {
 	var entries []Entry
 	var faults []LineFault
 	for i, line := range lines(text) {
-		if strings.TrimSpace(line) == "" || comments && line[0] == '*' {
+		isComment := comments && strings.HasPrefix(line, "*")
+		if isComment || strings.TrimSpace(line) == "" {
 			continue
 		}
 		e, err := parseEntry(line)
@@ -249,9 +250,13 @@ func (a *authority) functionList(name string) ([]string, bool) {
 func (a *authority) allows(requester, function, target string) bool {
 	for i := range a.entries {
 		e := &a.entries[i]
-		if matches(e.Requester, requester, a.list) &&
-			(e.Target == allWord || matches(e.Target, target, a.list)) &&
-			(e.Function == allWord || matches(e.Function, function, a.functionList)) {
+		if !matches(e.Requester, requester, a.list) {
+			continue
+		}
+		if e.Target != allWord && !matches(e.Target, target, a.list) {
+			continue
+		}
+		if e.Function == allWord || matches(e.Function, function, a.functionList) {
 			return true
 		}
 	}

@@ -211,7 +211,10 @@ func (c *Core) visible(m *member, g *guest) bool {
 	if g.member != m && !sw.ElsewhereVisible {
 		return false
 	}
-	return g.running() || g.state == Starting && sw.StartingIsActive
+	if g.state == Starting {
+		return sw.StartingIsActive
+	}
+	return g.running()
 }
 
 // status is Image_Status_Query.
@@ -351,7 +354,8 @@ func (c *Core) diskLinks(j *job) answer {
 	var links []smapi.DiskLink
 	for _, user := range g.sys.guests {
 		for _, d := range user.disks() {
-			if user.running() && d.owner == disks[i].owner && d.ownerAt == disks[i].ownerAt {
+			sameDisk := d.owner == disks[i].owner && d.ownerAt == disks[i].ownerAt
+			if user.running() && sameDisk {
 				links = append(links,
 					smapi.DiskLink{System: user.member.name, User: user.name, Device: d.at, Mode: d.mode})
 			}
@@ -453,8 +457,9 @@ func (c *Core) authorizationList(j *job, pretend bool) answer {
 	default:
 		b := smapi.AppendInt4(nil, 0)
 		for _, have := range auth.entries {
-			if wildcard(e.Requester, have.Requester) && wildcard(e.Target, have.Target) &&
-				wildcard(e.Function, have.Function) {
+			selected := wildcard(e.Requester, have.Requester) && wildcard(e.Target, have.Target) &&
+				wildcard(e.Function, have.Function)
+			if selected {
 				b = appendGrant(b, auth, have)
 			}
 		}

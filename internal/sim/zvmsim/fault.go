@@ -144,12 +144,15 @@ func (l LengthChange) apply(n uint32) uint32 {
 	return n
 }
 
+// cutsResponse reports whether the connection ends before any part of the response.
+func (e *Effect) cutsResponse() bool { return e.Cut == CutBeforeID || e.Cut == CutAfterID }
+
 // execution says what becomes of the request's work.
 func (e *Effect) execution() Execution {
 	if e.Execute != ExecuteDefault {
 		return e.Execute
 	}
-	if e.Code || e.Cut == CutBeforeID || e.Cut == CutAfterID {
+	if e.Code || e.cutsResponse() {
 		return ExecuteNo
 	}
 	return ExecuteYes
@@ -302,7 +305,8 @@ func (p *faultParser) set(key, value string) (err error) {
 		p.f.Count, err = parseCount(value)
 	case "probability":
 		p.f.Probability, err = strconv.ParseFloat(value, 64)
-		if err == nil && !(p.f.Probability > 0 && p.f.Probability <= 1) {
+		inRange := p.f.Probability > 0 && p.f.Probability <= 1
+		if err == nil && !inRange {
 			err = errors.New("it must be above 0 and at most 1")
 		}
 	case "do":
@@ -385,12 +389,13 @@ func (p *faultParser) applyExecute() {
 
 // check finds parts that do not go together.
 func (p *faultParser) check() {
-	if p.f.Refuse && (p.f.Function != "" || p.f.Target != "" || p.f.User != "") {
+	selectsRequests := p.f.Function != "" || p.f.Target != "" || p.f.User != ""
+	if p.f.Refuse && selectsRequests {
 		p.addError("do=refuse happens before a request is read: it can be limited to a member alone")
 	}
 	for _, k := range p.given {
-		if p.do != "" && !slices.Contains(p.used, k) &&
-			slices.Contains([]string{"at", "delay", "value", "rc", "rs"}, k) {
+		unused := slices.Contains([]string{"at", "delay", "value", "rc", "rs"}, k) && !slices.Contains(p.used, k)
+		if p.do != "" && unused {
 			p.addError("%s= has no meaning for do=%s", k, p.do)
 		}
 	}
@@ -411,7 +416,8 @@ func verbNames() string {
 // of requests and keeps sums of them far from overflow.
 func parseCount(s string) (int, error) {
 	n, err := strconv.Atoi(s)
-	if err != nil || n < 0 || n > 1_000_000 {
+	inRange := 0 <= n && n <= 1_000_000
+	if err != nil || !inRange {
 		return 0, errors.New("not a number from 0 to 1000000")
 	}
 	return n, nil
@@ -435,7 +441,8 @@ func parseLengthChange(s string) (LengthChange, error) {
 		kind = LengthAdd
 	}
 	n, err := strconv.ParseInt(s, 10, 64)
-	if err != nil || n < -1<<31 || n > 1<<32-1 {
+	inRange := -1<<31 <= n && n <= 1<<32-1
+	if err != nil || !inRange {
 		return LengthChange{}, errors.New("not N, +N, -N or =N (to set a negative one) within 32 bits")
 	}
 	return LengthChange{Kind: kind, Value: n}, nil
@@ -452,12 +459,17 @@ type ruleState struct {
 // pickFault returns the effect of the first rule that applies, or nil.
 func (c *Core) pickFault(refuse bool, function, target, member, user string) *ruleState {
 	for _, r := range c.faults {
-		if r.Refuse != refuse ||
-			r.Count > 0 && r.hits == r.Count ||
-			!fits(r.Function, function) || !fits(r.Target, target) || !fits(r.Member, member) || !fits(r.User, user) {
+		usedUp := r.Count > 0 && r.hits == r.Count
+		if r.Refuse != refuse || usedUp {
 			continue
 		}
-		if r.Probability > 0 && r.Probability < 1 && c.rng.Float64() >= r.Probability {
+		selected := fits(r.Function, function) && fits(r.Target, target) && fits(r.Member, member) &&
+			fits(r.User, user)
+		if !selected {
+			continue
+		}
+		byChance := r.Probability > 0 && r.Probability < 1
+		if byChance && c.rng.Float64() >= r.Probability {
 			continue
 		}
 		if r.skipped < r.Skip {

@@ -242,8 +242,11 @@ func (c *Core) pushEvent(g *guest, list ...smapi.GuestEvent) {
 }
 
 func (c *Core) publish(m *member, e smapi.Event, key string) {
+	if m.state == MemberHung {
+		return
+	}
 	for _, cn := range c.subscribers {
-		if cn.member == m && m.state != MemberHung && strings.HasPrefix(key, cn.matchKey) {
+		if cn.member == m && strings.HasPrefix(key, cn.matchKey) {
 			c.emit(Push{Conn: cn.id, Event: e})
 		}
 	}
@@ -392,15 +395,17 @@ func (c *Core) deactivate(j *job, g *guest, ft smapi.ForceTime, pretend bool) (r
 		return 200, 12
 	}
 	wait, seconds := c.forceDelay(g, ft)
-	if maxForce := g.sys.Delays.MaxForce; maxForce > 0 && ft.Kind != smapi.ForceNow && wait > maxForce {
+	immediate := ft.Kind == smapi.ForceNow
+	tooLong := g.sys.Delays.MaxForce > 0 && wait > g.sys.Delays.MaxForce
+	if !immediate && tooLong {
 		return 200, 36
 	}
-	immediate := ft.Kind == smapi.ForceNow
 	if g.state == Stopping {
 		if !pretend {
 			c.retryHook(g)
 		}
-		if !immediate || g.immediate || !sw.ImmediateOverrides {
+		shortens := immediate && !g.immediate && sw.ImmediateOverrides
+		if !shortens {
 			return 200, 16
 		}
 	}

@@ -93,7 +93,8 @@ func (c *Core) accept(j *job) {
 		c.auditEnd(j, false)
 		return
 	}
-	if e.Cut == CutAfterID || e.Cut != CutBeforeID && !e.OneWrite {
+	separateID := e.Cut != CutBeforeID && !e.OneWrite
+	if e.Cut == CutAfterID || separateID {
 		c.send(j, true, false)
 	}
 	if j.fault != nil {
@@ -101,7 +102,7 @@ func (c *Core) accept(j *job) {
 		c.finish(j)
 		return
 	}
-	if e.execution() == ExecuteNo && (e.Cut == CutBeforeID || e.Cut == CutAfterID) {
+	if e.execution() == ExecuteNo && e.cutsResponse() {
 		// Nothing is worked out, so no worker is held.
 		c.finish(j)
 		return
@@ -182,7 +183,7 @@ func (c *Core) finish(j *job) {
 	m := j.conn.member
 	e := &j.effect
 	switch {
-	case e.Cut == CutBeforeID || e.Cut == CutAfterID:
+	case e.cutsResponse():
 		c.auditEnd(j, false)
 		c.closeConn(j.conn.id, e.End)
 	case j.answer.idOnly:
@@ -334,7 +335,11 @@ func (p *paramChecker) check(function string) {
 			p.fail(p.field-1, smapi.SyntaxValue)
 		}
 	case smapi.ImageQueryActivateTime:
-		if format := p.rest; p.number(1) && (format[0] < 1 || format[0] > 5) {
+		format := p.rest
+		if !p.number(1) {
+			return
+		}
+		if format[0] < 1 || format[0] > 5 {
 			p.fail(p.field-1, smapi.SyntaxValue)
 		}
 	case smapi.QueryAsynchronousOperationDM, smapi.ResponseRecovery:
@@ -367,7 +372,7 @@ func keyword(params []byte, key string) string {
 	return ""
 }
 
-// admit finds out who asks and whether he may: authentication, external
+// admit finds out who asks and whether they may: authentication, external
 // security manager, AUTHLIST, directory manager. granted is false if the
 // answer is final.
 func (c *Core) admit(j *job) (a answer, granted bool) {
@@ -377,8 +382,10 @@ func (c *Core) admit(j *job) (a answer, granted bool) {
 		return c.withError(j, answer{ret: ret, reason: reason}), false
 	}
 	user := smapi.Upper(j.req.User)
+	anonymous := user == "" && j.req.Password == ""
+	peerCounts := s.Switches.PeerWins || anonymous
 	switch {
-	case j.conn.peer != "" && (s.Switches.PeerWins || user == "" && j.req.Password == ""):
+	case j.conn.peer != "" && peerCounts:
 		j.requester = j.conn.peer
 	default:
 		u := s.users[user]
@@ -394,8 +401,8 @@ func (c *Core) admit(j *job) (a answer, granted bool) {
 	if containsFold(s.SecurityDenies, j.requester) {
 		return no(100, 8)
 	}
-	lenient := s.Switches.LenientCheck &&
-		(j.fn.Name == smapi.CheckAuthentication || j.fn.Name == smapi.QueryAPIFunctionalLevel)
+	harmless := j.fn.Name == smapi.CheckAuthentication || j.fn.Name == smapi.QueryAPIFunctionalLevel
+	lenient := s.Switches.LenientCheck && harmless
 	if !lenient {
 		if m.auth.missing {
 			return no(104, 0)
@@ -427,7 +434,8 @@ func samePassword(want, got smapi.Secret, anyCase bool) bool {
 func (c *Core) authorized(j *job) bool {
 	m := j.conn.member
 	fn, target := j.fn.Name, smapi.Upper(j.req.Target)
-	if fn == smapi.ImageStatusQuery && target == "*" && m.sys.Switches.StatusStarFilters {
+	listsAll := fn == smapi.ImageStatusQuery && target == "*"
+	if listsAll && m.sys.Switches.StatusStarFilters {
 		return true
 	}
 	if j.fn.Target == smapi.NoTarget {

@@ -185,7 +185,8 @@ func (c *Core) Restore(now time.Time, s Snapshot) []Warning {
 	for _, ms := range s.Members {
 		state, err := ParseMemberState(ms.State)
 		m := c.member(ms.Name)
-		if err != nil || m == nil || ms.Name == "" {
+		known := ms.Name != "" && m != nil // For "", member returns the first one.
+		if err != nil || !known {
 			c.warn("the kept state of member %q (%s) is skipped", ms.Name, ms.State)
 			continue
 		}

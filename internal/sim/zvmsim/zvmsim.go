@@ -423,9 +423,7 @@ func (c *Core) handle(ev Event) error {
 	case Hangup:
 		c.drop(ev.Conn)
 	case HalfClose:
-		if cn := c.conns[ev.Conn]; cn != nil && (cn.subscribed || cn.member.sys.Switches.HalfCloseAborts) {
-			c.closeConn(ev.Conn, EndClose)
-		}
+		c.halfClose(ev.Conn)
 	case HookDone:
 		c.hookDone(ev)
 	case LogOff:
@@ -496,6 +494,17 @@ func (c *Core) connect(ev Connect) {
 	}
 }
 
+// halfClose handles a client that sends no more. That ends a subscription, and with HalfCloseAborts any connection.
+func (c *Core) halfClose(id ConnID) {
+	cn := c.conns[id]
+	if cn == nil {
+		return
+	}
+	if cn.subscribed || cn.member.sys.Switches.HalfCloseAborts {
+		c.closeConn(id, EndClose)
+	}
+}
+
 // drop forgets a connection.
 func (c *Core) drop(id ConnID) {
 	if cn := c.conns[id]; cn != nil {
@@ -535,7 +544,10 @@ func (c *Core) setMember(m *member, state MemberState) {
 	if state != MemberHung && state != MemberFull {
 		var ids []ConnID
 		for id, cn := range c.conns {
-			if cn.member == m && (cn.asked || state.Refuses()) {
+			if cn.member != m {
+				continue
+			}
+			if cn.asked || state.Refuses() {
 				ids = append(ids, id)
 			}
 		}
@@ -547,7 +559,8 @@ func (c *Core) setMember(m *member, state MemberState) {
 	if state.Gone() {
 		m.queue = nil
 	}
-	if state.Gone() || state == MemberIsolated && m.sys.Switches.IsolatedLosesGuests {
+	lostByIsolation := state == MemberIsolated && m.sys.Switches.IsolatedLosesGuests
+	if state.Gone() || lostByIsolation {
 		for _, g := range m.sys.guests {
 			if g.member == m && g.state != Off {
 				g.recycle = nil
