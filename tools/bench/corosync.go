@@ -50,7 +50,8 @@ type benchRow struct {
 func benchRows(text string) (rows []benchRow) {
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
-		if len(f) < 4 || len(f)%2 != 0 || !strings.HasPrefix(f[0], "Benchmark") {
+		hasFigures := len(f) >= 4 && len(f)%2 == 0
+		if !hasFigures || !strings.HasPrefix(f[0], "Benchmark") {
 			continue
 		}
 		name := strings.TrimPrefix(f[0], "Benchmark")

@@ -187,7 +187,9 @@ func playCluster(b *testing.B, name string) []byte {
 		state.Nodes = append(state.Nodes, statuspage.Node{Name: n, State: "online", Fencing: "member"})
 	}
 	for i := range 10 {
-		s := statuspage.ServiceRow{Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now()}
+		s := statuspage.ServiceRow{
+			Name: fmt.Sprint("service", i), State: "started", Node: names[i%3], Since: time.Now(),
+		}
 		state.Services = append(state.Services, s)
 		e := conf.Child("rm").Append(xmldoc.NewElement("service", "name", s.Name, "recovery", "relocate"))
 		e.Append(xmldoc.NewElement("ip", "address", fmt.Sprint("192.0.2.", i+1)))

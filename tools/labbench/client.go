@@ -108,7 +108,8 @@ func calm(all []probe, from time.Time) string {
 	}
 	last := all[len(all)-calmAnswers:]
 	for _, p := range last {
-		if p.node == "" || p.node != last[0].node || p.sent.Before(from) {
+		sameNode := p.node != "" && p.node == last[0].node
+		if !sameNode || p.sent.Before(from) {
 			return ""
 		}
 	}
@@ -121,7 +122,9 @@ func (c *client) served(ctx context.Context, from time.Time, want string, lossy 
 	var all []probe
 	err = eventually(ctx, "the client is answered by "+want, func() error {
 		all = c.over()
-		if node = calm(all, from); node == "" || want != "" && node != want {
+		node = calm(all, from)
+		wanted := want == "" || node == want
+		if node == "" || !wanted {
 			return fmt.Errorf("it is answered by %q", node)
 		}
 		if lossy {
@@ -158,11 +161,14 @@ func outage(all []probe, from time.Time) (d time.Duration, ok bool) {
 	}
 	var before, after time.Time
 	for i, p := range all {
+		if p.node == "" {
+			continue
+		}
+		earliest := after.IsZero() || p.done.Before(after)
 		switch {
-		case p.node == "":
 		case i < first && p.done.After(before):
 			before = p.done
-		case i > last && (after.IsZero() || p.done.Before(after)):
+		case i > last && earliest:
 			after = p.done
 		}
 	}

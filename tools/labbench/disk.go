@@ -47,7 +47,8 @@ func (l *lab) diskLoss(ctx context.Context, name string) error {
 		pause(ctx, settle)
 		out, err := l.nodes[0].command(ctx, l.Haobox, "quorum", "disk", "show", disk.Name())
 		m := diskMaster.FindStringSubmatch(out)
-		if err != nil || m == nil || !strings.Contains(out, " Running ") {
+		bothThere := m != nil && strings.Contains(out, " Running ")
+		if err != nil || !bothThere {
 			return fmt.Errorf("the disk has %q (%v)", out, err)
 		}
 		master = "n" + m[1]

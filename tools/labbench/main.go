@@ -121,7 +121,8 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	o := options{Peer: fs.Arg(0), Pauses: *pauses}
-	if o.Pauses < 1 || fs.NArg() != 1 || peers[o.Peer] == nil {
+	namesPeer := fs.NArg() == 1 && peers[o.Peer] != nil
+	if o.Pauses < 1 || !namesPeer {
 		return errors.New("usage: labbench [-cases CASES] [-pauses N] [-keep DIR] haobox|pacemaker|keepalived")
 	}
 	var err error

@@ -36,7 +36,7 @@ var peers = map[string]func(*lab, context.Context) error{
 	keepalived: (*lab).keepalived,
 }
 
-// story runs the cases that need a service; each peer gives its ways.
+// story reports whether any case was chosen that needs the cluster with the web service.
 func (l *lab) story() bool {
 	return l.has("kill") || l.has("move") || l.has("address") || l.has("crash")
 }
@@ -261,7 +261,8 @@ func (l *lab) losses(ctx context.Context, start func(race string) error) error {
 		{"panic-10s", "", longToken, generous},
 		{"crash-cman", "none", cmanConsensus, generous},
 	} {
-		if !l.has(caseOf(c.name)) || c.name == "disk" && l.Peer == haobox {
+		byDiskLoss := c.name == "disk" && l.Peer == haobox
+		if !l.has(caseOf(c.name)) || byDiskLoss {
 			continue
 		}
 		l.totem, l.site = c.totem, c.site
@@ -337,7 +338,8 @@ func (l *lab) cpu(ctx context.Context, name string, cpuOnly bool) error {
 			}
 		}
 	}
-	if l.has("memory") && !cpuOnly && rss > 0 {
+	wantsMemory := l.has("memory") && !cpuOnly
+	if wantsMemory && rss > 0 {
 		l.add("memory", float64(rss)/1024)
 	}
 	return ctx.Err()

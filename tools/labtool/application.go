@@ -49,8 +49,10 @@ func serveHTTP(l net.Listener, name, host string) error {
 	obey := func() {
 		order, arg, _ := strings.Cut(cmp.Or(read(applications, name+"."+host), read(applications, name)), " ")
 		before, _ := strconv.ParseInt(arg, 10, 64)
-		hangs.Store(order == "hang" && (arg == "" || began.UnixMilli() < before))
-		fails.Store(order == "error" || order == "warm-up" && time.Since(began) < warmUp)
+		oldProcess := arg == "" || began.UnixMilli() < before
+		hangs.Store(order == "hang" && oldProcess)
+		warmingUp := order == "warm-up" && time.Since(began) < warmUp
+		fails.Store(order == "error" || warmingUp)
 		dbDown.Store(order == "db-down")
 		dbStalls.Store(order == "db-stall")
 		if order == "crash" && time.Since(began) > lifetime {
@@ -71,10 +73,15 @@ func serveHTTP(l net.Listener, name, host string) error {
 	}
 	return http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		needsDB := r.URL.Path == "/ready"
-		for (hangs.Load() || needsDB && dbStalls.Load()) && r.Context().Err() == nil {
+		waitsForDB := func() bool { return needsDB && dbStalls.Load() }
+		for hangs.Load() || waitsForDB() {
+			if r.Context().Err() != nil {
+				break
+			}
 			time.Sleep(orderInterval)
 		}
-		if fails.Load() || needsDB && dbDown.Load() {
+		lacksDB := needsDB && dbDown.Load()
+		if fails.Load() || lacksDB {
 			http.Error(w, "the backend is down", http.StatusServiceUnavailable)
 			return
 		}

@@ -42,10 +42,12 @@ func readHistory(text string) (history, error) {
 		f := append(strings.Fields(line), "", "", "", "")
 		at, err := strconv.ParseInt(f[2], 10, 64)
 		s, called := h.all[f[1]]
+		isCall := f[0] == "call" && !called
+		isAnswer := f[0] == "ok" && called && f[3] != ""
 		switch {
-		case err == nil && f[0] == "call" && !called:
+		case err == nil && isCall:
 			s = swap{row: f[1], called: at, answer: math.MaxInt64} // it may take effect at any later time
-		case err == nil && f[0] == "ok" && called && f[3] != "":
+		case err == nil && isAnswer:
 			s.answer, s.previous = at, f[3]
 			h.acknowledged = append(h.acknowledged, s)
 		default:

@@ -65,7 +65,8 @@ func (h history) outages(since int64) (all []outage) {
 			continue
 		}
 		late := last != 0 && s.answer-s.called > requestLimit.Microseconds()
-		if (lost || late) && s.answer > max(last, since) {
+		interrupted := lost || late
+		if interrupted && s.answer > max(last, since) {
 			all = append(all, outage{last, s.answer})
 		}
 		last, lost = max(last, s.answer), false

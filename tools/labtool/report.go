@@ -44,9 +44,9 @@ func report(addr, prefix string) error {
 	}
 }
 
-// ask is look for a guest. One that has power but does not answer is taken to have what it had before: only a
-// refusal shows that it has booted since.
-func (m *machine) ask(dir, addr string) {
+// inspectGuest is inspectContainer for a guest. One that has power but does not answer is taken to have what it had
+// before: only a refusal shows that it has booted since.
+func (m *machine) inspectGuest(dir, addr string) {
 	hasPower := func() bool { return read(dir, m.name, "power") == "on" }
 	if hasPower() && !exists(dir, m.name, "frozen") {
 		holds, err := readReport(addr)

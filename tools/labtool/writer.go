@@ -207,7 +207,10 @@ func (w writer) run(ctx context.Context) {
 			continue
 		}
 		opened := time.Now()
-		for ctx.Err() == nil && w.writeOne(s) && (len(w.hosts) == 1 || time.Since(opened) < sessionLife) {
+		for ctx.Err() == nil && w.writeOne(s) {
+			if len(w.hosts) > 1 && time.Since(opened) >= sessionLife {
+				break
+			}
 			<-tick
 		}
 		s.Close()

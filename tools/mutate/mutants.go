@@ -166,7 +166,8 @@ func (f *file) visit(n ast.Node) bool {
 	case *ast.CommClause:
 		f.dropEach(n.Body)
 	case *ast.IfStmt:
-		if n.Init == nil && n.Else == nil && len(n.Body.List) == 1 && f.onlyLogs(n.Body.List[0]) {
+		plain := n.Init == nil && n.Else == nil && len(n.Body.List) == 1
+		if plain && f.onlyLogs(n.Body.List[0]) {
 			return false
 		}
 		f.forceCondition(n.Cond)
@@ -234,7 +235,11 @@ func (f *file) forceCondition(e ast.Expr) {
 }
 
 func logical(e ast.Expr) token.Token {
-	if b, is := ast.Unparen(e).(*ast.BinaryExpr); is && (b.Op == token.LAND || b.Op == token.LOR) {
+	b, is := ast.Unparen(e).(*ast.BinaryExpr)
+	if !is {
+		return token.ILLEGAL
+	}
+	if b.Op == token.LAND || b.Op == token.LOR {
 		return b.Op
 	}
 	return token.ILLEGAL

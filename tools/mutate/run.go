@@ -205,7 +205,8 @@ func (t *campaign) addTests(ctx context.Context, overlay, dir string) error {
 // split returns the subtests of a slow test that has printed out. A test stays whole if one of them cannot pass alone.
 func (t *campaign) split(ctx context.Context, whole *test, out string) (parts []*test) {
 	subtests := regexp.MustCompile(`(?m)^=== RUN +(`+whole.name+`/[^/\n]+)`).FindAllStringSubmatch(out, -1)
-	if whole.cpu < splitAbove || len(subtests) < 2 || len(whole.reaches) == 0 {
+	worthSplitting := whole.cpu >= splitAbove && len(whole.reaches) > 0
+	if !worthSplitting || len(subtests) < 2 {
 		return []*test{whole}
 	}
 	done := map[string]bool{}
@@ -309,7 +310,9 @@ func (t *campaign) findKiller(ctx context.Context, m *mutant, tests []*test) (fa
 	for size := 1; len(tests) > 0; size = min(size*3, largestBatch) {
 		var batch, rest []*test
 		for _, x := range tests {
-			if len(batch) < size && x.dir == tests[0].dir && (t.budget == 0 || spent < t.budget) {
+			inBudget := t.budget == 0 || spent < t.budget
+			hasRoom := len(batch) < size && inBudget
+			if hasRoom && x.dir == tests[0].dir {
 				batch, spent = append(batch, x), spent+x.cpu
 			} else {
 				rest = append(rest, x)

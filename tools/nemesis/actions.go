@@ -108,8 +108,11 @@ func expandGroups(words []string) (names []string) {
 			names = append(names, word)
 		}
 		for _, a := range actions {
-			if a.is(groups[word]) && a.is(calls) == (groups[word] == calls) &&
-				(a.name != "little-memory" || canLimitMemory()) {
+			inGroup := a.is(groups[word]) && a.is(calls) == (groups[word] == calls)
+			if !inGroup {
+				continue
+			}
+			if a.name != "little-memory" || canLimitMemory() {
 				names = append(names, a.name)
 			}
 		}
@@ -119,8 +122,14 @@ func expandGroups(words []string) (names []string) {
 
 // suits says whether an action can happen to a kind of cluster.
 func (a *action) suits(cluster shape) bool {
-	if a.is(needsDisk) && !cluster.qdisk || a.is(identity) && cluster.count > maxCopied ||
-		a.is(needsThree) && cluster.count < 3 || a.is(needsSites) && !cluster.hasSites() {
+	switch {
+	case a.is(needsDisk) && !cluster.qdisk:
+		return false
+	case a.is(identity) && cluster.count > maxCopied:
+		return false
+	case a.is(needsThree) && cluster.count < 3:
+		return false
+	case a.is(needsSites) && !cluster.hasSites():
 		return false
 	}
 	if !cluster.database {
@@ -132,7 +141,8 @@ func (a *action) suits(cluster shape) bool {
 
 // mayHitAnyNode reports whether an action may harm a node that it does not name, such as the loser of a fence race.
 func (a *action) mayHitAnyNode(cluster shape) bool {
-	splitsPair := cluster.count == 2 && (a.name == "link" || a.is(needsFencing))
+	splits := a.name == "link" || a.is(needsFencing)
+	splitsPair := cluster.count == 2 && splits
 	return splitsPair || a.is(severs|calls) || a.name == "no-dns" || a.name == "isolate"
 }
 
@@ -152,13 +162,14 @@ var machineActions = []*action{
 		r.zvm("panic", guest(s.node()))
 	}},
 	{"rumour", "N", 1, 0, func(r *round, s step) {
-		if r.has(stalls) { // ADR 45 accepts the loss of a node then
+		if r.has(stalls) { // While the ring stands still, nothing refutes a false report.
 			r.doom(s.node())
 		}
 		r.zvm("panic", guest(s.node()))
 	}},
 	{"hang", "N", 3, stalls | needsFencing, func(r *round, s step) {
-		if r.hang(s.node()); r.shape.count == 2 { // if it wakes up in time, it may win the fence race
+		r.hang(s.node())
+		if r.shape.count == 2 { // if it wakes up in time, it may win the fence race
 			r.doom(r.shape.nodes()...)
 		}
 	}},
@@ -170,7 +181,8 @@ var machineActions = []*action{
 		}
 	}},
 	{"cable", "N", 2, stalls | needsFencing, func(r *round, s step) {
-		if r.doom(s.node()); r.shape.count == 2 {
+		r.doom(s.node())
+		if r.shape.count == 2 {
 			r.doom(r.shape.nodes()...)
 		}
 		r.cut("cut", s.node())
@@ -264,14 +276,15 @@ var operatorActions = []*action{
 	{"freeze", "S", 1, lasts | harmless, typed("clusvcadm -Z $1", "clusvcadm -U $1")},
 	// The planner adds these, see oracle.go and advice.go.
 	{"lose", "RH", 0, 0, nil},
-	{"advice", "", 0, needsScripts, (*round).heed},
+	{"advice", "", 0, needsScripts, (*round).followTakeoverAdvice},
 }
 
 // typed is an action of the operator: a command now, and maybe one that takes it back after the repair. $1 and $2 are
 // its arguments.
 func typed(command, undo string) func(*round, step) {
 	return func(r *round, s step) {
-		if r.operator(s.expand(command)); undo != "" {
+		r.operator(s.expand(command))
+		if undo != "" {
 			r.undo = append(r.undo, s.expand(undo))
 		}
 	}
@@ -308,7 +321,8 @@ func failingStop(inject func(*round, step)) func(*round, step) {
 			return
 		}
 		// A node that cannot stop a service is fenced for hardrecovery. It reboots if it loses quorum or has to leave.
-		if s.service() == hardService || r.has(stalls|late) || len(r.named(aNode)) > 0 {
+		mayHaveToLeave := r.has(stalls|late) || len(r.named(aNode)) > 0
+		if s.service() == hardService || mayHaveToLeave {
 			r.doom(owner)
 		}
 		r.mayFail[s.service()] = true

@@ -77,8 +77,10 @@ func (r *round) consult(machines []string) (tips []tip, complaint error) {
 		p, err := r.page(n)
 		if err != nil {
 			tips = append(tips, readTips(n, p.text+err.Error())...)
+		} else {
+			err = p.good()
 		}
-		tips, err = append(tips, p.tips(n)...), cmp.Or(err, p.good())
+		tips = append(tips, p.tips(n)...)
 		if err != nil && complaint == nil {
 			complaint = fmt.Errorf("on %s: %w", n, err)
 		}
@@ -89,7 +91,9 @@ func (r *round) consult(machines []string) (tips []tip, complaint error) {
 // member returns a node with quorum other than the given one, or "".
 func (r *round) member(except string) string {
 	for _, n := range r.shape.nodes() {
-		if s, err := r.lab.status(n); err == nil && s.Quorate && n != except {
+		s, err := r.lab.status(n)
+		hasQuorum := err == nil && s.Quorate
+		if hasQuorum && n != except {
 			return n
 		}
 	}
@@ -121,15 +125,18 @@ func (r *round) follow(t tip) []tip {
 	return readTips(t.where, out)
 }
 
-// heed follows the advice to go on without another node, on each node, while the faults of the round last. A fault
-// may hide every sign of life, so the operator confirms only what is true, as the advice demands.
-func (r *round) heed(step) {
+// followTakeoverAdvice follows the advice to go on without another node, on each node, while the faults of the round
+// last. A fault may hide every sign of life, so the operator confirms only what is true, as the advice demands.
+func (r *round) followTakeoverAdvice(step) {
 	r.sleep(r.noticeLimit() - time.Since(r.injectedAt))
 	for _, n := range r.shape.nodes() {
 		tips, _ := r.consult([]string{n})
 		i := slices.IndexFunc(tips, func(t tip) bool {
 			m := takeover.FindStringSubmatch(t.command)
-			return m != nil && (m[1] == "" || r.lab.is(m[1], "off"))
+			if m == nil {
+				return false
+			}
+			return m[1] == "" || r.lab.is(m[1], "off")
 		})
 		if i >= 0 {
 			r.follow(tips[i])

@@ -19,7 +19,8 @@ import (
 const (
 	// consoleNode runs luci.
 	consoleNode = "n1"
-	// alertTime is how long an alert may take: rgmanager waits statuspage.AlertDelay, and at rest looks only that often.
+	// alertTime is how long an alert may take: rgmanager waits statuspage.AlertDelay, and at rest looks only that
+	// often.
 	alertTime = 3 * statuspage.AlertDelay
 	// rgmanagerRun prints what tells one run of rgmanager from the next.
 	rgmanagerRun = "systemctl show --value -p InvocationID haobox-rgmanager"
@@ -85,7 +86,8 @@ func openAlerts(log string) (open []alert) {
 			Problem api.Problem
 		}
 		f := strings.SplitN(line, " ", 3)
-		if len(f) < 3 || json.Unmarshal([]byte(f[2]), &e) != nil || e.Problem.Kind == "" {
+		readable := len(f) == 3 && json.Unmarshal([]byte(f[2]), &e) == nil
+		if !readable || e.Problem.Kind == "" {
 			continue
 		}
 		open = slices.DeleteFunc(open, func(a alert) bool { return sameProblem(a.Problem, e.Problem) })
@@ -117,7 +119,7 @@ func (v verdicts) disagreement() error {
 		return fmt.Errorf("status fails: %v, but its level is bad: %v", v.statusFails, bad)
 	case v.doctorFails != v.statusFails:
 		return fmt.Errorf("status fails: %v, but doctor fails: %v", v.statusFails, v.doctorFails)
-	case v.badge != "" && ((v.badge == "bad") != bad || v.badge == "good" && v.page.Level != api.LevelGood):
+	case !v.badgeAgrees():
 		return fmt.Errorf("status fails: %v, but luci's badge is %s", v.statusFails, v.badge)
 	}
 	for _, a := range v.alerts {
@@ -139,6 +141,19 @@ func (v verdicts) disagreement() error {
 	return nil
 }
 
+// badgeAgrees reports whether luci's badge, if there is one, fits the level of the page.
+func (v verdicts) badgeAgrees() bool {
+	switch v.badge {
+	case "":
+		return true
+	case "good":
+		return v.page.Level == api.LevelGood
+	case "bad":
+		return v.page.Level == api.LevelBad
+	}
+	return v.page.Level != api.LevelBad
+}
+
 // collectVerdicts asks all parts, through a member.
 func (r *round) collectVerdicts(node string) (v verdicts, err error) {
 	text, failure := r.lab.ask(node, toolLimit, "haobox status --json")
@@ -153,7 +168,8 @@ func (r *round) collectVerdicts(node string) (v verdicts, err error) {
 			return v, err
 		}
 	}
-	// A node's books about alerts end with its rgmanager, and no other node may have kept them (docs/adr/0063).
+	// A node forgets its open alerts when its rgmanager ends, and perhaps no other node knows of them. Then nobody
+	// reports their end.
 	v.alerts = slices.DeleteFunc(openAlerts(r.lab.read("shared/alerts")), func(a alert) bool {
 		run, _ := r.lab.ask(a.sender, toolLimit, rgmanagerRun)
 		listed := slices.ContainsFunc(v.page.Problems, func(x api.Problem) bool { return sameProblem(x, a.Problem) })
@@ -194,9 +210,12 @@ func (o *operator) proveSuspects() {
 		return
 	}
 	p, _ := o.page(node) // Without a page there is no advice.
+	if p.Level != "bad" {
+		return
+	}
 	for _, x := range p.Problems {
 		for _, t := range readTips(node, x.Remedy) {
-			if p.Level == "bad" && x.Kind == string(statuspage.KindNoRedundancy) && strings.Contains(t.command, " move ") {
+			if x.Kind == string(statuspage.KindNoRedundancy) && strings.Contains(t.command, " move ") {
 				o.follow(t)
 			}
 		}

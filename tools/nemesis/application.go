@@ -124,8 +124,13 @@ func occurrences(all []string, one string) int {
 
 // restartsNothing says whether the step is no reason for a recovery.
 func (s step) restartsNothing() bool {
-	return s.is(harmless) || s.is(answers) && s.service() != livenessService ||
-		s.is(spoils) && !s.is(kills) && s.service() == uncheckedService
+	if s.is(harmless) {
+		return true
+	}
+	if s.is(answers) && s.service() != livenessService {
+		return true
+	}
+	return s.is(spoils) && !s.is(kills) && s.service() == uncheckedService
 }
 
 // needlessStarts judges the starts of a round.
@@ -174,10 +179,13 @@ func (r *round) mustLast(f *applicationFault) error {
 		f.starts, f.changed = n, time.Now()
 	}
 	age, node := time.Since(f.changed), r.lab.clients()[service]
+	restarted := f.starts > 0 && age > again
+	escaped := node != "" && node != f.where
+	curable := !f.restartsNothing() && !f.is(everywhere)
 	switch {
-	case f.starts > 0 && age > again && node != "" && node != f.where:
+	case restarted && escaped:
 		return nil
-	case alone && !f.restartsNothing() && !f.is(everywhere):
+	case alone && curable:
 		return fmt.Errorf("%s is not recovered from %s", service, f.name)
 	case age < r.allowance(service).good+2*statusInterval+again, f.is(everywhere) && age < calm:
 		return fmt.Errorf("%s does not come to rest during %s", service, f.name)

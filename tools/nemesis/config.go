@@ -84,7 +84,7 @@ var configActions = []*action{
 		r.typo = true
 		r.configure(r.conf.replace(`passwd="SECRET"`, `passwd="SECERT"`))
 	}},
-	{"change", "C", 4, optional | hidden, (*round).tempt},
+	{"change", "C", 4, optional | hidden, (*round).tryBadChange},
 }
 
 func (c conf) secondAddress(service, network string) conf {
@@ -126,9 +126,11 @@ func (r *round) spread(c conf) bool {
 	r.lab.write("shared/cluster.conf", string(c))
 	all := true
 	for _, n := range r.shape.nodes() {
-		all = r.on(n,
-			"install -m 640 /lab/cluster.conf /etc/cluster/.new && mv /etc/cluster/.new /etc/cluster/cluster.conf") ==
-			nil && all
+		err := r.on(n,
+			"install -m 640 /lab/cluster.conf /etc/cluster/.new && mv /etc/cluster/.new /etc/cluster/cluster.conf")
+		if err != nil {
+			all = false
+		}
 	}
 	return all
 }
@@ -150,9 +152,9 @@ func (r *round) configure(c conf) {
 	})
 }
 
-// tempt tries a change that would break the cluster. If haobox refuses it, the operator puts the old file back. If
-// not, the round is judged with the new one.
-func (r *round) tempt(s step) {
+// tryBadChange tries a change that would break the cluster. If haobox refuses it, the operator puts the old file back.
+// If not, the round is judged with the new one.
+func (r *round) tryBadChange(s step) {
 	c := r.conf.spoil(s.arg(aChange), r.shape, r.lab.network)
 	if s.arg(aChange) != "same-version" {
 		r.version += 2

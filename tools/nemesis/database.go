@@ -178,7 +178,8 @@ func (r *round) playDatabase() error {
 	r.backUp()
 	if err := r.until(r.limit, func() error {
 		s, err := r.lab.status("n1")
-		if r.primary, r.standby = s.pair(); err == nil && r.standby == "" {
+		r.primary, r.standby = s.pair()
+		if err == nil && r.standby == "" {
 			return errors.New("the database has no heir")
 		}
 		return err
@@ -193,11 +194,14 @@ func (r *round) playDatabase() error {
 	err := r.injectFaults()
 	if err == nil { // Otherwise the state is saved as it is.
 		r.repair()
-		err = cmp.Or(r.broken, r.recover())
+		err = r.recover()
+		err = cmp.Or(r.broken, err)
 	}
 	logoffs := r.lab.read("power.log")[power:]
-	return cmp.Or(blameless(r.lab.read("watch.log")[watch:], logoffs, r.doomed, nil), r.oneWinner(logoffs),
-		err, r.checkRows(began))
+	harm := blameless(r.lab.read("watch.log")[watch:], logoffs, r.doomed, nil)
+	race := r.oneWinner(logoffs)
+	rows := r.checkRows(began)
+	return cmp.Or(harm, race, err, rows)
 }
 
 // checkRows wants every row that was ever acknowledged, and a linearizable history since a time.
@@ -259,7 +263,10 @@ func (s status) replicates(holder string, local bool, count int) error {
 		return fmt.Errorf("the primary is %q, its heir %q, and the address is on %q", primary, standby, holder)
 	}
 	for _, g := range s.Services {
-		if local && g.Replication != nil && len(g.Replication.Followers) != count-1 {
+		if !local || g.Replication == nil {
+			continue
+		}
+		if len(g.Replication.Followers) != count-1 {
 			return fmt.Errorf("the primary has %d standbys", len(g.Replication.Followers))
 		}
 	}

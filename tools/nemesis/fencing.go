@@ -101,9 +101,13 @@ func (p plan) nextBoot(power string) error {
 			continue
 		}
 		at, _ := time.Parse(time.TimeOnly, f[0])
-		if logon, booted := logons[f[1]]; f[2] == "logon" {
+		logon, booted := logons[f[1]]
+		if f[2] == "logon" {
 			logons[f[1]] = at
-		} else if booted && p.mustReturn(f[1], power) && (at.Sub(logon)+day)%day < p.orderDelay() {
+			continue
+		}
+		tooSoon := booted && (at.Sub(logon)+day)%day < p.orderDelay()
+		if tooSoon && p.mustReturn(f[1], power) {
 			return fmt.Errorf("an order for an earlier boot has logged %s off again", f[1])
 		}
 	}
@@ -121,10 +125,15 @@ func (p plan) mustReturn(node, power string) bool {
 // oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off. A pair cannot
 // prevent that if an order takes longer than a turn of its fence race (docs/fence-races.md).
 func (p plan) oneWinner(power string) error {
-	_, found := p.onlyFailure()
-	found = found && (p.shape.count > 2 || p.shape.qdisk || !p.has(outlives))
+	if _, found := p.onlyFailure(); !found {
+		return nil
+	}
+	plainPair := p.shape.count <= 2 && !p.shape.qdisk
+	if plainPair && p.has(outlives) {
+		return nil
+	}
 	spared := func(node string) bool { return logoffsOf(node, power) == 0 }
-	if !found || slices.ContainsFunc(p.shape.nodes(), spared) {
+	if slices.ContainsFunc(p.shape.nodes(), spared) {
 		return nil
 	}
 	return errors.New("the fence race had no winner: all nodes were logged off")

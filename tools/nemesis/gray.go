@@ -210,10 +210,12 @@ func (p plan) tolerable() bool {
 
 // mayBeFenced returns the nodes that may be fenced while a step lasts. Behind a dead switch nobody reaches z/VM.
 func (p plan) mayBeFenced(s step) []string {
+	hitsOneNode := s.node() != "" && len(p.steps) <= 1
+	losesFrames := s.name == "loss" || s.name == "small-mtu"
 	switch {
 	case p.tolerable(), s.node() == "" && len(p.steps) == 1:
 		return nil
-	case s.node() == "" || p.shape.count == 2 || len(p.steps) > 1 || s.name == "loss" || s.name == "small-mtu":
+	case !hitsOneNode, p.shape.count == 2, losesFrames:
 		return p.shape.nodes() // Either side may lose the fence race, or be the one that corosync drops.
 	}
 	return []string{s.node()}

@@ -92,9 +92,9 @@ func (q silence) update(now time.Time, services []string, log string) {
 	}
 }
 
-// judge takes a node's next page. One page proves nothing: the service may have just come back, or the node may have
-// just woken up.
-func (q silence) judge(now time.Time, p page, allow func(service string) allowance) error {
+// checkPage checks a node's next page. One page proves nothing: the service may have just come back, or the node may
+// have just woken up.
+func (q silence) checkPage(now time.Time, p page, allow func(service string) allowance) error {
 	for _, s := range slices.Sorted(maps.Keys(q)) {
 		o, a, good := q[s], allow(s), p.good() == nil
 		if !p.conceals(s) {
@@ -103,7 +103,9 @@ func (q silence) judge(now time.Time, p page, allow func(service string) allowan
 		}
 		if !o.last.IsZero() {
 			o.concealed += now.Sub(o.last)
-			if good && o.wasGood && !a.onlyTotal && o.last.Sub(o.since) > a.good {
+			staysGood := good && o.wasGood
+			tooLong := !a.onlyTotal && o.last.Sub(o.since) > a.good
+			if staysGood && tooLong {
 				return fmt.Errorf("haobox status is good, and %s has not answered for more than %s", s, a.good)
 			}
 			if o.concealed > a.total {
@@ -121,7 +123,7 @@ func (r *round) watchStatus(ctx context.Context, node string) {
 	if slices.ContainsFunc(r.steps, func(s step) bool { return s.name == "add-service" }) {
 		services = names("s", r.shape.count+1)
 	}
-	for asked := time.Now(); r.sleep(2*look) && ctx.Err() == nil; {
+	for asked := time.Now(); r.sleep(2*pollInterval) && ctx.Err() == nil; {
 		q.update(time.Now(), services, r.lab.read("client.log"))
 		if len(q) == 0 {
 			asked = time.Now()
@@ -132,7 +134,7 @@ func (r *round) watchStatus(ctx context.Context, node string) {
 		p, _ := r.page(node) // A node that does not answer conceals nothing.
 		asked = time.Now()
 		q.update(asked, services, r.lab.read("client.log"))
-		if err := q.judge(asked, p, r.allowance); err != nil {
+		if err := q.checkPage(asked, p, r.allowance); err != nil {
 			r.lab.log(node+": haobox status --json", p.text, err)
 			r.lie.Store(&final{fmt.Errorf("on %s, %w", node, err)})
 			return

@@ -172,11 +172,14 @@ func (r *round) observe(least time.Duration, machines ...string) error {
 		r.sleep(again)
 		first, complaint := r.consult(machines[:1])
 		others, _ := r.consult(machines[1:])
-		err := r.tryTakeover(append(first, others...))
-		if err == nil && (complaint == nil || time.Since(began) < least || r.lab.isStarting(machines[0])) {
+		if err := r.tryTakeover(append(first, others...)); err != nil {
+			return err
+		}
+		settled := complaint != nil && time.Since(began) >= least
+		if !settled || r.lab.isStarting(machines[0]) {
 			return fmt.Errorf("%s does not say what is wrong", machines[0])
 		}
-		return err
+		return nil
 	})
 }
 
@@ -268,7 +271,9 @@ func retire(verb string) func(*round, step) error {
 		if err == nil {
 			err = r.followUntilHealthy()
 		}
-		if err != nil || verb != "remove" || !r.shape.qdisk || r.shape.count > 2 {
+		pairWithDisk := r.shape.qdisk && r.shape.count <= 2
+		lostDisk := verb == "remove" && pairWithDisk
+		if err != nil || !lostDisk {
 			return err
 		}
 		// The last node but one has taken the quorum disk with it.

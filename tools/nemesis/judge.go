@@ -31,7 +31,11 @@ func readClients(log string) map[string]string {
 func readParts(log string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(log) {
-		if f := strings.Fields(line); len(f) == 6 && (f[1] == "ip" || f[1] == "server") {
+		f := strings.Fields(line)
+		if len(f) != 6 {
+			continue
+		}
+		if f[1] == "ip" || f[1] == "server" {
 			all[strings.TrimSuffix(f[2], ":")] = f[5]
 		}
 	}
@@ -148,7 +152,8 @@ func toolsAgree(text string, count int, owners map[string]string) error {
 	}
 	shown := map[string]string{}
 	for _, m := range serviceRow.FindAllStringSubmatch(text, -1) {
-		if shown[m[1]] = m[2]; m[3] != "started" {
+		shown[m[1]] = m[2]
+		if m[3] != "started" {
 			return fmt.Errorf("clustat shows %s as %s", m[1], m[3])
 		}
 	}
@@ -181,7 +186,8 @@ func readPage(text string, oracle bool) (p page, err error) {
 	if json.Unmarshal([]byte(text), &p) != nil {
 		return p, fmt.Errorf(`"haobox status --json" printed %.100q`, text)
 	}
-	if oracle && (p.CanLose == nil || len(p.Promises) < len(p.CanLose)) {
+	hasPromises := p.CanLose != nil && len(p.Promises) >= len(p.CanLose)
+	if oracle && !hasPromises {
 		return p, errNoOracle
 	}
 	return p, nil
@@ -231,7 +237,9 @@ var wasWell = regexp.MustCompile(`VIOLATION (n\d) was well`)
 func blameless(watch, power string, doomed map[string]bool, bystanders []string) error {
 	for line := range strings.Lines(watch) {
 		// The watcher forgets at a boot that a node has failed; it may still be fenced for that.
-		if m := wasWell.FindStringSubmatch(line); strings.Contains(line, "VIOLATION") && (m == nil || !doomed[m[1]]) {
+		m := wasWell.FindStringSubmatch(line)
+		excused := m != nil && doomed[m[1]]
+		if strings.Contains(line, "VIOLATION") && !excused {
 			return errors.New(strings.TrimSpace(line))
 		}
 		if _, n, found := strings.Cut(strings.TrimSpace(line), "the watchdog resets "); found && !doomed[n] {
@@ -239,7 +247,9 @@ func blameless(watch, power string, doomed map[string]bool, bystanders []string)
 		}
 	}
 	for line := range strings.Lines(power) {
-		if f := strings.Fields(strings.ToLower(line)); len(f) == 3 && f[2] == "logoff" && !doomed[f[1]] {
+		f := strings.Fields(strings.ToLower(line))
+		isLogoff := len(f) == 3 && f[2] == "logoff"
+		if isLogoff && !doomed[f[1]] {
 			return fmt.Errorf("%s lost its power without a reason", f[1])
 		}
 	}

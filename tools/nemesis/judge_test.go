@@ -198,7 +198,7 @@ func TestOracle_Silence(t *testing.T) {
 			now := time.Unix(int64(second), 0)
 			p.Level, p.exitsZero = map[rune]string{'g': "good", 'b': "busy", 'r': "bad"}[letter], letter != 'r'
 			q.update(now, []string{"s1", "s2"}, log)
-			err = errors.Join(err, q.judge(now, p, allow))
+			err = errors.Join(err, q.checkPage(now, p, allow))
 		}
 		wantError(t, c.name, err, c.want)
 	}

@@ -169,8 +169,11 @@ func ports(machines []string) string { return "{ v" + strings.Join(machines, ", 
 func (l *lab) recorded(file string) string {
 	pid, began, _ := strings.Cut(strings.TrimSpace(l.read(file)), " ")
 	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-	if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); pid == "" || len(f) < 20 ||
-		f[19] != began || f[0] == "Z" {
+	f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if pid == "" || len(f) < 20 {
+		return ""
+	}
+	if f[19] != began || f[0] == "Z" { // The number was given to another process, or this one is a zombie.
 		return ""
 	}
 	return pid

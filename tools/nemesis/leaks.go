@@ -44,10 +44,10 @@ func (u usage) add(text string) error {
 	return nil
 }
 
-// judge returns a line for each measure, and whether all of them have stayed flat. It compares the medians of the
-// second and the last quarter of the run, because caches and histories fill up during the first. A daemon that was
+// checkGrowth returns a line for each measure, and whether all of them have stayed flat. It compares the medians of
+// the second and the last quarter of the run, because caches and histories fill up during the first. A daemon that was
 // restarted proves nothing, and neither does a short run.
-func (u usage) judge() (lines []string, flat bool) {
+func (u usage) checkGrowth() (lines []string, flat bool) {
 	if len(u) == 0 {
 		return []string{"nothing was measured"}, false
 	}

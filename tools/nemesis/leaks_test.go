@@ -31,7 +31,7 @@ func TestUsage_Judge(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			lines, flat := u.judge()
+			lines, flat := u.checkGrowth()
 			if got := strings.Join(lines, "\n"); flat != c.flat || !strings.Contains(got, c.want) {
 				t.Errorf("got %q and %t, want %q and %t", got, flat, c.want, c.flat)
 			}

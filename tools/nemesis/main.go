@@ -95,7 +95,8 @@ func parseOptions(args []string) (o options, err error) {
 		if err != nil {
 			return o, err
 		}
-		if o.keep != "" && (s.database || s.hasSites()) {
+		hitsAnyNode := s.database || s.hasSites()
+		if o.keep != "" && hitsAnyNode {
 			return o, fmt.Errorf("cannot keep %s: the rounds of the cluster %s may hit any node", o.keep, s)
 		}
 		if o.keep != "" && !slices.Contains(s.nodes(), o.keep) {
@@ -132,7 +133,9 @@ func (o options) playsIdentity() (bool, error) {
 	}
 	total := len(names)
 	others := len(slices.DeleteFunc(names, func(n string) bool { return slices.Contains(identityActions, find(n)) }))
-	if others < total && (others > 0 || o.only == nil && o.replay == nil || o.keep != "") {
+	drawsAll := o.only == nil && o.replay == nil
+	mixed := others > 0 || drawsAll || o.keep != ""
+	if others < total && mixed {
 		return false, errors.New("the actions of identity go neither with others nor with -k: use -only identity")
 	}
 	return others < total, nil
@@ -262,10 +265,14 @@ func (c *campaign) say(format string, args ...any) {
 func (c *campaign) next(drawn plan) (plan, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, err := os.Stat(filepath.Join(c.out, "end")); err == nil || c.begun >= c.rounds || time.Now().After(c.end) {
+	if _, err := os.Stat(filepath.Join(c.out, "end")); err == nil {
 		return drawn, false
 	}
-	if c.begun++; c.replay != nil {
+	if c.begun >= c.rounds || time.Now().After(c.end) {
+		return drawn, false
+	}
+	c.begun++
+	if c.replay != nil {
 		return c.replay[c.begun-1], true
 	}
 	return drawn, true
@@ -298,7 +305,8 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 		if !ok {
 			break
 		}
-		if up == nil || p.shape != last.shape || p.hardened != last.hardened {
+		reusable := up != nil && p.shape == last.shape && p.hardened == last.hardened
+		if !reusable {
 			if up, err = c.boot(l, p, prefix+".boot"); err != nil {
 				return err
 			}
@@ -338,7 +346,8 @@ func (c *campaign) boot(l *lab, p plan, folder string) (*cluster, error) {
 	} else if err == nil {
 		err = r.until(c.limit, r.well)
 	}
-	if err == nil && c.oracle && !c.identity {
+	needsConsole := c.oracle && !c.identity
+	if err == nil && needsConsole {
 		err = up.startConsole()
 	}
 	if err == nil {
@@ -416,7 +425,7 @@ func (r *round) measure(file string, number int) error {
 
 // reportUsage says whether the daemons of the node that is kept have grown, which counts as a stop.
 func (c *campaign) reportUsage(seed int, u usage) {
-	lines, flat := u.judge()
+	lines, flat := u.checkGrowth()
 	for _, line := range lines {
 		c.say("seed %d on %s: %s", seed, c.keep, line)
 	}

@@ -32,7 +32,7 @@ func (o *operator) attend() error {
 		o.away = nil
 	}
 	mayHoldLogon := o.has(outlives) && time.Since(o.repaired) < logonLimit
-	if !mayHoldLogon && (time.Since(o.helped) > patience*o.lab.slack || idle && o.atRest()) {
+	if !mayHoldLogon && o.hasWaitedEnough(idle) {
 		o.helped = time.Now()
 		for _, n := range o.shape.nodes() {
 			if o.lab.is(n, "off") && o.mustReturn(n, o.power()) {
@@ -80,6 +80,15 @@ func (o *operator) attend() error {
 	return o.well()
 }
 
+// hasWaitedEnough reports whether it is time to revive the nodes that have not come back. idle says that no command
+// is running.
+func (o *operator) hasWaitedEnough(idle bool) bool {
+	if time.Since(o.helped) > patience*o.lab.slack {
+		return true
+	}
+	return idle && o.atRest()
+}
+
 // atRest says whether waiting can bring nothing more: nothing has changed for a while, all that run have noticed who
 // does not, and they have no quorum, or have fenced all and run everything. With work left, they get all of the
 // operator's patience.
@@ -90,11 +99,13 @@ func (o *operator) atRest() bool {
 	for _, n := range o.shape.nodes() {
 		state, leader := o.lab.state(n)
 		s, err := o.lab.status(n)
-		if scene += fmt.Sprintln(state, leader, s, err); err != nil {
+		scene += fmt.Sprintln(state, leader, s, err)
+		if err != nil {
 			absent = append(absent, n)
 			continue
 		}
-		if running = append(running, s); s.Quorate {
+		running = append(running, s)
+		if s.Quorate {
 			quorate = n
 		}
 	}
@@ -102,7 +113,10 @@ func (o *operator) atRest() bool {
 		o.scene, o.changed = scene, time.Now()
 	}
 	unaware := func(s status) bool { return slices.ContainsFunc(absent, func(n string) bool { return !s.misses(n) }) }
-	if absent == nil || time.Since(o.changed) < rest || slices.ContainsFunc(running, unaware) {
+	if absent == nil || time.Since(o.changed) < rest {
+		return false
+	}
+	if slices.ContainsFunc(running, unaware) {
 		return false
 	}
 	o.changed = time.Now()

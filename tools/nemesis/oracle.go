@@ -70,7 +70,8 @@ func (r *round) knowable(node string, missed map[string]bool) error {
 	s, _ := r.lab.status(node)
 	for _, x := range r.steps {
 		missed[x.node()] = missed[x.node()] || s.misses(x.node())
-		if x.is(stalls|late) && !missed[x.node()] && time.Since(r.injectedAt) < r.noticeLimit() {
+		unnoticed := x.is(stalls|late) && !missed[x.node()]
+		if unnoticed && time.Since(r.injectedAt) < r.noticeLimit() {
 			return fmt.Errorf("%s is not yet missed", x.node())
 		}
 	}
@@ -89,17 +90,22 @@ func (r *round) lose(s step) error {
 	rank, _ := strconv.Atoi(s.arg(aRank))
 	var p page
 	err := r.until(s.pause, func() (err error) {
-		r.sleep(again - look)
+		r.sleep(again - pollInterval)
 		if p, err = r.page(console); err == nil && p.victim(rank, r.keep) == "" {
 			return errors.New("no node can be lost")
 		}
 		return err
 	})
 	members := r.survey().members[console]
-	if onlyFinal(err) != nil || err != nil && (r.keep != "" || len(members) < 2) {
-		return onlyFinal(err)
+	if onlyFinal(err) != nil {
+		return err
 	}
-	if r.lost = p.victim(rank, r.keep); r.lost == "" {
+	mayLoseAny := r.keep == "" && len(members) >= 2
+	if err != nil && !mayLoseAny {
+		return nil
+	}
+	r.lost = p.victim(rank, r.keep)
+	if r.lost == "" {
 		r.lost = members[rank%len(members)]
 	}
 	r.hold(r.ask([]string{console}, whatif.NodeLoss, r.lost), whatif.NodeLoss, []string{r.lost}).gradual = true
@@ -115,8 +121,11 @@ func (r *round) testedPromise() bool {
 // owesPromise reports whether the round has yet to test a promise. A story of sites chooses its own losses, and no
 // machine fails in a round of identity.
 func (r *round) owesPromise() bool {
+	if r.identity || r.shape.hasSites() {
+		return false
+	}
 	needsBothNodes := r.shape.twoCopies && r.shape.count == 2
-	return r.oracle && !r.identity && !r.shape.hasSites() && !needsBothNodes && !r.testedPromise()
+	return r.oracle && !needsBothNodes && !r.testedPromise()
 }
 
 // loseAfterwards takes a cluster that has recovered at its word: it loses a node, which the round's line chooses. That
@@ -278,7 +287,7 @@ func (r *round) awaitOutcome() error {
 		limit = r.takeoverLimit()
 	}
 	err := r.until(limit, func() error {
-		r.sleep(again - look)
+		r.sleep(again - pollInterval)
 		return r.twice(func() error { return r.survived(p) })
 	})
 	if onlyFinal(err) != nil {
@@ -289,14 +298,18 @@ func (r *round) awaitOutcome() error {
 		rows = r.checkRows(p.before.at)
 	}
 	err = cmp.Or(rows, err)
-	p.void = p.void || err != nil && p.binds() && r.withdrawn(p)
-	p.verdict = p.judge(err == nil)
+	seemsBroken := err != nil && p.binds()
+	if seemsBroken && r.withdrawn(p) {
+		p.void = true
+	}
+	p.verdict = p.verdictFor(err == nil)
 	r.lab.log("outcome: "+p.String(), "", err)
 	if p.verdict == broken {
 		return fmt.Errorf("%s said that the cluster %s, but then %w", p.from, p.Clause(), err)
 	}
 	// With a second fault, doctor may find more than status.
-	if rows == nil && p.verdict == kept && len(r.steps) == 1 {
+	wentWell := rows == nil && p.verdict == kept
+	if wentWell && len(r.steps) == 1 {
 		return r.agree("while a node is lost")
 	}
 	return rows

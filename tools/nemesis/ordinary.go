@@ -123,8 +123,13 @@ func (r *round) compare(service string, length time.Duration, event func(node st
 	event(node)
 	counting.Wait()
 	r.notes = append(r.notes, fmt.Sprintf("clients lost %s, and %s without a cluster", lost[0], lost[1]))
-	return cmp.Or(errs[0], errs[1], worseThanAlone(service, lost[0], lost[1], noise*r.lab.slack),
-		movedAway(service, node, r.lab.clients()))
+	if err := cmp.Or(errs[0], errs[1]); err != nil {
+		return err
+	}
+	if err := worseThanAlone(service, lost[0], lost[1], noise*r.lab.slack); err != nil {
+		return err
+	}
+	return movedAway(service, node, r.lab.clients())
 }
 
 // lostBy asks an address for its front page for some time, and returns for how long it did not get it.
@@ -132,8 +137,11 @@ func (r *round) lostBy(address string, length time.Duration) (time.Duration, err
 	text, err := r.lab.run(r.lab.ctx, length+toolLimit, []string{"LAB_HTTP=1"}, r.lab.script, "client",
 		r.lab.dir+"/shared/labtool", "count", fmt.Sprint(int((again + length).Seconds())), address)
 	var asked, lost int
-	if _, unreadable := fmt.Sscanf(text, "%d requests, %d lost", &asked, &lost); cmp.Or(err, unreadable) != nil {
-		return 0, fmt.Errorf("count the requests to %s: %w", address, cmp.Or(err, unreadable))
+	if err == nil {
+		_, err = fmt.Sscanf(text, "%d requests, %d lost", &asked, &lost)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("count the requests to %s: %w", address, err)
 	}
 	return time.Duration(lost) * countPace, nil
 }

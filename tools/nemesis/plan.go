@@ -29,7 +29,7 @@ var shapeName = regexp.MustCompile(`^([1-8])(?:\+([1-8])|(q))?([drm]?)$`)
 
 func parseShape(text string) (s shape, err error) {
 	if m := shapeName.FindStringSubmatch(text); m != nil {
-		s = shape{qdisk: m[2]+m[3] != "", database: m[4] != "", rhel: m[4] == "r", twoCopies: m[4] == "m"}
+		s = shape{qdisk: m[2] != "" || m[3] != "", database: m[4] != "", rhel: m[4] == "r", twoCopies: m[4] == "m"}
 		s.count, _ = strconv.Atoi(m[1])
 		if inB, _ := strconv.Atoi(m[2]); inB > 0 {
 			s.inA, s.count = s.count, s.count+inB
@@ -38,7 +38,8 @@ func parseShape(text string) (s shape, err error) {
 	if s.count < 2 || s.count > 8 { // the lab has nine services, and one is kept for add-service
 		return s, fmt.Errorf("%q is not a cluster: write 2 to 8, with a q for a quorum disk, or 2+1 for sites", text)
 	}
-	if s.database && s.count > len(roles) && !s.hasSites() {
+	hasRoles := s.database && !s.hasSites()
+	if hasRoles && s.count > len(roles) {
 		return s, fmt.Errorf("%q is not a cluster: one with a database has two or three nodes", text)
 	}
 	return s, nil
@@ -155,7 +156,8 @@ func parsePlan(line string, cluster shape) (plan, error) {
 		}
 	}
 	stranger := func(n string) bool { return !slices.Contains(p.shape.nodes(), n) }
-	if p.owners != nil && (len(p.owners) != len(p.shape.services()) || slices.ContainsFunc(p.owners, stranger)) {
+	placesAll := len(p.owners) == len(p.shape.services()) && !slices.ContainsFunc(p.owners, stranger)
+	if p.owners != nil && !placesAll {
 		return p, errors.New(`name one node for each service after "on"`)
 	}
 	for rest != "" || p.steps == nil {
@@ -173,11 +175,11 @@ func parsePlan(line string, cluster shape) (plan, error) {
 }
 
 func parseStep(words []string, seconds string, cluster shape) (s step, err error) {
-	if s.action, s.args = find(words[0]), words[1:]; s.action == nil {
+	s.action, s.args = find(words[0]), words[1:]
+	if s.action == nil {
 		return s, fmt.Errorf("there is no action %s; nemesis -h lists them", words[0])
 	}
-	if (cluster.database || s.is(needsDatabase|needsSites|identity)) && !s.suits(cluster) ||
-		cluster.hasSites() && s.inject == nil {
+	if !s.canBeReplayedOn(cluster) {
 		return s, fmt.Errorf("%s cannot happen to the cluster %s", s.name, cluster)
 	}
 	if len(s.args) != len(s.takes) {
@@ -191,6 +193,17 @@ func parseStep(words []string, seconds string, cluster shape) (s step, err error
 	}
 	s.pause, err = time.ParseDuration(seconds + "s")
 	return s, err
+}
+
+// canBeReplayedOn reports whether a line may name the action for a cluster. That allows more than a planner draws.
+func (a *action) canBeReplayedOn(cluster shape) bool {
+	if cluster.hasSites() && a.inject == nil {
+		return false
+	}
+	if cluster.database || a.is(needsDatabase|needsSites|identity) {
+		return a.suits(cluster)
+	}
+	return true
 }
 
 // The kinds of arguments.
@@ -292,9 +305,13 @@ func newPlanner(cluster shape, o options) (planner, error) {
 		}
 	}
 	for _, a := range actions {
-		chosen := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name) ||
-			o.only == nil && !a.is(optional)
-		if !chosen || !a.suits(cluster) || o.keep != "" && a.mayHitAnyNode(cluster) {
+		byDefault := o.only == nil && !a.is(optional)
+		byName := slices.Contains(o.only, a.name) || slices.Contains(o.with, a.name)
+		chosen := byName || byDefault
+		if !chosen || !a.suits(cluster) {
+			continue
+		}
+		if o.keep != "" && a.mayHitAnyNode(cluster) {
 			continue
 		}
 		if a.is(calls) {
@@ -319,7 +336,8 @@ func (p planner) plan(seed, number int) plan {
 		round, _ := p.stories[random.IntN(len(p.stories))].draw(p.shape, random) // storiesFor has tried it.
 		return round
 	}
-	if len(p.bag) == 0 || len(p.operations) > 0 && number%operationEvery == 0 {
+	operationsDue := len(p.operations) > 0 && number%operationEvery == 0
+	if len(p.bag) == 0 || operationsDue {
 		return p.operationRound(random)
 	}
 	if p.bag[0].is(identity) {
@@ -329,8 +347,9 @@ func (p planner) plan(seed, number int) plan {
 		return round
 	}
 	steps := []step{p.draw(p.bag, random)}
-	if second := p.draw(p.bag, random); random.IntN(100) < secondAction && !senseless(steps[0], second) &&
-		!senseless(second, steps[0]) {
+	second := p.draw(p.bag, random)
+	compatible := !senseless(steps[0], second) && !senseless(second, steps[0])
+	if random.IntN(100) < secondAction && compatible {
 		steps[0].pause = shortPause(random)
 		steps = append(steps, second)
 	}
@@ -343,12 +362,13 @@ func (p planner) plan(seed, number int) plan {
 		steps[len(steps)-1].pause = p.fencingPause(random)
 	}
 	fair := p.oracle && !round.has(hidden|needsDatabase)
+	losesNode := round.has(stalls) && !round.has(gray|harmless)
+	getsAdvice := p.oracle && losesNode && !p.shape.database
 	if lose := p.step(find("lose"), random); random.IntN(100) < askOracle && fair {
 		// The oracle is asked early, and for as long as the faults would have lasted.
 		lose.pause, steps[len(steps)-1].pause = steps[len(steps)-1].pause, 0
 		round.steps = append(round.steps, lose)
-	} else if random.IntN(100) < heedAdvice && p.oracle && round.has(stalls) && !round.has(gray|harmless) &&
-		!p.shape.database {
+	} else if random.IntN(100) < heedAdvice && getsAdvice {
 		round.steps = append(round.steps, step{action: find("advice")})
 	}
 	return round
@@ -368,7 +388,11 @@ func (p planner) step(a *action, random *rand.Rand) step {
 	s := step{action: a, args: make([]string, len(a.takes))}
 	for i, kind := range []byte(a.takes) {
 		all := slices.DeleteFunc(slices.Clone(choices(kind, p.shape)), func(x string) bool {
-			return kind == aPeer && x == s.node() || x == p.keep && (kind == aNode || a.name == "link")
+			if kind == aPeer && x == s.node() {
+				return true
+			}
+			isHit := kind == aNode || a.name == "link"
+			return x == p.keep && isHit
 		})
 		if kind == aNode && p.shape.database { // it has the most to lose
 			all = append(all, roles[0])
@@ -387,13 +411,15 @@ func senseless(a, b step) bool {
 		// it is right to remove a node that has gone, and it does not come back
 		return b.node() != "" || b.name == "bad-stop" || b.name == "bad-unmount"
 	}
-	if a.is(hidesData) && (b.arg(anOutage) != "" || b.arg(aStarter) != "") {
+	takesNodeDown := b.arg(anOutage) != "" || b.arg(aStarter) != ""
+	if a.is(hidesData) && takesNodeDown {
 		return true // together they can remove every trace of a commit
 	}
 	if strings.HasPrefix(a.name, "old-") && b.name == "blackout-no-primary" {
-		return true // only the primary may know that they are old (ADR 170)
+		return true // only the primary may know that they are old
 	}
-	if a.is(spoils) && b.is(spoils) && a.service() == b.service() {
+	bothSpoil := a.is(spoils) && b.is(spoils)
+	if bothSpoil && a.service() == b.service() {
 		return true // an application obeys one order at a time
 	}
 	// The operator could not take b back without its service.
@@ -425,11 +451,15 @@ func (p plan) touched(node string) bool { return slices.Contains(p.named(aNode, 
 // bystanders are the services that must not be interrupted: those that a single action has nothing to do with, on
 // nodes that must keep their power.
 func (p plan) bystanders(doomed func(node string) bool) (all []string) {
-	if len(p.steps) > 1 || p.steps[0].name == "switch" || p.has(calls) {
+	if len(p.steps) > 1 {
+		return nil
+	}
+	if p.steps[0].name == "switch" || p.has(calls) {
 		return nil
 	}
 	for i, s := range p.shape.services() {
-		if s != p.steps[0].service() && !p.touched(p.owners[i]) && !doomed(p.owners[i]) {
+		nodeSpared := !p.touched(p.owners[i]) && !doomed(p.owners[i])
+		if s != p.steps[0].service() && nodeSpared {
 			all = append(all, s)
 		}
 	}

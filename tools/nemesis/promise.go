@@ -57,7 +57,9 @@ type scene struct {
 // answer returns what the page says about an event. The name is that of a node or a site; a link needs none.
 func (p page) answer(kind whatif.Kind, name string) (whatif.Answer, bool) {
 	for _, a := range p.Promises {
-		if e := a.Event; e.Kind == kind && (name == "" || e.Name == name || slices.Contains(e.Nodes, name)) {
+		e := a.Event
+		named := name == "" || e.Name == name || slices.Contains(e.Nodes, name)
+		if e.Kind == kind && named {
 			return a, true
 		}
 	}
@@ -132,11 +134,16 @@ func (p *promise) goesOn(now scene, side, excused []string) error {
 
 // leavesAlone reports whether a service was promised to keep running where it is.
 func (p *promise) leavesAlone(service string) bool {
-	return p.binds() && !p.EitherSide && !p.gradual && slices.Contains(p.Survivors, p.before.owners[service]) &&
-		!slices.ContainsFunc(p.Effects, func(e whatif.Effect) bool { return e.Service == "service:"+service })
+	if !p.binds() || p.EitherSide {
+		return false
+	}
+	if p.gradual || !slices.Contains(p.Survivors, p.before.owners[service]) {
+		return false
+	}
+	return !slices.ContainsFunc(p.Effects, func(e whatif.Effect) bool { return e.Service == "service:"+service })
 }
 
-func (p *promise) judge(survived bool) verdict {
+func (p *promise) verdictFor(survived bool) verdict {
 	switch {
 	case p.from == "" || p.void:
 		return noPromise

@@ -50,7 +50,7 @@ func TestPromise_Verdict(t *testing.T) {
 		}
 		c.change(p, &now)
 		err := p.survived(now, all, nil)
-		if got := p.judge(err == nil); got != c.want {
+		if got := p.verdictFor(err == nil); got != c.want {
 			t.Errorf("%s: %s (%v), want %s", c.name, got, err, c.want)
 		}
 	}

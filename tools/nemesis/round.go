@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// look is the time between two looks at the lab. They start no process until the logs and the sockets say that all
-	// is well.
-	look = 250 * time.Millisecond
+	// pollInterval is the time between two looks at the lab. They start no process until the logs and the sockets say
+	// that all is well.
+	pollInterval = 250 * time.Millisecond
 	// again is the time before a command is repeated, and before a good state is looked at once more:
 	// a fault may not have been noticed yet.
 	again = time.Second
@@ -155,7 +155,10 @@ func (r *round) until(limit time.Duration, condition func() error) error {
 		if err == nil {
 			err = condition()
 		}
-		if err == nil || errors.As(err, new(final)) || time.Now().After(end) || !r.sleep(look) {
+		if err == nil || errors.As(err, new(final)) {
+			return err
+		}
+		if time.Now().After(end) || !r.sleep(pollInterval) {
 			return err
 		}
 	}
@@ -217,8 +220,10 @@ func (r *round) playApplications() error {
 	err := r.injectFaults()
 	if err == nil {
 		r.repair()
-		err = cmp.Or(r.harm, r.recover(), r.needlessStarts(r.starts()),
-			r.harmless(r.lab.read("client.log")[client:], r.lab.read("power.log")[power:]))
+		err = r.recover()
+		starts := r.needlessStarts(r.starts())
+		harm := r.harmless(r.lab.read("client.log")[client:], r.lab.read("power.log")[power:])
+		err = cmp.Or(r.harm, err, starts, harm)
 	}
 	if err == nil {
 		err = r.moveOne()
@@ -234,7 +239,16 @@ func (r *round) playApplications() error {
 		err = cmp.Or(blameless(seen[:r.moved-watch], "", r.doomed,
 			r.bystanders(func(n string) bool { return r.doomed[n] })), err)
 	}
-	return cmp.Or(blameless(seen, logoffs, r.doomed, nil), r.oneWinner(logoffs), err, r.honest())
+	if err := blameless(seen, logoffs, r.doomed, nil); err != nil {
+		return err
+	}
+	if err := r.oneWinner(logoffs); err != nil {
+		return err
+	}
+	if err != nil {
+		return err
+	}
+	return r.honest()
 }
 
 // arrange puts the services where the plan has them, or notes in the plan where they are.
@@ -266,9 +280,11 @@ func (r *round) place(owners []string) error {
 
 func (r *round) injectFaults() error {
 	if r.shape.hasSites() {
-		return r.tell()
+		return r.playStory()
 	}
-	if s := r.steps[0]; r.oracle && len(r.steps) == 1 && s.is(fatal) {
+	singleLoss := len(r.steps) == 1 && r.steps[0].is(fatal)
+	if r.oracle && singleLoss {
+		s := r.steps[0]
 		r.keepOff(s.node())
 		r.away = append(r.away, s.node())
 		r.expect(whatif.NodeLoss, []string{s.node()}, s.node())
@@ -297,7 +313,8 @@ func (r *round) injectFaults() error {
 // hitsNothing reports whether the node of a step is off, or all nodes are. A disk can be changed even then.
 func (r *round) hitsNothing(s step) bool {
 	return s.arg(anOutage) == "" && !slices.ContainsFunc(r.shape.nodes(), func(n string) bool {
-		return (s.node() == "" || s.node() == n) && !r.lab.is(n, "off")
+		aimedAt := s.node() == "" || s.node() == n
+		return aimedAt && !r.lab.is(n, "off")
 	})
 }
 

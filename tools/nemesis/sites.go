@@ -291,7 +291,8 @@ func (r *round) loseMaster(s step) error {
 func (r *round) startAlone(step) error {
 	members := r.survey().members
 	losers := slices.DeleteFunc(r.shape.nodes(), func(n string) bool { return members[n] != nil })
-	if len(members) == 0 || len(losers) == 0 || !r.lab.is(losers[0], "on") {
+	isSplit := len(members) > 0 && len(losers) > 0
+	if !isSplit || !r.lab.is(losers[0], "on") {
 		r.missed = append(r.missed, "start-alone")
 		return nil
 	}
@@ -318,7 +319,10 @@ func (r *round) playSites() error {
 		r.oldDisk = disk
 	}
 	defer func() { r.oldDisk = disk }()
-	if err := cmp.Or(r.retryServices(), r.arrange(), r.until(r.limit, r.promisesAll)); err != nil {
+	retried := r.retryServices()
+	arranged := r.arrange()
+	promised := r.until(r.limit, r.promisesAll)
+	if err := cmp.Or(retried, arranged, promised); err != nil {
 		return fmt.Errorf("beforehand %w", err)
 	}
 	if r.shape.database {
@@ -360,14 +364,15 @@ func (r *round) promisesAll() error {
 	return err
 }
 
-// tell is injectFaults for a story.
-func (r *round) tell() error {
+// playStory is injectFaults for a story.
+func (r *round) playStory() error {
 	before := r.survey()
 	for _, s := range r.steps {
 		if !s.is(asks | benign) {
 			r.logPromises()
 		}
-		if s.is(voids) || !s.is(needsSites) && r.isSurvivor(s.node()) {
+		hitsSurvivor := !s.is(needsSites) && r.isSurvivor(s.node())
+		if s.is(voids) || hitsSurvivor {
 			r.voidPromise()
 		}
 		s.inject(r, s)

@@ -79,12 +79,15 @@ func (r *round) backUp() {
 		rm -f srv/backup/postmaster.pid`
 	needed := slices.ContainsFunc(r.steps, func(s step) bool { return strings.HasPrefix(s.name, "old-") })
 	aside := "srv/hidden srv/shown srv/pg.old-* srv/pg.diverged-*"
-	if r.played++; r.played%backUpEvery == 0 && !needed {
+	r.played++
+	if r.played%backUpEvery == 0 && !needed {
 		aside += " srv/backup"
 	}
 	renewed := false
 	for _, n := range r.shape.nodes() {
-		renewed = r.onDisks(n, "rm -rf "+aside+"; "+renew) == nil || renewed
+		if r.onDisks(n, "rm -rf "+aside+"; "+renew) == nil {
+			renewed = true
+		}
 	}
 	if renewed && needed {
 		r.sleep(backUpAge)
@@ -157,8 +160,11 @@ func acknowledgedSince(history, writer string, since time.Time) error {
 		case len(f) == 3 && f[0] == "call":
 			at, _ := strconv.ParseInt(f[2], 10, 64)
 			later[f[1]] = at > since.UnixMicro()
-		case len(f) == 5 && f[0] == "ok" && later[f[1]] && (writer == anyWriter || writer == f[4]):
-			return nil
+		case len(f) == 5 && f[0] == "ok":
+			byWriter := writer == anyWriter || writer == f[4]
+			if later[f[1]] && byWriter {
+				return nil
+			}
 		}
 	}
 	return errors.New("no write is acknowledged")
@@ -173,7 +179,8 @@ func (o *operator) repairDatabase() {
 		return
 	}
 	s, err := o.lab.status(o.console())
-	if err != nil || slices.ContainsFunc(o.shape.nodes(), s.misses) || o.quiet() == nil {
+	allBack := err == nil && !slices.ContainsFunc(o.shape.nodes(), s.misses)
+	if !allBack || o.quiet() == nil {
 		o.unwell = time.Time{}
 		return
 	}
@@ -191,13 +198,18 @@ func (o *operator) repairDatabase() {
 		}
 	}
 	for _, g := range s.Services {
-		switch name := strings.TrimPrefix(g.Name, "service:"); {
-		case name == database && g.Owner == "" && o.showData():
+		name := strings.TrimPrefix(g.Name, "service:")
+		noPrimary := name == database && g.Owner == ""
+		if noPrimary && o.showData() {
 			return
+		}
+		switch {
 		case g.Wait.For == "eligible" || g.Wait.For == "decision":
 			o.promote(g.Replication)
 		case g.Wait.For == "retry" && o.has(needsPerson):
-			if !o.enter("haobox service start "+name+" --wait 10s") && name == database && o.damagedWAL != "" {
+			started := o.enter("haobox service start " + name + " --wait 10s")
+			cannotPromote := name == database && o.damagedWAL != ""
+			if !started && cannotPromote {
 				o.promote(g.Replication) // The standby keeps its right, although no promotion can succeed.
 			}
 		}
@@ -212,7 +224,8 @@ func (o *operator) promote(known *replication) {
 	if slices.ContainsFunc(o.shape.nodes(), func(n string) bool { return o.enter(command + n + " --yes") }) {
 		return
 	}
-	if node := known.newest(o.damagedWAL); node != "" && o.has(needsPerson) && !o.has(hidesData) {
+	mayAcceptLoss := o.has(needsPerson) && !o.has(hidesData)
+	if node := known.newest(o.damagedWAL); node != "" && mayAcceptLoss {
 		o.enter(command + node + " --yes --accept-loss")
 	}
 }

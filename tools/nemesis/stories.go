@@ -90,7 +90,8 @@ func storiesFor(cluster shape, only []string) (bag []story) {
 	for _, s := range stories {
 		words := strings.FieldsFunc(s.pattern, func(c rune) bool { return strings.ContainsRune(" {|}", c) })
 		_, err := s.draw(cluster, rand.New(rand.NewPCG(0, 0)))
-		if err == nil && (only == nil || len(without(only, words)) < len(only)) {
+		chosen := only == nil || len(without(only, words)) < len(only)
+		if err == nil && chosen {
 			bag = append(bag, slices.Repeat([]story{s}, s.weight)...)
 		}
 	}

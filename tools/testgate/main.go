@@ -73,7 +73,8 @@ func run(w io.Writer, args []string) (int, error) {
 	if err := fs.Parse(args); err != nil {
 		return 2, err
 	}
-	if *stage == "" || *out == "" || fs.NArg() == 0 {
+	lacksOption := *stage == "" || *out == ""
+	if lacksOption || fs.NArg() == 0 {
 		return 2, errors.New("usage: testgate run -stage NAME -out FILE -- COMMAND [ARG]")
 	}
 	command := fs.Args()
@@ -119,9 +120,10 @@ func timedOut(results []result) []key {
 		}
 		// A test also fails because one of its subtests does. Its own errors look like its logs,
 		// so it must have printed nothing.
-		explained := r.timedOut || r.silent && slices.ContainsFunc(results, func(x result) bool {
+		bySubtest := r.silent && slices.ContainsFunc(results, func(x result) bool {
 			return x.timedOut && x.Package == r.Package && strings.HasPrefix(x.Test, r.Test+"/")
 		})
+		explained := r.timedOut || bySubtest
 		if !explained {
 			return nil
 		}
@@ -269,7 +271,8 @@ func reason(output []string) string {
 	text := ""
 	for line := range strings.Lines(strings.Join(output, "")) {
 		s := strings.TrimSpace(line)
-		if s == "" || strings.HasPrefix(s, "--- ") || strings.HasPrefix(s, "=== ") {
+		fromGoTest := strings.HasPrefix(s, "--- ") || strings.HasPrefix(s, "=== ")
+		if s == "" || fromGoTest {
 			continue
 		}
 		if place, rest, ok := strings.Cut(s, ": "); ok && strings.Contains(place, ".go:") {
@@ -338,7 +341,7 @@ func report(w io.Writer, args []string, absent string) (int, error) {
 		}
 		all = append(all, part...)
 	}
-	bad := judge(w, all, features(absent), *partial)
+	bad := checkSkips(w, all, features(absent), *partial)
 	for _, r := range all {
 		if r.Unsteady {
 			fmt.Fprintf(w, "unsteady in %s, passed after a time-out: %s.%s\n", r.Stage, r.Package, r.Test)
@@ -346,7 +349,8 @@ func report(w io.Writer, args []string, absent string) (int, error) {
 	}
 	t := count(all)
 	code := 0
-	if t.failed > 0 || t.passed == 0 || bad > 0 {
+	passed := t.failed == 0 && t.passed > 0
+	if !passed || bad > 0 {
 		code = 1
 	}
 	if bad > 0 {
@@ -356,8 +360,8 @@ func report(w io.Writer, args []string, absent string) (int, error) {
 	return code, nil
 }
 
-// judge lists the skips and returns how many are not acceptable.
-func judge(w io.Writer, all []result, absent map[string]bool, partial bool) int {
+// checkSkips lists the skips and returns how many are not acceptable.
+func checkSkips(w io.Writer, all []result, absent map[string]bool, partial bool) int {
 	passed := map[key][]string{}
 	excused := map[key]string{}
 	for _, r := range all {
@@ -423,7 +427,8 @@ func classify(reason string) (feature string, known bool) {
 		return "short", true
 	}
 	name, ok := strings.CutPrefix(head, kernelLacks)
-	if !ok || name == "" || strings.Contains(name, " ") {
+	oneWord := name != "" && !strings.Contains(name, " ")
+	if !ok || !oneWord {
 		return "", false
 	}
 	return name, true

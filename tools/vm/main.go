@@ -72,7 +72,10 @@ type options struct {
 
 func vm(ctx context.Context, args []string) (int, error) {
 	usage := errors.New("usage: vm run [options] -- COMMAND [ARG], or vm test [options] PACKAGE")
-	if len(args) == 0 || args[0] != "run" && args[0] != "test" {
+	if len(args) == 0 {
+		return 2, usage
+	}
+	if args[0] != "run" && args[0] != "test" {
 		return 2, usage
 	}
 	fs := flag.NewFlagSet("vm "+args[0], flag.ContinueOnError)

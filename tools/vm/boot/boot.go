@@ -22,6 +22,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -135,7 +136,12 @@ func Run(ctx context.Context, cfg Config) (*Report, error) {
 func retry(ctx context.Context, tries int, again func(error), boot func() (*Report, error)) (*Report, error) {
 	for try := 1; ; try++ {
 		report, err := boot()
-		if err == nil || report == nil || report.Boot > 0 || try == tries || ctx.Err() != nil {
+		if err == nil {
+			return report, nil
+		}
+		diedEarly := report != nil && report.Boot <= 0
+		mayRetry := try != tries && ctx.Err() == nil
+		if !diedEarly || !mayRetry {
 			return report, err
 		}
 		if again != nil {
@@ -242,8 +248,9 @@ func (s *session) follow(l net.Listener) error {
 		if err := json.Unmarshal(line, &f); err != nil {
 			return fmt.Errorf("read a frame %.80q: %w", line, err)
 		}
-		if f.Command < 0 || f.Command >= len(s.cfg.Commands) && f.Kind != wire.Ready && f.Kind != wire.Done &&
-			f.Kind != wire.Fault {
+		aboutGuest := slices.Contains([]string{wire.Ready, wire.Done, wire.Fault}, f.Kind)
+		noSuchCommand := !aboutGuest && f.Command >= len(s.cfg.Commands)
+		if f.Command < 0 || noSuchCommand {
 			return fmt.Errorf("frame of unknown command %d", f.Command)
 		}
 		switch f.Kind {

@@ -195,8 +195,9 @@ func (s *Store) Kernel(ctx context.Context, refresh bool) (*Kernel, error) {
 			return nil, err
 		}
 		for line := range strings.Lines(out) {
-			if f := strings.Fields(line); len(f) == 2 && f[0] == "Depends:" &&
-				strings.HasPrefix(f[1], "linux-image-") {
+			f := strings.Fields(line)
+			isDependency := len(f) == 2 && f[0] == "Depends:"
+			if isDependency && strings.HasPrefix(f[1], "linux-image-") {
 				return f[1:], nil
 			}
 		}
@@ -307,10 +308,13 @@ func openKernel(dir string) (*Kernel, error) {
 		k.builtin[moduleName(strings.TrimSpace(line))] = true
 	}
 	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err == nil && !d.IsDir() && strings.Contains(d.Name(), ".ko") {
+		if err != nil {
+			return err
+		}
+		if !d.IsDir() && strings.Contains(d.Name(), ".ko") {
 			k.modules[moduleName(path)] = path
 		}
-		return err
+		return nil
 	})
 	return k, err
 }
