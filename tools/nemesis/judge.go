@@ -72,11 +72,12 @@ type status struct {
 		Online bool
 	}
 	Services []struct {
-		Name, Successor string
-		Owner           string `json:"owner_name"`
-		StateName       string `json:"state_name"`
-		Wait            struct{ For string }
-		Replication     *replication
+		Name        string
+		Successor   string `json:"heir"`
+		Owner       string `json:"owner_name"`
+		StateName   string `json:"state_name"`
+		Wait        struct{ For string }
+		Replication *replication
 	}
 }
 
