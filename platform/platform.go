@@ -99,8 +99,7 @@ type Cmd struct {
 	// whatever it does to its environment. "" means this process's own group.
 	// It is also Unprotected.
 	Group string
-	// Unprotected takes this process's protection from the OOM killer from the program. Without a Group, that
-	// happens just after the start, and a server that the program detaches at once may keep it.
+	// Unprotected takes a daemon's protection from the OOM killer from the program.
 	Unprotected bool
 	// StartInGroup starts the program in the named Group itself: it is a server that
 	// goes on when this process ends.

@@ -90,6 +90,8 @@ type Config struct {
 	// wake-up wakes a second thread that finds nothing to do. System calls and
 	// children run beside each other anyway; see also Busy. Not with Signals.
 	OneProcessor bool
+	// UnprotectedPrograms takes the daemon's protection from the OOM killer from all programs that it starts.
+	UnprotectedPrograms bool
 	// Rollout is the node's part in a change of the configuration. Tests may leave it out, unless they reload a
 	// file that has a quorum disk.
 	Rollout *configapply.Node
@@ -164,6 +166,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	}
 	if cfg.Signals == nil {
 		proc.Reserve()
+		proc.UseLauncher(proc.Launching{Unprotected: cfg.UnprotectedPrograms})
 	}
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
 	cfg.Rollout = cmp.Or(cfg.Rollout, NewRollout(env))

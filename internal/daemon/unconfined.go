@@ -54,6 +54,7 @@ const (
 // whose daemon goes away.
 func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	proc.Reserve()
+	proc.UseLauncher(proc.Launching{})
 	if err := lockMemory(env); err != nil {
 		fmt.Fprintln(env.Stderr, err)
 	}

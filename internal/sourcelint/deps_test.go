@@ -447,7 +447,7 @@ var selfStarters = map[string]string{
 	"internal/services/agents/ocf":              "nothing: it links crm_attribute and the like to the binary",
 	"internal/services/rgmanager/rgmanagerhost": "the guard that outlives a hung rgmanager",
 	"internal/services/resourceexec":            "resource agents",
-	"platform/proc":                             "the process that keeps reading an agent's output",
+	"platform/proc":                             "a daemon in the background, and the launcher of its programs",
 }
 
 // sourceFault says which rule a piece of source in a package breaks, or returns "".

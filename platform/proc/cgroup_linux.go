@@ -201,3 +201,14 @@ func (g *cgroup) remove() bool {
 	err := syscall.Rmdir(g.dir)
 	return err == nil || errors.Is(err, syscall.ENOENT)
 }
+
+// writeExisting writes to a file of the kernel. Unlike os.WriteFile, it creates none.
+func writeExisting(file, text string) error {
+	f, err := os.OpenFile(file, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = f.WriteString(text)
+	return err
+}

@@ -5,9 +5,9 @@
 package proc
 
 import (
-	"context"
 	"errors"
 	"os"
+	"os/exec"
 	"syscall"
 
 	"github.com/haobox/haobox/platform"
@@ -34,13 +34,14 @@ func Hold(string) (release func(), err error) { return func() {}, nil }
 // HideInput is for Linux.
 func HideInput(*os.File) (restore func(), ok bool) { return nil, false }
 
-type protection struct{}
+// launch is for daemons, which run on Linux only.
+type launch struct{}
 
-var oomProtection protection
+func startCommand(c *exec.Cmd, _ bool) (*launch, error) { return nil, c.Start() }
 
-func (protection) without(start func() error) error { return start() }
+func (*launch) failure() error { return nil }
 
-func unprotect(context.Context, int) {}
+func (*launch) finish() error { return nil }
 
 func private(*syscall.SysProcAttr) error { return errors.New("this system has no private namespaces") }
 

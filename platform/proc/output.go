@@ -131,5 +131,9 @@ func handOver(pipe *os.File, log platform.File) error {
 	if f, real := log.(*os.File); real {
 		c.Stdout = f
 	}
-	return c.Run()
+	l, err := startCommand(c, false)
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.Wait(), l.finish())
 }

@@ -2,7 +2,6 @@
 package proc
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc/launcher"
 )
 
 // outputGrace is how long Wait goes on reading output after the program's own
@@ -38,20 +38,14 @@ func (Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, er
 		ctx, cancel = platform.WithLimit(ctx, cmd.Limit)
 	}
 	p := &process{cancel: cancel, grace: cmd.Grace}
-	err := spare.start(func() error {
-		if cmd.Group != "" {
-			return oomProtection.without(func() error { return p.begin(ctx, cmd) })
-		}
-		return p.begin(ctx, cmd)
-	})
+	err := spare.start(func() error { return p.begin(ctx, cmd) })
 	if err != nil {
 		cancel()
 		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}
-	if cmd.Unprotected {
-		running, ended := context.WithCancel(ctx)
-		p.cancel = func() { ended(); cancel() }
-		unprotect(running, p.PID())
+	if err := p.launch.failure(); err != nil && ctx.Err() == nil { // Otherwise Wait says that it has timed out.
+		_, _ = p.Wait() // It can add nothing to err.
+		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}
 	return p, nil
 }
@@ -74,34 +68,17 @@ func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 	return err
 }
 
-// shell runs scripts that name no interpreter.
-const shell = "/bin/sh"
+// shell runs scripts.
+const shell = launcher.Shell
 
-// start starts cmd. A script without "#!" goes to the shell, as with execvp(3).
+// start starts cmd. A script without "#!" goes to the shell, as with execvp(3). A launcher does that itself.
 func (p *process) start(ctx context.Context, cmd platform.Cmd) error {
 	err := p.exec(ctx, cmd)
-	if !errors.Is(err, syscall.ENOEXEC) || !isScript(p.cmd.Path) {
+	if !errors.Is(err, syscall.ENOEXEC) || p.launch != nil || !launcher.IsScript(p.path) {
 		return err
 	}
-	cmd.Path, cmd.Args = shell, append([]string{shell, p.cmd.Path}, p.cmd.Args[1:]...)
+	cmd.Path, cmd.Args = shell, append([]string{shell, p.path}, p.cmd.Args[1:]...)
 	return p.exec(ctx, cmd)
-}
-
-// scriptHead is how many bytes of a file tell a script from a program: what Linux reads, BINPRM_BUF_SIZE.
-const scriptHead = 256
-
-// isScript reports whether a file begins with text. A program for another
-// machine does not, and neither does an empty file, which the shell would call a success.
-func isScript(file string) bool {
-	f, err := os.Open(file)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	head := make([]byte, scriptHead)
-	n, _ := f.Read(head) // none after an error
-	head = bytes.TrimSpace(head[:n])
-	return len(head) > 0 && bytes.IndexByte(head, 0) < 0
 }
 
 func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
@@ -125,12 +102,12 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	}
 	c.WaitDelay = outputGrace
 	c.Cancel = p.end
-	p.cmd = c
+	p.cmd, p.path = c, c.Path
 	p.later = cmd.LateOutput
 	if p.outputs, err = connect(c); err != nil {
 		return err
 	}
-	err = c.Start()
+	p.launch, err = startCommand(c, cmd.Unprotected || cmd.Group != "")
 	p.outputs.started()
 	if err != nil {
 		_ = p.outputs.close(nil) // nothing was written
@@ -142,10 +119,12 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 
 type process struct {
 	cmd     *exec.Cmd
+	path    string // of the program, while that of cmd may be the launcher's
 	cancel  context.CancelFunc
 	grace   time.Duration
 	started time.Time
 	group   *cgroup // or nil
+	launch  *launch // or nil
 	outputs outputPipes
 	later   func() platform.File
 	killed  atomic.Bool
@@ -217,12 +196,15 @@ func (p *process) Wait() (platform.Result, error) {
 			res.Signal = int(ws.Signal())
 		}
 	}
+	if err := p.launch.finish(); err != nil && !p.ended && !p.killed.Load() {
+		return platform.Result{ExitCode: -1}, fmt.Errorf("start %s: %w", p.path, err)
+	}
 	var exit *exec.ExitError
 	switch {
 	case err == nil, errors.As(err, &exit), errors.Is(err, exec.ErrWaitDelay), p.ended:
 		return res, nil
 	}
-	return res, fmt.Errorf("run %s: %w", p.cmd.Path, err)
+	return res, fmt.Errorf("run %s: %w", p.path, err)
 }
 
 // Kill sends a signal by its number to a process, or to a process group if pid

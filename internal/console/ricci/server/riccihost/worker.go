@@ -34,7 +34,7 @@ const (
 func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) error {
 	cfg := daemon.Config{
 		Name: name, Args: args, Foreground: o.Foreground, NoConfig: true, OneProcessor: true,
-		Rollout: o.Rollout,
+		Rollout: o.Rollout, UnprotectedPrograms: true,
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		held, err := activated()

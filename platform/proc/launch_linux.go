@@ -1,0 +1,102 @@
+// This file starts the programs of a daemon through a launcher (docs/adr/0210).
+
+package proc
+
+import (
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc/launcher"
+)
+
+// launchLimit is how long Start waits for the kernel to load a program. After that, the caller's own limit takes
+// over, and Wait reports a failure. Our choice: loading takes milliseconds unless its disk or server hangs.
+const launchLimit = 2 * time.Second
+
+// firstExtraFile is the descriptor of the first of exec.Cmd.ExtraFiles.
+const firstExtraFile = 3
+
+// Launching is how a daemon starts its programs.
+type Launching struct {
+	// Unprotected makes each program platform.Cmd.Unprotected.
+	Unprotected bool
+}
+
+// launching is nil in a process that starts its programs directly.
+var launching atomic.Pointer[Launching]
+
+// UseLauncher makes this process start each program by way of its own binary, which is in memory. While the kernel
+// loads a program, Go keeps one of its processors and cannot stop the world. So one program on a disk that hangs
+// would stop the whole process. The programs also lose a negative nice value. Daemons call it once.
+func UseLauncher(how Launching) { launching.Store(&how) }
+
+// launch is a program on its way through a launcher. A nil launch is one that was started directly.
+type launch struct {
+	path   string
+	report *os.File
+	heard  []byte
+}
+
+// errLauncherDied is what a lack of threads or memory does to a launcher.
+var errLauncherDied = errors.New("the process ended before it could load the program")
+
+// startCommand is c.Start, through a launcher if this process uses one. c.Env must be set.
+func startCommand(c *exec.Cmd, unprotected bool) (*launch, error) {
+	how := launching.Load()
+	if how == nil || c.Path == "" {
+		return nil, c.Start()
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer w.Close()
+	l := &launch{path: c.Path, report: r}
+	unprotect := ""
+	if unprotected || how.Unprotected {
+		unprotect = "1"
+	}
+	c.Env = append(c.Env[:len(c.Env):len(c.Env)], launcher.Variable+"="+c.Path, launcher.DirVariable+"="+c.Dir,
+		launcher.ReportVariable+"="+strconv.Itoa(firstExtraFile+len(c.ExtraFiles)),
+		launcher.UnprotectVariable+"="+unprotect)
+	c.Path, c.Dir, c.ExtraFiles = "/proc/self/exe", "", append(c.ExtraFiles, w)
+	if err := c.Start(); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return l, nil
+}
+
+// failure says why the program could not be loaded. It returns nil if that has worked, or is still going on after
+// launchLimit.
+func (l *launch) failure() error {
+	if l == nil {
+		return nil
+	}
+	_ = l.report.SetReadDeadline(time.Now().Add(launchLimit)) // It is a pipe, and open.
+	more, err := io.ReadAll(l.report)
+	l.heard = append(l.heard, more...)
+	if len(l.heard) == 0 && err == nil {
+		return platform.NoAnswer(errLauncherDied)
+	}
+	if len(l.heard) == 0 || l.heard[len(l.heard)-1] == launcher.Executing {
+		return nil
+	}
+	return &os.PathError{Op: "fork/exec", Path: l.path, Err: syscall.Errno(l.heard[len(l.heard)-1])}
+}
+
+// finish is failure after the process has ended. Call it once.
+func (l *launch) finish() error {
+	if l == nil {
+		return nil
+	}
+	defer l.report.Close()
+	return l.failure()
+}
