@@ -5,6 +5,7 @@
 BATCH=10.88.0.101
 HUNGRY='/usr/bin/python3 /usr/local/lib/hungry.py'
 HUNGER=${HUNGER:-75} # seconds in which small workers keep coming
+PATIENCE=60          # seconds for the node to get over it afterwards
 THRASHING=25000      # pages, which is 100 MB
 DAEMONS='corosync haobox-fenced haobox-rgmanager haobox-agents haobox-luci'
 
@@ -32,6 +33,7 @@ hungry_cluster() {
 		<service name=\"batch\" autostart=\"0\" recovery=\"restart\"><ip address=\"$BATCH/24\"/>
 			<script name=\"batch\" file=\"/usr/local/bin/batch\"><action name=\"status\" depth=\"*\" interval=\"5\"/></script></service>"
 	must n1 'clusvcadm -e shop -m n1; clusvcadm -e batch -m n1; systemctl start haobox-luci haobox-ricci haobox-ricci-worker'
+	must n1 'echo 1 >/proc/sys/kernel/sysrq'
 	# The guest's disk is in this computer's memory. Pages that the kernel drops should come back as slowly as from a SAN.
 	"$LAB" monitor n1 'block_set_io_throttle virtio0 100000000 0 0 1000 0 0'
 	within 120 both_serve || skip "the services do not answer"
@@ -53,6 +55,8 @@ victims() { sed -n 's/.*Killed process [0-9]* (\([^)]*\)).*/\1/p' "$LAB_DIR/n1.c
 more_victims() { fenced n1 || [ "$(victims | wc -l)" -gt "$1" ]; }
 is_fed() { T=20 on n1 "! pgrep -f 'hungry.py ea[t]' && [ \$(pgrep -cf 'hungry.py serv[e]') -le 2 ]"; }
 fed_or_fenced() { fenced n1 || is_fed; }
+# kills_until_fed calls the OOM killer by SysRq. It chooses its victim as it always does.
+kills_until_fed() { "$LAB" monitor n1 'sendkey alt-sysrq-f' && fed_or_fenced; }
 is_well() { both_serve && on n1 'haobox status' && [ "$(state n1 shop) $(state n1 batch)" = 'n1 started n1 started' ]; }
 
 # refaults prints how often n1 has had to read a page again that it had dropped or swapped out.
@@ -60,7 +64,7 @@ refaults() { on n1 'grep ^workingset_refault /proc/vmstat' | awk '{n += $2} END 
 
 # starves WHO HOW [COMMAND...]: shop, batch, its check or an outsider uses up the memory, as hungry.py describes. The command
 # runs during the shortage. One process is always killed. With many, the kernel may drop pages and read them again for a
-# quarter of an hour instead, so they end by themselves.
+# quarter of an hour instead, so they end by themselves. If even that gets nowhere, the kernel is told to kill.
 starves() {
 	local before began=$SECONDS what="$1 ($2)" order="$2 $HUNGER" killed ours reread
 	before=$(victims | wc -l) reread=$(refaults)
@@ -76,7 +80,10 @@ starves() {
 	fi
 	"${@:3}"
 	if [ "$1" = outsider ] && nobody_fenced; then T=300 on n1 "systemctl stop outsider-$2"; fi
-	within 300 fed_or_fenced
+	if ! within "$PATIENCE" fed_or_fenced; then
+		say "$what: the kernel is still thrashing, and is told to kill"
+		within 300 kills_until_fed
+	fi
 	killed=$(victims | tail -n +$((before + 1)) | sort | uniq -c | xargs)
 	ours=$(victims | grep -E 'corosync|haobox|fenced|rgmanager|ricci|luci' | sort -u | xargs)
 	[ -z "$ours" ] || wrong "expected only applications killed by $what, seen $ours, and $(logoffs) fencings"
