@@ -233,6 +233,7 @@ nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual mach
 	@rm -rf bin/test
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
 		'make test-browser' 'make test-api-client' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
+		'make vmlab VMLAB="memory-runs-out memory-runs-out-with-swap"' \
 		'make lab LAB=update-refused' 'make lab-recipes' 'make check CHECKS=nightly' \
 		'make lab LAB=pacemaker-with-our-packages' 'tools/check vulnerabilities'
 

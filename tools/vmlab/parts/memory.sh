@@ -39,6 +39,7 @@ hungry_cluster() {
 	within 120 both_serve || skip "the services do not answer"
 	on n1 'free -m; for unit in '"$DAEMONS"' shop; do
 		pid=$(systemctl show -P MainPID $unit); echo $unit $(grep VmRSS /proc/$pid/status) score $(cat /proc/$pid/oom_score_adj); done'
+	# The server has neither the priority nor the score of rgmanager.
 	must n1 'pid=$(cat /run/batch.pid); [ $(ps -o ni= -p $pid) = 0 ] && [ $(cat /proc/$pid/oom_score_adj) = 0 ]'
 	SETTLED=$(daemons)
 	mark
