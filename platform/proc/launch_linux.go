@@ -1,4 +1,4 @@
-// This file starts the programs of a daemon through a launcher (docs/adr/0210).
+// This file starts the programs of a daemon through a launcher.
 
 package proc
 

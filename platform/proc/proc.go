@@ -74,7 +74,10 @@ const shell = launcher.Shell
 // start starts cmd. A script without "#!" goes to the shell, as with execvp(3). A launcher does that itself.
 func (p *process) start(ctx context.Context, cmd platform.Cmd) error {
 	err := p.exec(ctx, cmd)
-	if !errors.Is(err, syscall.ENOEXEC) || p.launch != nil || !launcher.IsScript(p.path) {
+	if p.launch != nil {
+		return err
+	}
+	if !errors.Is(err, syscall.ENOEXEC) || !launcher.IsScript(p.path) {
 		return err
 	}
 	cmd.Path, cmd.Args = shell, append([]string{shell, p.path}, p.cmd.Args[1:]...)
@@ -196,7 +199,8 @@ func (p *process) Wait() (platform.Result, error) {
 			res.Signal = int(ws.Signal())
 		}
 	}
-	if err := p.launch.finish(); err != nil && !p.ended && !p.killed.Load() {
+	endedByUs := p.ended || p.killed.Load() // Then the launcher may have died before it could report anything.
+	if err := p.launch.finish(); err != nil && !endedByUs {
 		return platform.Result{ExitCode: -1}, fmt.Errorf("start %s: %w", p.path, err)
 	}
 	var exit *exec.ExitError

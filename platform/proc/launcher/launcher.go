@@ -1,4 +1,4 @@
-// Package launcher lets this binary stand in for another program until the kernel has loaded that (docs/adr/0210).
+// Package launcher lets this binary stand in for another program until the kernel has loaded that.
 //
 // A process with Variable in its environment does not get as far as main. It changes what a program must not inherit,
 // and then executes that program with its own arguments. Packages are initialized as soon as their imports are, so
