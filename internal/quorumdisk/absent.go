@@ -1,10 +1,18 @@
 package quorumdisk
 
-// This file keeps the guarantees of absent nodes when a node joins, or when a daemon restarts. A guarantee is a node's
-// word that its watchdog is armed (guarantee.go). Without it, a node that has failed could not be fenced.
+// This file keeps the guarantees of absent nodes when a node joins, or when a daemon restarts. A guarantee is a
+// node's promise that its watchdog is armed (guarantee.go). fence_qdisk cannot fence a failed node without it.
 //
-// An absent node may have booted without qdiskd since it gave its guarantee. That matters only if it can then have had
-// quorum, so all of this requires Config.needsAllNodes.
+// The danger, with the nodes A, B and C:
+//  1. C gives its guarantee to A, and then fails.
+//  2. While A is apart from B, C boots without qdiskd, so its watchdog is not armed.
+//  3. B and C get quorum together, and C starts services.
+//  4. B joins A. If A still relied on the old guarantee, it would wait for a reset that never comes, and then call C
+//     off.
+//
+// Step 3 is impossible if the nodes have quorum only all together, unless they have the disk's votes: A is missing,
+// and C gets no votes from the disk without qdiskd. Config.needsAllNodes tests that condition, and guarantees are
+// kept only while it holds.
 
 // origin says why this node may rely on a guarantee.
 type origin int
@@ -14,12 +22,18 @@ const (
 	heard origin = iota
 	// retained means that it has outlasted a join, or a restart of this daemon.
 	retained
-	// borrowed means that the node gave it to another member. It ends with the ring, because the two may then meet.
+	// borrowed means that the absent node gave it to another member, and that this daemon has read it from the fence
+	// block of that member. It is valid only in the present ring. In a later one, the absent node may meet that
+	// member, take the guarantee back and disarm its watchdog, and this node would not hear of it.
 	borrowed
 )
 
-// handleJoined forgets the guarantees that may be out of date. A node that joins may have booted without its qdiskd.
-// It may also have had quorum with an absent node that has done so.
+// handleJoined decides which guarantees are still valid after nodes have joined:
+//   - That of a node that has joined is dropped, because the node may have booted without qdiskd.
+//   - That of an absent node is kept if quorum needs all nodes, and dropped otherwise: see the top of this file.
+//
+// A borrowed guarantee never becomes a retained one here. Each Joined event follows a Members event, for which
+// dropBorrowed has run.
 func (c *Core) handleJoined(ev Joined) {
 	for id := range c.victims {
 		switch v, absent := &c.victims[id], !c.members.Has(id); {
@@ -31,7 +45,8 @@ func (c *Core) handleJoined(ev Joined) {
 	}
 }
 
-// dropBorrowed follows a new membership.
+// dropBorrowed forgets the borrowed guarantees, and fails each fencing that relies on one. It runs for each new
+// membership.
 func (c *Core) dropBorrowed() {
 	for id := range c.victims {
 		if v := &c.victims[id]; v.origin == borrowed {
@@ -41,8 +56,9 @@ func (c *Core) dropBorrowed() {
 	}
 }
 
-// listAbsent puts the guarantees of absent nodes into this node's block. A daemon that is stopping adds none: a node
-// that has heard its release owes it nothing.
+// listAbsent puts the guarantees of absent nodes into this node's fence block, where the other members and this
+// node's next daemon find them. A daemon that is stopping leaves the list as it is. It has sent SignalRelease, and a
+// node that has heard that signal may disarm its watchdog without waiting for this daemon's consent.
 func (c *Core) listAbsent(b *FenceBlock) {
 	if c.guarantee.releasing || !c.cfg.needsAllNodes(c.cfg.Quorum) {
 		return
@@ -57,7 +73,8 @@ func (c *Core) listAbsent(b *FenceBlock) {
 	}
 }
 
-// adoptGuarantees takes over what the last daemon of this boot, and the other members, have listed.
+// adoptGuarantees takes over the guarantees of absent nodes from the fence blocks: from the block that the previous
+// daemon of this boot has left, and from the blocks of the other members.
 func (c *Core) adoptGuarantees() {
 	d := &c.fenceDisk
 	if c.cfg.Boot != 0 && d.former.Boot == c.cfg.Boot {

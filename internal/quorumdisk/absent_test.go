@@ -38,7 +38,7 @@ func TestAbsent_BorrowedEndsWithTheRing(t *testing.T) {
 func TestAbsent_Listed(t *testing.T) {
 	t.Parallel()
 	checkRules(t, fencer, func(c *Core) uint64 {
-		c.fenceDisk.changed()
+		c.fenceDisk.scheduleWrite()
 		c.callFenceDisk()
 		return c.fenceDisk.writing.Absent[2]
 	}, []rule[uint64]{

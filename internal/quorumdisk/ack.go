@@ -2,16 +2,20 @@ package quorumdisk
 
 import "time"
 
-// ackState makes it visible to the others when the ring, and not the disk, feeds this node's watchdog. The node
-// sends SignalAlive, and feeds when its observers have answered with SignalAck. So a fencer knows of each feeding, and
-// can count the watchdog's time from the last one.
+// ackState lets a fencer know each time that this node feeds its watchdog without the disk. A fencer counts the
+// watchdog's timeout from the last feeding, and it cannot see such a feeding on the disk. So this node first informs
+// its observers, the other daemons of its ring that have offered to answer:
+//  1. This node proves through the ring that it may feed its watchdog (watchdog.go), and sends SignalAlive.
+//  2. Each observer notes the time as a sign of life, and answers with SignalAck.
+//  3. This node feeds the watchdog when all observers in the ring have answered.
 //
-// It has observers only if the quorum of nodes needs all of them. One whose daemon does not answer is reset, and that
-// would end the feeding anyway.
+// There are observers only if the nodes need every one of them for a quorum without the disk. An observer whose
+// daemon does not answer is then reset by its own watchdog. That ends the quorum, and would end the feeding anyway.
 type ackState struct {
 	// observers are the nodes that have offered their answers in this ring.
 	observers Mask
-	// earlier are those of earlier rings. They may not know of this ring during its first cycle.
+	// earlier are the observers of earlier rings. Their answers are still needed during the first cycle of this ring,
+	// because they may not know of the new ring yet.
 	earlier Mask
 	// acked has, by node, the Time of the last SignalAck.
 	acked [MaxNodes + 1]time.Duration
@@ -28,8 +32,9 @@ func (c *Core) resetObservers() {
 	}
 }
 
-// announceObservers names this node's observers, and offers its own answers. It needs a guarantee, because only then
-// does the daemon end with a release or with a reset.
+// announceObservers names this node's observers, and offers this node as an observer to the others. It does so only
+// while this node's guarantee (the promise that its watchdog is armed) stands. Only then is it certain that this
+// daemon either sends SignalRelease or has its node reset, so that nobody waits forever for its answers.
 func (c *Core) announceObservers() {
 	guaranteeStands := c.guarantee.given && !c.guarantee.releasing
 	if guaranteeStands && c.cfg.needsAllNodes(c.cfg.Quorum) {
@@ -51,7 +56,8 @@ func (c *Core) isAcked(sent time.Duration) bool {
 	return true
 }
 
-// feedWhenAcked ends a proof through the ring that began at that time.
+// feedWhenAcked feeds the watchdog if all observers know of the proof that began at sent. Otherwise it tells them,
+// and handleAckSignal feeds the watchdog after the last answer.
 func (c *Core) feedWhenAcked(sent time.Duration) {
 	if c.isAcked(sent) {
 		c.feedByRing(sent)

@@ -38,6 +38,11 @@ const (
 //     last block (see withdrawal). No heartbeat waits for the engine.
 //   - When a node fell silent outside of the membership of a new master, nobody
 //     there votes before that node's vote must have run out (VoteTimeout).
+//
+// Terms: the engine is corosync, and a ring is one membership of it. In each cycle, a node reads all blocks of the
+// disk, and writes its own block with a new timestamp: its heartbeat. The nodes elect a master, whose side of a split
+// gets the disk's votes. To evict a silent node, the master writes an eviction notice into that node's block. TKO is
+// the number of cycles for which a node may be silent.
 type Core struct {
 	cfg   Config
 	phase phase
@@ -284,7 +289,8 @@ func (c *Core) handleRead(all *Blocks) {
 	case c.phase == phaseInit:
 		c.initialize()
 	case c.withdrawal.isOverdue(c.now.Mono, c.cfg.VoteTimeout):
-		// The others may be waiting for this node's word. Its silence lets them go on.
+		// The others may be waiting for the decision that this node holds back, such as its answer to a bid. When
+		// its heartbeats stop, they go on without it.
 		c.end(exitFailed, "the cluster manager has not confirmed within "+seconds(c.cfg.VoteTimeout)+
 			" that the votes of the disk are withdrawn")
 	case c.phase == phaseRegister, c.withdrawal.holding:
@@ -322,7 +328,8 @@ func (c *Core) checkOwnBlock(s Status) bool {
 	}
 	mayBeOld := c.cfg.Remote && c.noticeCyclesLeft == 0
 	if s.State == StateEvicted && mayBeOld {
-		// It may be a write that has arrived late, or come from a snapshot. Whoever means it writes it again.
+		// The notice may be a write that has arrived late, or may come from a snapshot of the disk. The next
+		// heartbeat overwrites it. A master that really evicts this node then writes the notice again.
 		c.logf(Warning, "Found an eviction notice of node %d, which may be old; rebooting if it returns", s.Updater)
 		c.noticeCyclesLeft, c.cycle.failed = 2*c.cfg.TKO, true
 		return false
@@ -362,8 +369,9 @@ func (c *Core) initialize() {
 		c.end(exitFailed, "the score is too low at the start")
 		return
 	}
-	// The engine's answer begins the next cycle at once. A late one costs this one heartbeat, which is a normal miss.
-	// Those that follow say StateNone, so the others neither evict this node nor wait for it in an election.
+	// This cycle writes no heartbeat, because the engine's answer to Register begins the next cycle at once. If the
+	// answer is late, the others see one missed heartbeat, which is normal. The heartbeats that follow say StateNone
+	// until the answer comes, so the others neither evict this node nor wait for it in an election.
 	c.own.State, c.phase = StateNone, phaseRegister
 	c.cycle.idle, c.cycle.nextAt = true, c.cycle.startedAt+c.cfg.Interval
 	c.emit(Register{})
@@ -453,7 +461,7 @@ func (c *Core) finishCycle() {
 	c.cycle.idle, c.cycle.nextAt = true, c.cycle.startedAt+c.cfg.Interval
 	if took >= c.cfg.Interval {
 		text := fmt.Sprintf("qdisk cycle took more than %s to complete", plural(c.cfg.Interval))
-		if again, due := c.faults.due(c.now.Mono, faultOfCycle, text); due {
+		if again, due := c.faults.note(c.now.Mono, faultOfCycle, text); due {
 			c.logf(Warning, "%s (%s)%s", text, micros(took), again)
 		}
 		c.cycle.nextAt = c.now.Mono + c.cfg.Interval
@@ -514,7 +522,7 @@ func (c *Core) peerHung(ev PeerHung) {
 	if !hasSlot(ev.Node) || ev.Node == c.cfg.Node {
 		return
 	}
-	if again, due := c.faults.due(c.now.Mono, faultOfPeer+ev.Node, "a call hangs"); due {
+	if again, due := c.faults.note(c.now.Mono, faultOfPeer+ev.Node, "a call hangs"); due {
 		c.logf(Warning, "qdiskd on node %d reports hung %s()%s", ev.Node, ev.Call, again)
 	}
 	c.peers[ev.Node].misses, c.peers[ev.Node].paused = 0, c.cfg.MaxPause > 0

@@ -86,7 +86,7 @@ func (c *Core) checkDiskTimeout() {
 	if votesWithoutDisk && !c.leaseHolds() {
 		// Others may evict this node from now on, and count without it.
 		c.logf(Critical, "The quorum disk has been silent for %s; withdrawing its votes", seconds(silent))
-		c.poll(false)
+		c.poll(withoutVotes)
 	}
 	beyondAnyPause := c.phase == phaseRun && silent >= c.cfg.silenceLimit()
 	awaitsSuccessor := c.phase == phaseRun && c.stopping
@@ -104,12 +104,13 @@ func (c *Core) checkDiskTimeout() {
 		c.end(0, "the last block could not be written")
 	default:
 		c.ping()
-		c.emit(SetTimer{c.nextWakeUp()})
+		c.emit(SetTimer{c.planWakeUp()})
 	}
 }
 
-// nextWakeUp returns when the core has something to do next, if nothing happens before.
-func (c *Core) nextWakeUp() time.Duration {
+// planWakeUp returns when the core has something to do next, if nothing happens before. If a call of the disk has
+// hung for half of the time until eviction, it also reports that call, once in a cycle.
+func (c *Core) planWakeUp() time.Duration {
 	now, limit := c.now.Mono, c.cfg.evictionTimeout()
 	next := now + c.cfg.Interval
 	if c.cycle.idle {
@@ -135,7 +136,7 @@ func (c *Core) nextWakeUp() time.Duration {
 // reportHungCall tells the other nodes of each call that takes too long. The log gets it less and less often, as it
 // does other faults.
 func (c *Core) reportHungCall(call Call, d time.Duration) {
-	if again, due := c.faults.due(c.now.Mono, faultOfCall, "a call hangs"); due {
+	if again, due := c.faults.note(c.now.Mono, faultOfCall, "a call hangs"); due {
 		c.logf(Warning, "qdiskd: %s (system call) has hung for %d seconds%s", call, int(d/time.Second), again)
 		if !c.cfg.Remote {
 			c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.silenceLimit()-d)/time.Second))

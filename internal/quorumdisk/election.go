@@ -2,6 +2,14 @@ package quorumdisk
 
 import "time"
 
+// This file elects the master of the quorum disk. The nodes talk only through the Message in their heartbeats:
+//  1. While there is no master, the running node with the best rank (rank.go) writes MessageBid.
+//  2. Each other node answers with MessageAck, which names the bidder and the Sequence of its bid. A node outside of
+//     the bidder's membership first takes back the disk's votes.
+//  3. The bidder becomes the master when its bid has stood for MasterWait cycles, and all live nodes have accepted.
+//
+// A node takes part only while the score of its heuristics is high enough. It is called fit then.
+
 // election is what a node remembers of the choice of a master.
 type election struct {
 	// cyclesUntilBid counts down the cycles before this node may bid.
@@ -104,8 +112,7 @@ func (c *Core) elect() {
 		c.logf(Warning, "Master conflict: abdicating")
 		c.abdicate()
 	case lostDiskAsMaster && !c.leaseHolds():
-		// The others may have gone on without this node; what it knows of
-		// being master is old.
+		// The others may have evicted this node meanwhile, and elected another master.
 		c.logf(Critical, "The quorum disk was unreachable for too long: abdicating")
 		c.abdicate()
 		c.election.master = 0
@@ -144,7 +151,7 @@ func (c *Core) logAbsentMembers() {
 		if p.isUp() || mayBeStarting {
 			continue
 		}
-		if again, due := c.faults.due(c.now.Mono, faultOfAbsent+id, "absent"); due {
+		if again, due := c.faults.note(c.now.Mono, faultOfAbsent+id, "absent"); due {
 			c.logf(Info, "node %d is up but not running qdiskd%s", id, again)
 		}
 	}
@@ -162,7 +169,7 @@ func (c *Core) runForMaster() {
 	mayBid := c.own.Message != MessageBid && c.election.cyclesUntilBid == 0
 	switch {
 	case owner != 0 && bidder == 0:
-		if _, due := c.faults.due(c.now.Mono, faultOfBid, "reserved"); due {
+		if _, due := c.faults.note(c.now.Mono, faultOfBid, "reserved"); due {
 			c.logf(Notice, "Not bidding for master until node %d, which had quorum last, has been silent for %s",
 				owner, seconds(time.Duration(c.cfg.reservedCycles())*c.cfg.Interval))
 		}
@@ -175,8 +182,8 @@ func (c *Core) runForMaster() {
 		c.setMessage(MessageBid)
 	case bidder != 0:
 		if !c.members.Has(bidder) {
-			// It will count without this side. The vote must be gone before the
-			// word is on the disk.
+			// The bidder's side of the split will get the disk's votes. This node must give them up before its
+			// MessageAck is on the disk, or both sides could have quorum.
 			c.withdraw()
 		}
 		c.own.Message, c.own.Argument, c.own.Sequence = MessageAck, uint32(bidder), c.peers[bidder].block.Sequence

@@ -6,6 +6,13 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
+// This file collects signs of life of the other nodes, for fence_qdisk (fence.go). A node counts as off when its
+// watchdog must have expired, and that time counts from its last sign of life. In doubt, a sign of life is assumed,
+// which only makes the wait longer.
+//
+// A run is one life of a daemon (Config.Run). A guarantee is its promise that its watchdog is armed. A renewal is the
+// write of its fence block in each cycle.
+
 // evidence is what this node has seen of one run of another node's daemon. It is collected all the time, so that the
 // wait for a watchdog can begin at the last sign of life, long before anybody asks for it.
 type evidence struct {
@@ -22,7 +29,8 @@ type evidence struct {
 	needsAck bool
 	// rebooted is true if a later boot has replaced the block.
 	rebooted bool
-	// contested is true if the disk may have voted for another ring since the last renewal.
+	// contested is true if the disk may have given its votes to another ring since the node's last renewal. A new
+	// boot of the node may then have had quorum and started services, so that boot does not end a fencing.
 	contested bool
 }
 

@@ -39,9 +39,10 @@ type faults [faultsOf]struct {
 	next, pause time.Duration
 }
 
-// due reports whether a fault belongs in the log now. If it is a repetition, again is the end of the line, which says
-// how long the fault has lasted. Two faults with one index are the same if their texts are.
-func (all *faults) due(now time.Duration, of int, text string) (again string, due bool) {
+// note records that a fault has occurred, and reports whether it belongs in the log now. If it is a repetition, again
+// is the end of the line, which says how long the fault has lasted. Two faults with one index are the same if their
+// texts are.
+func (all *faults) note(now time.Duration, of int, text string) (again string, due bool) {
 	f := &all[of]
 	switch {
 	case text != f.text || now-f.seen >= faultFirst:
@@ -59,7 +60,7 @@ func (all *faults) due(now time.Duration, of int, text string) (again string, du
 // fault logs a fault if it is a new or another one, or if it is time again.
 func (c *Core) fault(of int, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	if again, due := c.faults.due(c.now.Mono, of, text); due {
+	if again, due := c.faults.note(c.now.Mono, of, text); due {
 		c.logf(Error, "%s%s", text, again)
 	}
 }

@@ -9,17 +9,20 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// This file is the fencer's side of fence_qdisk, and guarantee.go is the victim's. See "The watchdog" in
-// docs/rules/quorum.md.
+// This file is the fencer's side of fence_qdisk, which fences a node (the victim) by its own watchdog. guarantee.go
+// is the victim's side. See "The watchdog" in docs/rules/quorum.md.
 //
-// A node is off if it has given its guarantee, and all this was true for the whole of config.QdiskFenceWait:
+//  1. Beforehand, the victim has given its guarantee: the promise that its hardware watchdog is armed.
+//  2. The fencer checks that it has quorum. It sends a probe through the ring, and asks the engine when that returns.
+//  3. The fencer writes a notice into its own fence block on the disk. A victim that reads the notice reboots.
+//  4. The fencer reads the victim's fence block, which must show that the victim has not released (taken back) its
+//     guarantee.
+//  5. The fencer waits until the watchdog must have expired, and checks its quorum again.
 //
-//   - It has not renewed its fence block, so no heartbeat has fed its watchdog. The notice ends the renewals of a node
-//     that is alive.
-//   - No quorum has fed it either. That needed this node's answer, or this node was in one ring without the victim,
-//     and that ring has quorum.
-//
-// And the victim's own block, read after the notice was written, must show that it has not taken its guarantee back.
+// The wait is over when both of these were true for the whole of config.QdiskFenceWait:
+//   - The victim has not renewed (rewritten) its fence block, so no heartbeat has fed its watchdog.
+//   - The victim has not fed its watchdog by a proof of quorum either. Either such a feeding needs an answer of this
+//     node (ack.go), or this node was in one ring without the victim, and that ring has quorum.
 
 // The reasons why a node cannot be fenced.
 var (
@@ -192,8 +195,9 @@ func (c *Core) hasRebooted(id int, j *fenceJob) bool {
 	return j.needsAllNodes || j.boundAt != 0
 }
 
-// lacks returns what the proof for a victim still lacks, apart from a last look at the ring, or nil.
-func (c *Core) lacks(id int, j *fenceJob) error {
+// missingProof returns what is still missing to prove that a victim is off, or nil if only the last check of the
+// quorum is left.
+func (c *Core) missingProof(id int, j *fenceJob) error {
 	switch d := &c.fenceDisk; {
 	case !j.noticed:
 		return errUnsteady
@@ -240,8 +244,10 @@ func (c *Core) checkVictimBlock(id int, j *fenceJob) error {
 		}
 		j.boundAt = d.readAt
 	case b.Run == 0:
-		return nil
+		return nil // A blank or torn block shows nothing.
 	case b.Run == j.guarantee.Run, b.Boot != 0 && b.Boot == j.guarantee.Boot, j.boundAt < d.writtenAt:
+		// The victim has released its guarantee, or has restarted qdiskd in the same boot, or its block was replaced
+		// before a read found the guarantee together with the notice.
 		return errReleased
 	}
 	return nil
@@ -256,11 +262,11 @@ func (c *Core) advanceJob(id int, j *fenceJob) {
 		c.endFencing(id, err)
 		return
 	}
-	lacks := c.lacks(id, j)
-	needsQuorumReply := !j.noticed || lacks == nil
+	missing := c.missingProof(id, j)
+	needsQuorumReply := !j.noticed || missing == nil
 	switch {
 	case c.now.Mono-j.startedAt >= config.QdiskFenceLimit(j.guarantee.Time):
-		c.endFencing(id, cmp.Or(lacks, errUnsteady))
+		c.endFencing(id, cmp.Or(missing, errUnsteady))
 	case needsQuorumReply && c.now.Mono >= c.nextProbeAt:
 		c.nextProbeAt = c.now.Mono + c.cfg.Interval
 		c.emit(Signal{Kind: SignalProbe, Run: c.cfg.Run, Time: c.now.Mono})
@@ -288,7 +294,7 @@ func (c *Core) handleQuorumReply(ev QuorumReply) {
 			c.endFencing(id, errNoGuarantee)
 		case !j.noticed:
 			c.writeNotice(id, j)
-		case c.lacks(id, j) == nil && ev.Sent >= c.provenAt(id, j):
+		case c.missingProof(id, j) == nil && ev.Sent >= c.provenAt(id, j):
 			c.endFencing(id, nil)
 		}
 	}
@@ -299,7 +305,7 @@ func (c *Core) writeNotice(id int, j *fenceJob) {
 	j.noticed, c.nextProbeAt = true, 0
 	if d := &c.fenceDisk; d.want.Notices[id-1] != j.guarantee.Run {
 		d.want.Notices[id-1], d.writtenAt = j.guarantee.Run, c.now.Mono
-		d.changed()
+		d.scheduleWrite()
 	}
 	c.logf(Notice, "Fencing node %d: writing its notice, and waiting %s for its watchdog",
 		id, seconds(max(c.provenAt(id, j)-c.now.Mono, 0).Round(time.Second)))

@@ -7,7 +7,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// A cluster with fence_qdisk has sixteen more blocks, behind those of the original. They have the same envelope.
+// A cluster with fence_qdisk has one fence block for each node, behind the blocks of the original qdiskd. A node uses
+// it to show that it is alive with an armed watchdog, and to tell other nodes to reboot (fence.go). A fence block has
+// the same envelope as the other blocks (format.go).
+//
 // All integers of the payload are big-endian.
 //
 //	offset size field

@@ -5,6 +5,11 @@ import (
 	"time"
 )
 
+// This file reads and writes the fence blocks, through which fence_qdisk works (fence.go). Each node writes only its
+// own block. That holds its notices, which tell other nodes to reboot, and its release, which says that its watchdog
+// may be disarmed. A heartbeat may feed the watchdog only after this node has written its block, read it back, and
+// found no notice for itself. So a node that can no longer see a notice cannot keep running on heartbeats.
+
 // fenceDisk is this node's use of the fence blocks. One call is under way at most.
 //
 // A cycle begins with a read of all blocks, and ends with a renewal: a write of this node's block with a new Sequence.
@@ -36,13 +41,13 @@ type fenceDisk struct {
 	// renewedAt.
 	renewed   uint64
 	renewedAt time.Duration
-	// urgent is true if that was too old for the last heartbeat, as on a slow disk. The next renewal is then read back
-	// at once, and feeds the watchdog.
+	// urgent is true if that write was too old to let the last heartbeat feed the watchdog, as on a slow disk. The
+	// next renewal is then read back at once, and feeds the watchdog.
 	urgent bool
 }
 
-// changed has want written.
-func (d *fenceDisk) changed() { d.written, d.verified, d.writeDue = false, false, true }
+// scheduleWrite notes that want differs from what is on the disk, and has it written as soon as possible.
+func (d *fenceDisk) scheduleWrite() { d.written, d.verified, d.writeDue = false, false, true }
 
 // readFenceBlocks begins a read as soon as the disk has answered the last call.
 func (c *Core) readFenceBlocks() {
@@ -90,6 +95,8 @@ func (c *Core) handleFenceWrote(ev FenceWrote) {
 	}
 }
 
+// handleFenceRead takes the fence blocks of all nodes. It reboots this node if one of them has a notice for it.
+// Otherwise it checks that the disk has kept this node's block, and looks for signs of life of the others.
 func (c *Core) handleFenceRead(ev FenceRead) {
 	d := &c.fenceDisk
 	d.busy = false
@@ -121,7 +128,7 @@ func (c *Core) handleFenceRead(ev FenceRead) {
 	d.blocks, d.readAt = ev.Blocks, d.calledAt
 	d.verified = d.written && own == d.want
 	if !d.verified {
-		d.changed()
+		d.scheduleWrite()
 	}
 	c.adoptGuarantees()
 	c.observeFenceBlocks(unbroken)

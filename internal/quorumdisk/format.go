@@ -83,7 +83,8 @@ const (
 //	4      4    node that wrote the block
 //	8      8    time of the write, Unix seconds: the heartbeat
 //	16     4    node that the block is of
-//	20     4    0
+//	20     2    seconds of the Lease; 0 in the original
+//	22     2    members of the Lease (little-endian); 0 in the original
 //	24     1    state
 //	25     1    0
 //	26     2    flags, always 0

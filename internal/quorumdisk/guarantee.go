@@ -7,14 +7,16 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// This file is the victim's side of fence_qdisk, and fence.go is the fencer's.
+// This file is the victim's side of fence_qdisk, which fences a node by its own watchdog. fence.go is the fencer's
+// side.
 //
-// A node gives a guarantee through the ring: "my watchdog is armed, with this timeout". From then on it keeps three
-// rules:
-//
-//   - A heartbeat feeds the watchdog only if the node has recently renewed its fence block, and then read no notice.
+// A node gives a guarantee through the ring: "my watchdog is armed, with this timeout". The nodes that may rely on
+// the guarantee are its witnesses. From then on the node keeps three rules:
+//   - A heartbeat feeds the watchdog only if the node has recently renewed (rewritten) its fence block on the disk,
+//     and has then read no notice in which a fencer tells it to reboot.
 //   - It reboots when it reads such a notice.
-//   - It disarms the watchdog only when nobody can rely on the guarantee any longer.
+//   - It disarms the watchdog only after it has released (taken back) the guarantee. Either all witnesses have
+//     confirmed the release, or the release is on the disk, where every later fencer will read it.
 
 // SignalKind says what a Signal means.
 type SignalKind uint8
@@ -135,7 +137,8 @@ func (c *Core) advanceGuarantee() {
 		c.announceWatchdog(SignalGuarantee)
 	}
 	if p.releasing && d.verified {
-		// There was no notice after the release was on the disk. So whoever writes one will read the release.
+		// A read has found the release on the disk, and no notice for this node. A fencer reads this node's block
+		// after it has written its notice, so every later fencer sees the release and gives up.
 		p.witnesses = 0
 	}
 	waitIsOver := !c.MustStayArmed() || c.now.Mono >= p.releaseBy
@@ -158,7 +161,7 @@ func (c *Core) release() {
 	c.listAbsent(&c.fenceDisk.want)
 	p.releasing, p.releaseBy = true, c.now.Mono+c.cfg.Watchdog+1
 	c.fenceDisk.want.Released = true
-	c.fenceDisk.changed()
+	c.fenceDisk.scheduleWrite()
 	c.announceWatchdog(SignalRelease)
 	for id := range c.victims {
 		c.endFencing(id, errStopping)

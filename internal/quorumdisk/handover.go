@@ -2,16 +2,15 @@ package quorumdisk
 
 import "time"
 
-// This file moves the master's role to the services, before a split makes it matter: the master's side wins. The
-// master steps down, and an ordinary election follows. A ring that forms meanwhile would lack the disk's votes.
-// Therefore:
-//
+// This file moves the master's role to the node with the best rank (rank.go), which prefers the nodes that run the
+// most services. That must happen before a split, because the master's side wins it. The master steps down, and an
+// ordinary election follows. A ring that forms during the election would lack the disk's votes. Therefore:
 //   - The members must have quorum without the disk, and all must be running on it.
-//   - All must just have answered a roll call. So corosync reports no failure for a token timeout, which is longer
-//     than an election.
+//   - All must just have answered a roll call, a message through the ring. So corosync reports no failure for a token
+//     timeout, which is longer than an election.
 //   - A daemon that has heard that call does not stop before the new master is known.
 //
-// Only a master that clients cannot reach steps down without all that: see reach.go.
+// Only a master that clients cannot reach steps down without these conditions: see reach.go.
 
 // handoverAfter is for how many cycles another node must outrank the master. Our choice: a weight takes up to three to
 // reach the ranks of its whole site.
@@ -96,6 +95,7 @@ func (c *Core) membersArePunctual() bool {
 	return true
 }
 
+// expectHandover notes that the master may change during the next few cycles, so that a stop of this daemon waits.
 func (c *Core) expectHandover() { c.handover.busyUntil = c.now.Mono + (lingerCycles+1)*c.cfg.Interval }
 
 // handoverCycles limits the wait of a daemon that is stopping for a new master.

@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// This file lets the nodes outlast a pause of the storage, of Config.MaxPause at most.
-//
-//   - A node whose disk is silent says so through the ring, once a cycle. The others then count no misses for it. A
-//     node that has failed says nothing, and is evicted as fast as ever.
-//   - Members that have no quorum without the disk need its votes during the pause. Each writes a lease into its
-//     heartbeat, and may then keep its votes for that long without the disk. The lease ends with the membership.
-//     Nodes outside of that membership cast no votes until it has run out.
+// This file lets the nodes survive a pause of the storage, during which the disk answers no call (it is silent). The
+// pause may last for Config.MaxPause at most.
+//   - A node whose disk is silent says so through the ring, once a cycle. The others then do not count its missing
+//     heartbeats. A node that has failed says nothing, and is evicted as fast as ever.
+//   - Members that have no quorum without the disk need its votes during the pause. So each of them writes a lease
+//     into its normal heartbeats: "I may keep the votes for this long without another heartbeat". The lease ends with
+//     the membership. Nodes outside of that membership read it, and cast no votes until it has run out. Otherwise two
+//     sides of a split could both count the disk's votes.
 
 // pauseState is what a node remembers for a pause.
 type pauseState struct {
@@ -53,7 +54,7 @@ func (c *Core) outlastPause() {
 	_, call := c.io.pending()
 	c.emit(Announce{max(call, CallRead)})
 	if c.leaseHolds() {
-		c.poll(true)
+		c.poll(withVotes)
 	}
 }
 
@@ -81,7 +82,8 @@ func (c *Core) offerLease() {
 	}
 }
 
-// takeLease follows a vote that a timely cycle has renewed, and so a heartbeat that the others can read.
+// takeLease starts or extends this node's lease. It is called when a cycle has ended in time and has renewed the
+// vote, so the heartbeat that offers the lease is on the disk, where the others can read it.
 func (c *Core) takeLease() {
 	if c.own.Lease.Members != c.members {
 		return
@@ -91,8 +93,8 @@ func (c *Core) takeLease() {
 	}
 }
 
-// leaseHolds reports whether this node may renew its vote without the disk. A daemon that has not run for a while may
-// not: its membership may be an old one.
+// leaseHolds reports whether this node may renew its vote without the disk. A daemon that has not voted for a while
+// may not: it may have been paused itself, and may not know yet that its membership has ended.
 func (c *Core) leaseHolds() bool {
 	cast, _ := c.entitled()
 	if !cast || c.now.Mono >= c.pause.leaseEnd {
@@ -119,8 +121,9 @@ func (c *Core) assumeLeases() {
 	}
 }
 
-// noteLease takes the block of another node, before its peer does. A lease from a membership with this node does not
-// matter: that membership is over when this node has one without the other.
+// noteLease records until when another node may have votes by the lease in its block b. It must run before
+// peer.observe, because it compares b with the previous block. A lease whose membership includes this node is
+// ignored. As soon as this node is in a ring without the other one, that membership has ended, and the lease with it.
 func (c *Core) noteLease(id int, b Status) {
 	p, until := &c.peers[id], time.Duration(0)
 	if b.Lease.Seconds > 0 && !b.Lease.Members.Has(c.cfg.Node) {
@@ -136,14 +139,15 @@ func (c *Core) noteLease(id int, b Status) {
 	}
 }
 
-// leasedElsewhere reports whether a node outside of this membership may have the votes by a lease.
+// leasedElsewhere reports whether a node outside of this membership may have the votes by a lease. If so, it also
+// says that in the log now and then.
 func (c *Core) leasedElsewhere() bool {
 	for id := range c.peers {
 		left := c.peers[id].leasedUntil - c.now.Mono
 		if left <= 0 || c.members.Has(id) {
 			continue
 		}
-		if _, due := c.faults.due(c.now.Mono, faultOfLease, "leased"); due {
+		if _, due := c.faults.note(c.now.Mono, faultOfLease, "leased"); due {
 			c.logf(Notice, "Node %d may be waiting for paused storage; the quorum disk gives no votes here for %s",
 				id, seconds(left))
 		}

@@ -33,7 +33,7 @@ type peer struct {
 	paused bool
 	// answered is true if its daemon has answered a roll call since its last heartbeat.
 	answered bool
-	// spared is true while it is silent, but must not be evicted: see Core.spare.
+	// spared is true while it is silent, but must not be evicted: see Core.updateSpared.
 	spared bool
 	// standing is that of the last heartbeat with which it took part. standingAge counts the reads since.
 	standing    Standing
@@ -271,7 +271,7 @@ func (c *Core) updatePeers() {
 		if !p.everRead {
 			continue
 		}
-		c.spare(id)
+		c.updateSpared(id)
 		switch p.step(id, &c.cfg) {
 		case peerLeaving:
 			c.logf(Info, "Node %d is about to leave", id)

@@ -106,7 +106,7 @@ func (c *Core) reportUnranked(id int) {
 	if !writesItself || p.block.Rank.Standing != StandingUnknown {
 		return
 	}
-	if _, due := c.faults.due(c.now.Mono, faultOfRank, "unranked"); due {
+	if _, due := c.faults.note(c.now.Mono, faultOfRank, "unranked"); due {
 		c.logf(Critical, "Node %d runs an incompatible qdiskd, so an election may never end; stop it there", id)
 	}
 }

@@ -6,8 +6,8 @@ import "slices"
 // that its own broken network causes.
 //
 // Each node writes its Reach into its heartbeat. A node is behind while the disk shows another one that has what it
-// has lost. It then lowers its own rank, so that elections need no new rule, and release 0.3.0 agrees with them. As
-// the master it steps down:
+// has lost. That other node is ahead. The node that is behind lowers its own rank (rank.go), so that elections need
+// no new rule, and release 0.3.0 agrees with them. If it is the master, it steps down:
 //
 //   - after a few cycles if the ring stands still, so that the others have a master when corosync gives them a ring
 //     of their own;
@@ -50,7 +50,7 @@ func (r Reach) beats(o Reach) bool {
 	return o == ReachNoRouter && r == ReachRouter
 }
 
-// Network is the event with the result of a look at the interfaces for clients. It comes about once a second.
+// Network is the event with the result of a check of the interfaces for clients. It comes about once a second.
 type Network struct {
 	// Link is true if one of them has a link, and Lost is true if the address of some service has none with a link.
 	// Both are false if the node knows no such interface.
@@ -62,8 +62,8 @@ type Network struct {
 func (Network) qdiskEvent() {}
 
 const (
-	// routerMisses is how many looks in a row without an answer make the routers count as silent. Our choice: a
-	// router may drop the pings of one look, and three would leave too little of the default token timeout.
+	// routerMisses is how many checks in a row without an answer make the routers count as silent. Our choice: a
+	// router may drop the pings of one check, and three would leave too little of the default token timeout.
 	routerMisses = 2
 	// yieldAfter is for how many cycles a master must be behind. Our choice: if two nodes lose their links at once,
 	// each needs up to three to read that of the other.
@@ -72,7 +72,7 @@ const (
 
 // reachState is what a node remembers for its Reach.
 type reachState struct {
-	// routerKnown is true once a router has answered. routerMisses counts the looks without an answer since the last.
+	// routerKnown is true once a router has answered. routerMisses counts the unanswered checks since the last.
 	routerKnown  bool
 	routerMisses int
 	// ahead holds the nodes that this one is behind, and behindCycles counts the cycles in a row with any.
@@ -147,8 +147,9 @@ func (c *Core) isLeftBehind() bool {
 	return c.reach.behindCycles > max(c.cfg.tokenCycles(), yieldAfter) && c.reach.ahead&c.members == 0
 }
 
-// rankByReach corrects the rank of this cycle. Nodes that are outside have no weights, so there the one that is ahead
-// needs one.
+// rankByReach updates which nodes are ahead of this one, and corrects this cycle's rank. A node that is behind loses
+// its weights, and after the token timeout in another ring also its standing. Nodes with StandingOutside have no
+// weights to lose, so among them the node that is ahead takes the weight 1 instead.
 func (c *Core) rankByReach() {
 	r, rank := &c.reach, &c.own.Rank
 	r.ahead, r.behindCycles = c.nodesAhead(), r.behindCycles+1
@@ -186,8 +187,9 @@ func (c *Core) mustYield() bool {
 	return memberIsAhead && ringStandsStill && inTime
 }
 
-// mustSpare reports whether a fencing through the disk would only reset a node that is running behind a cut. It needs
-// no network, so it would work even for a node that can serve nobody.
+// mustSpare reports whether this node must not fence a node through the disk: that node is alive on the other side of
+// a split, and this node has no link for clients, or is behind it. Fencing through the disk needs no network, so
+// without this check a node that can serve nobody could reset the one that can.
 func (c *Core) mustSpare(id int) bool {
 	if c.members.Has(id) || !c.peers[id].isPresent() {
 		return false

@@ -80,8 +80,9 @@ func (c *Core) whySpared(id int) string {
 	return ""
 }
 
-// spare lets a peer count as stopped that would be declared dead, for as long as there is a reason.
-func (c *Core) spare(id int) {
+// updateSpared keeps a silent peer from being evicted for as long as whySpared has a reason. The peer counts as
+// stopped meanwhile. If the reason ends and the peer is still silent, it counts as dead after all.
+func (c *Core) updateSpared(id int) {
 	p := &c.peers[id]
 	why := c.whySpared(id)
 	wouldBeEvicted := p.isUp() && p.timedOut(c.cfg.TKO)

@@ -91,13 +91,13 @@ func TestRollCall_SparedNode(t *testing.T) {
 		c.peers[4] = peer{everRead: true, spared: true, misses: 5, block: Status{State: StateRunning}}
 		return c
 	}
-	checkRules(t, start, func(c *Core) bool { c.spare(4); return c.Evicted(4) }, []rule[bool]{
+	checkRules(t, start, func(c *Core) bool { c.updateSpared(4); return c.Evicted(4) }, []rule[bool]{
 		{"it stays silent", nil, true},
 		{"on a remote disk", func(c *Core) { c.cfg.Remote = true }, true},
 		{"not for long enough", func(c *Core) { c.peers[4].misses = 4 }, false},
 		{"it had quorum last", func(c *Core) { c.peers[4].standing = StandingInside }, false},
 		{"it has a notice already", func(c *Core) { c.peers[4].observe(0, 4, Status{Updater: 1}) }, false},
-		{"it joins after its eviction", func(c *Core) { c.spare(4); c.members = MaskOf(2, 4) }, true},
+		{"it joins after its eviction", func(c *Core) { c.updateSpared(4); c.members = MaskOf(2, 4) }, true},
 	})
 	p := start().peers[4]
 	p.observe(0, 4, Status{Updater: 4, State: StateRunning, Timestamp: 1})

@@ -6,6 +6,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// This file decides when this node tells the cluster engine to count the disk's votes. Two sides of a split must
+// never both count them. A Poll is that message to the engine. It casts the votes or takes them back, and votes that
+// are not renewed expire after Config.VoteTimeout. The hold is the time for which a node waits, after a new master or
+// a new membership, until the votes of the nodes outside must have expired. A lease (pause.go) lets a node renew its
+// votes while the storage pauses.
+
 // ballot is what the cluster was last told of the votes of the disk, and since
 // when they may be given.
 type ballot struct {
@@ -129,8 +135,9 @@ func (c *Core) voteValue() (cast, keep bool) {
 // reader's own silence, and the second may be a write that has hung for as long.
 const provingHeartbeats = 3
 
-// doubtAfterSilence comes before a read is taken. While this node was without the disk, its master may have been so
-// too, and another ring may be electing a new one without asking either.
+// doubtAfterSilence makes this node wait for provingHeartbeats of the master before it renews its vote, if this node
+// has been without the disk for long. The master may have lost the disk too, and another ring may be electing a new
+// master without waiting for either of them. It must run before the result of a read is recorded.
 func (c *Core) doubtAfterSilence() {
 	if !c.Unreachable() || c.leaseHolds() {
 		return
@@ -141,6 +148,12 @@ func (c *Core) doubtAfterSilence() {
 		}
 	}
 }
+
+// These are the arguments of poll.
+const (
+	withVotes    = true
+	withoutVotes = false
+)
 
 // voteMoment says at which point of a cycle vote is called.
 type voteMoment int
@@ -170,14 +183,14 @@ func (c *Core) vote(m voteMoment) {
 	case m == newRing:
 		c.poll(cast)
 	case cast && m == afterWrite:
-		c.poll(true)
+		c.poll(withVotes)
 		c.takeLease()
 	case !cast && c.leaseHolds():
-		c.poll(true)
+		c.poll(withVotes)
 	case cast, keep && c.voteStillValid():
 		return // the last vote stands
 	case m == afterWrite || c.ballot.cast:
-		c.poll(false)
+		c.poll(withoutVotes)
 	}
 }
 
@@ -196,7 +209,7 @@ func (c *Core) voteStillValid() bool {
 // withdraw takes a vote back at once.
 func (c *Core) withdraw() {
 	if c.canPoll() && c.ballot.cast {
-		c.poll(false)
+		c.poll(withoutVotes)
 	}
 }
 

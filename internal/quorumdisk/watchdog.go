@@ -38,8 +38,12 @@ func (c *Core) feed(proofAt time.Duration) {
 	c.emit(Alive{})
 }
 
-// FedLate reports whether an Alive that was carried out by now may have put the reset off for longer than a fencer
-// waits, because the daemon stalled on its way to the device. Half of the margin in config.QdiskFenceWait is for that.
+// FedLate reports whether the daemon has stalled between the decision to feed the watchdog (Alive) and the feeding
+// itself, which was done by now. The reset may then come later than a fencer expects, so the node must reboot at
+// once.
+//
+// With a timeout T, a fencer waits 3/2 T (config.QdiskFenceWait). The timeout itself and ProofLimit take 4/3 T of
+// that. Half of the remaining T/6 is allowed for such a stall.
 func (c *Core) FedLate(now Time) bool {
 	return c.cfg.WatchdogKeptOpen && c.MustStayArmed() &&
 		now.Mono > c.watchdog.proofAt+c.cfg.ProofLimit()+c.cfg.Watchdog/12
@@ -75,6 +79,8 @@ func (c *Core) ping() {
 // proofIsTimely reports whether a proof that began at that time still counts.
 func (c *Core) proofIsTimely(sent time.Duration) bool { return c.now.Mono-sent <= c.cfg.ProofLimit() }
 
+// handleEcho takes this node's Ping, which has come back through the ring. With a lease, that is the whole proof.
+// Otherwise the engine must still count the votes of the nodes.
 func (c *Core) handleEcho(ev Echo) {
 	switch {
 	case !c.proofIsTimely(ev.Sent):
@@ -109,7 +115,7 @@ func (c *Core) handleCounted(ev Counted) {
 func (c *Core) feedByRing(sent time.Duration) {
 	const text = "No heartbeat reaches the quorum disk, but the nodes have quorum without it: feeding the watchdog"
 	if !c.leaseHolds() {
-		if again, due := c.faults.due(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
+		if again, due := c.faults.note(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
 			c.logf(Warning, "%s%s", text, again)
 		}
 	}

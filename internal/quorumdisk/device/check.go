@@ -37,6 +37,7 @@ func (c Checker) find(q *config.Quorumd) (path string, err error) {
 		}
 		return found.Path(), nil
 	}
+	// If the scan fails, nothing is found, and that is reported below.
 	found, _ := LabelledDisk(blockdev.SystemRoots(c.FS.Path), q.Label, func(string, error) {})
 	if len(found) == 0 {
 		return "", errors.New("no disk has the label " + q.Label)
@@ -58,19 +59,21 @@ func (c Checker) read(q *config.Quorumd, use func(quorumdisk.Disk)) {
 	use(disk)
 }
 
-// ReadMark returns the mark of the cluster's configuration, or nil.
+// ReadMark returns the mark on the disk, which says with which configuration the cluster last had quorum. It returns
+// nil if there is no mark, or if the disk cannot be read.
 func (c Checker) ReadMark(q *config.Quorumd) (mark []byte) {
 	c.read(q, func(d quorumdisk.Disk) { mark = quorumdisk.ReadMark(d) })
 	return mark
 }
 
 // Master returns the LivingMaster among some nodes. It waits for a heartbeat for as long as qdiskd does.
+// It also returns 0 if this machine cannot open the disk.
 func (c Checker) Master(ctx context.Context, clock platform.Clock, q *config.Quorumd, ids []int) (id int) {
 	c.read(q, func(d quorumdisk.Disk) { id = LivingMaster(ctx, clock, d, ids, q.Interval*time.Duration(q.TKO)) })
 	return id
 }
 
-// Writers returns the ActiveWriters of the disk.
+// Writers returns the ActiveWriters of the disk, or nil if this machine cannot open the disk.
 func (c Checker) Writers(ctx context.Context, clock platform.Clock, q *config.Quorumd) (ids []int) {
 	c.read(q, func(d quorumdisk.Disk) { ids = ActiveWriters(ctx, clock, d) })
 	return ids

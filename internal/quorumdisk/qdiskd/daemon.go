@@ -13,9 +13,12 @@ import (
 )
 
 const (
-	// group carries the hung calls that the original sent on port 178 of cman, in 4 bytes,
-	// and pings of the ring, in 8 bytes, and the signals of fence_qdisk. A daemon ignores other lengths.
+	// group carries the messages between the daemons: reports of hung calls (which the original sent on port 178 of
+	// cman), pings of the ring, roll calls, and the signals of fence_qdisk. A daemon tells them apart by their
+	// lengths, and ignores other lengths.
 	group = "haobox:qdiskd"
+	// hungCallSize and pingSize are the lengths of the first two kinds, in bytes.
+	hungCallSize, pingSize = 4, 8
 	// rollCall and rollAnswer are its messages of 1 byte.
 	rollCall, rollAnswer = "?", "!"
 	// registerLimit bounds the attempts to register the device: a change of the
@@ -112,11 +115,11 @@ func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 			d.Step(quorumdisk.RollCall{})
 		case string(ev.Payload) == rollAnswer:
 			d.Step(quorumdisk.Answered{Node: int(ev.From.Node)})
-		case len(ev.Payload) == 4:
+		case len(ev.Payload) == hungCallSize:
 			d.Step(quorumdisk.PeerHung{
 				Node: int(ev.From.Node), Call: quorumdisk.Call(binary.BigEndian.Uint32(ev.Payload)),
 			})
-		case len(ev.Payload) == 8 && ev.From == d.group.Self():
+		case len(ev.Payload) == pingSize && ev.From == d.group.Self():
 			d.Step(quorumdisk.Echo{Sent: time.Duration(binary.BigEndian.Uint64(ev.Payload))})
 		}
 	case cluster.View:
@@ -184,7 +187,7 @@ func (d *Daemon) vote(p quorumdisk.Poll) {
 		switch {
 		case err != nil:
 			d.Lost(err)
-		case !p.Cast && d.casts == casts:
+		case !p.Cast && d.casts == casts: // No later poll has given this node the votes again.
 			d.Step(quorumdisk.Withdrawn{})
 		}
 	})

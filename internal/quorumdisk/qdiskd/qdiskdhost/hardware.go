@@ -33,11 +33,10 @@ const (
 	leaveLimit  = 10 * time.Second
 )
 
-// highestPriority is the highest real-time priority, which corosync gives itself. While it
-// waits for the vote of this daemon, and any program has asked it something else, it
-// uses all the processor time that it gets: on its processor a lower priority never
-// votes, and the same one waits for its turn, 100 ms each time that it sleeps. So this
-// daemon takes the highest, and leaves corosync the next one.
+// highestPriority is the highest real-time priority, which corosync gives itself. While corosync waits for the vote
+// of this daemon, and any program has sent it another request, it uses all the processor time that it gets. On the
+// same processor, this daemon would then never vote with a lower priority. With the same one, it would wait 100 ms
+// for its turn after each sleep. So this daemon takes the highest priority, and moves corosync to the next one.
 const highestPriority = 99
 
 // gcPercent lets the heap grow by a quarter between two collections. Our choice.

@@ -1,7 +1,8 @@
 //go:build linux
 
-// This file keeps the mark of the cluster's configuration on the disk. A node that boots with an old configuration
-// learns from it that the cluster has gone on, even if it reaches no other node.
+// This file keeps the mark on the disk: a summary of the configuration with which the cluster last had quorum.
+// A node that boots with an old configuration learns from it that the cluster has gone on, even if it reaches no other
+// node.
 
 package qdiskdhost
 
@@ -21,7 +22,7 @@ import (
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
-// markPause is the pause between two looks. It is shorter than any election of a master.
+// markPause is the pause between two checks of the mark. It is shorter than any election of a master.
 const markPause = time.Second
 
 // marker writes the mark while this node has quorum, and reads it while the node waits for its first quorum. It has
@@ -93,7 +94,8 @@ func (m *marker) update() {
 	}
 }
 
-// write reports whether the mark of conf has been written. The heartbeat reports the faults of the disk.
+// write puts the mark of conf on the disk, and reports whether it is there. A node that is staying out of the cluster
+// writes none. An error of the disk is not logged here, because the heartbeat reports the faults of the disk.
 func (m *marker) write(conf *config.Config) bool {
 	mark := configapply.MarkOf(m.d.Env, conf, true).Encode()
 	if bytes.Equal(mark, m.last) {
@@ -106,7 +108,8 @@ func (m *marker) write(conf *config.Config) bool {
 	return true
 }
 
-// check repeats the preparation of the node if the disk has a new mark that supersedes it.
+// check reads the mark. If it is new, and shows that the cluster has gone on with a later configuration, check
+// repeats the boot preparation of this node, so that the node catches up or stays out.
 func (m *marker) check(ctx context.Context) {
 	text := quorumdisk.ReadMark(m.disk)
 	mark, err := lineage.Decode(text)

@@ -18,6 +18,10 @@ import (
 	"github.com/haobox/haobox/platform/netif"
 )
 
+// This file checks once a second whether clients can reach this node. One such check is called a look. It finds the
+// interfaces that the addresses of the services belong on, sees whether they have a link, and may ping their routers.
+// The core uses the result to take the master's role from a node that clients cannot reach.
+
 // These are our choice.
 const (
 	// lookInterval is the time from one look at the network to the next, the default of a cycle.
@@ -117,9 +121,10 @@ func serviceAddresses(conf *config.Config) (all []platform.ServiceAddr) {
 	return all
 }
 
-// clientLinks has, for each address of a service, the names of the interfaces that it has last belonged on. A network
-// manager takes the node's own addresses from an interface without a link, which hides that. The zero address stands
-// for clients that may use any interface.
+// clientLinks has, for each address of a service, the names of the interfaces that it has last belonged on. They must
+// be remembered: a network manager removes the node's own addresses from an interface that has lost its link, and the
+// interface can then no longer be found by its subnet. The zero address stands for clients that may use any
+// interface.
 type clientLinks map[platform.ServiceAddr][]string
 
 // forAddresses returns what is known of these addresses. Without any, clients may use any interface.
@@ -136,6 +141,7 @@ func (c clientLinks) forAddresses(all []platform.ServiceAddr) clientLinks {
 
 // find returns the interfaces for clients that have a link, in the kernel's order, and whether some address has none
 // that does. An address that has never had an interface here belongs to another site, and does not count.
+// It also updates the remembered interfaces in c.
 func (c clientLinks) find(n *platform.Network) (working []*platform.Link, lost bool) {
 	works := func(l platform.Link) bool { return l.Up && n.HasLink(l.Index) }
 	var used []string

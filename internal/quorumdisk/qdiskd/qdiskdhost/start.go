@@ -103,6 +103,8 @@ func (b *boot) run(ctx context.Context) {
 	}
 }
 
+// begin waits until the node may start, opens the disk, and has the loop arm the watchdog and start the shell, which
+// is the running daemon with its access to this machine.
 func (b *boot) begin(ctx context.Context) error {
 	if err := awaitReset(ctx, b.d); err != nil {
 		return err
@@ -111,7 +113,7 @@ func (b *boot) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	closing := true
+	closing := true // The engine is closed on each return before the disk is open. After that, the shell owns it.
 	defer func() {
 		if closing {
 			e.Close()
@@ -127,6 +129,7 @@ func (b *boot) begin(ctx context.Context) error {
 	}
 	b.d.Debugf("Run Flags: %08x", setup.RunFlags)
 	setup.Incarnation = quorumdisk.Incarnation(b.d.Env.Clock.Now().Unix())
+	// The lowest bit is set because Run must not be 0.
 	setup.Run, setup.Boot = rand.Uint64()|1, bootID(b.d.Env.FS, b.d.Env.Getenv("QDISKD_BOOT_ID"))
 	stack, onCorosync := localnode.StackOf(b.d.Env), localnode.OnCorosync(b.d.Env)
 	sharedMachine := !stack.OwnsMachine()
@@ -147,8 +150,8 @@ func (b *boot) begin(ctx context.Context) error {
 	}
 	b.d.Loop.Post(func() {
 		if path := b.watchdogPath(&setup, sharedMachine); path != "" {
-			// Not before: a daemon that was stopped meanwhile never comes here, and
-			// nobody would disarm it.
+			// The watchdog is armed only here, in the loop. A daemon that was stopped meanwhile never gets here, and
+			// would not disarm a watchdog that was armed earlier.
 			if m.watchdog, err = arm(b.d, path, &setup, openWatchdog); err != nil {
 				e.Close()
 				b.d.Errorf("%v", err)

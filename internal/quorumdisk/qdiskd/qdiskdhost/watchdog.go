@@ -28,7 +28,7 @@ const keeperUnit = "qdiskd-watchdog.service"
 // keeperStopLimit bounds the stop of that unit. Our choice.
 const keeperStopLimit = 10 * time.Second
 
-// watchdog is a watchdogDevice.
+// watchdog is an armed watchdog. watchdogDevice is the real one.
 type watchdog interface {
 	Timeout() time.Duration
 	Software() bool
@@ -85,7 +85,8 @@ func (b *boot) watchdogPath(setup *quorumdisk.Setup, sharedMachine bool) string 
 	return cmp.Or(b.Watchdog, setup.WatchdogPath)
 }
 
-// armed is a watchdog that daemon.ArmedPath tells the next daemon about.
+// armed is a watchdog that is recorded as armed in the file daemon.ArmedPath. If this daemon does not stop cleanly,
+// the next one finds that file, and waits for the reset (awaitReset).
 type armed struct {
 	watchdog
 	files platform.FS

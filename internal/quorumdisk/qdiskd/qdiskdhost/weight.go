@@ -20,7 +20,8 @@ const (
 	weightLife = 2 * time.Minute
 )
 
-// followWeight tells the core what this node's services count, until ctx ends.
+// followWeight asks rgmanager for the weight of this node's services, and tells the core of each change, until ctx
+// ends. Heavier nodes are preferred as the master. After weightLife without an answer, the weight is 0.
 func (s *shell) followWeight(ctx context.Context) {
 	client, known := api.NewClient(s.d.Env.FS).WithLimit(2*weightWait), 0
 	clock := s.d.Env.Clock
