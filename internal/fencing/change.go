@@ -54,7 +54,7 @@ func (ch *changeProgress) advance() {
 		ch.blocked = false
 	}
 	if ch.phase == api.PhaseMessages && ch.sent.start != ch.seq {
-		ch.phase = api.PhaseQuorum // The kindStart was dropped.
+		ch.phase = api.PhaseQuorum // This node's kindStart was lost, so awaitQuorum must send it again.
 	}
 	if ch.phase == api.PhaseQuorum {
 		ch.awaitQuorum(mine)

@@ -13,7 +13,7 @@ import (
 // hasClusterTime reports whether the commands have the cluster time. Version 4 goes by each node's time of day.
 func (lk *link) hasClusterTime() bool { return lk.state.version == 0 || lk.state.version >= 5 }
 
-// advanceClock follows setTime.
+// advanceClock brings the cluster time up to the present step. It must run after setTime.
 func (lk *link) advanceClock() {
 	lk.clock.Advance(lk.now)
 	if !lk.hasClusterTime() {
@@ -21,7 +21,9 @@ func (lk *link) advanceClock() {
 	}
 }
 
-// resumeAfter takes a cluster time from this node's disk, which is in the past even if the time of day says otherwise.
+// resumeAfter moves the cluster time forward to a time that an earlier daemon has saved. That time is certainly in
+// the past, even if the time of day was set back since. Once this node has the group's state, it keeps the group's
+// clock.
 func (lk *link) resumeAfter(saved time.Time) {
 	if !lk.group.usable {
 		lk.clock.Follow(saved)
@@ -38,8 +40,8 @@ func (lk *link) adoptTime(st *state) {
 	st.Stamp = 0
 }
 
-// shareClock keeps the members' clocks together while they have nothing else to say. compareStates causes the steps
-// for that.
+// shareClock sends the cluster time to the group when that is due, so that the members' clocks stay together while no
+// other commands are sent. It needs no timer, because compareStates asks for regular Ticks.
 func (lk *link) shareClock() {
 	if !lk.hasClusterTime() {
 		return

@@ -7,9 +7,14 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
+// This file has what the master waits for before it fences a victim: post_fail_delay or post_join_delay, a running
+// fence_check, the node's own delay, the restart of the victim's fence daemon, the end of maintenance mode, and the
+// end of a relocation. A job is the fencing of one victim. It is held until post_fail_delay or post_join_delay is
+// over, and released from then on.
+
 // fenceDelay is the post_fail_delay or post_join_delay before the victims of a change are fenced.
 type fenceDelay struct {
-	// ChangeSeq is the change for which the delay has begun.
+	// changeSeq is the change for which the delay has begun.
 	changeSeq uint64
 	// setting names the delay in the log.
 	setting string
@@ -101,8 +106,9 @@ func (fc *fencer) beginDelay(held int) {
 		d.setting, seconds(d.length), phrase.Bit(fc.engine.justGainedQuorum))
 }
 
-// release sets the times of a job whose delay ends at end. An unsettled side of a race waits for the longer of the two
-// configured delays, because the other side may have chosen that one.
+// release sets the times of a job whose delay ends at end. In a fence race whose input not all members had confirmed
+// (it is not settled), this side waits for the longer of the two configured delays. The other side may have chosen
+// that one, and the turns of both sides must count from the same time.
 func (fc *fencer) release(j *job, end time.Time) {
 	longer := later(end, fc.delay.startedAt.Add(max(fc.cfg.PostJoinDelay, fc.cfg.PostFailDelay)))
 	if fc.cfg.Race != RaceNone && !fc.state.victim(j.node).RaceSettled {
@@ -118,8 +124,9 @@ func (fc *fencer) release(j *job, end time.Time) {
 	j.releasedAt, j.graceUntil = end, grace
 }
 
-// awaitRelease waits for a victim's delays, for news after a pause, and for the end of maintenance mode. base is the
-// end of the delays.
+// awaitRelease reports whether a victim's waits are over, and asks for a Tick if they are not. It waits for the
+// victim's delays, for the current membership after this node was paused, and for the end of maintenance mode. base
+// is the end of the delays.
 func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 	base = j.releasedAt
 	if j.victimIsOff() {

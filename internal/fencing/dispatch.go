@@ -83,7 +83,8 @@ func (m *stateMachine) Snapshot() []byte {
 	return stamped.encode()
 }
 
-// Restore replaces the state with another member's. A daemon that others have relied on must rejoin then.
+// Restore replaces the state with another member's. If this daemon was cut off, and services may have relied on it,
+// it must then rejoin before it acts again (rejoin.go).
 func (m *stateMachine) Restore(b []byte, replaced bool) {
 	c := (*Core)(m)
 	st, err := decodeState(b)
@@ -147,12 +148,14 @@ func (m *stateMachine) Agreed(a cluster.Agreement) {
 	}
 }
 
+// Sum returns a checksum of the state, by which the members compare their copies.
 func (m *stateMachine) Sum() uint64 {
 	h := fnv.New64a()
 	h.Write((*Core)(m).state.encode())
 	return h.Sum64()
 }
 
+// Differed counts and logs that the state of some members has differed from that of the others.
 func (m *stateMachine) Differed(members []cluster.Member) {
 	m.group.repairs++
 	for _, x := range members {
@@ -189,10 +192,12 @@ func (m *stateMachine) Dropped(b []byte) {
 // Fresh reports whether nothing would be lost if this state were replaced: see cluster.Replica.
 func (m *stateMachine) Fresh() bool { return !m.group.reliedOn }
 
-// Committed reports whether this side of a two-node cluster has begun to fence a node of the view. That node may lose
-// its power at any moment. If its state won the merge, this node would become stale, and the cluster would be left
-// without a working node. If both sides have begun, only the newer order can still be under way, because they have
-// taken turns.
+// Committed reports whether this side of a two-node cluster has begun to fence a node of the view, and how long ago
+// it last permitted an order. The replica asks when two sides merge, to choose whose state wins.
+//
+// Say that A has begun to fence B, so B may lose its power at any moment. If the state of B won, A would become
+// stale, and the cluster would be left without a working node. If both sides have begun, only the newer order can
+// still be under way, because the sides take turns.
 func (m *stateMachine) Committed(against cluster.View) (ago time.Duration, committed bool) {
 	committed = m.cfg.TwoNode && slices.ContainsFunc(against.Members, func(x cluster.Member) bool {
 		v := m.state.victim(x.Node)

@@ -11,10 +11,16 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// A hypervisor knows that a node is down long before corosync does. This file acts
-// on such reports while the ring is broken and nothing can be agreed on. It changes
-// nothing in the fence domain: the node becomes a victim as usual when corosync has
-// noticed, and is switched on again then. See "Failover before the token timeout" in docs/rules/fencing.md.
+// A hypervisor knows that a node is down long before corosync does. This file acts on such reports while the ring is
+// broken and nothing can be agreed on:
+//  1. A voter, such as a hypervisor's watcher, reports a member. That member becomes a suspect.
+//  2. This node sends echoes, messages to itself through the ring. If they come back, the suspect still passes the
+//     token on, and the report is refuted. If they do not within stallTime, the ring has stalled.
+//  3. If the report says that the node has failed but is still on, one node switches it off.
+//  4. The suspect is proven off when its fence devices say "off", the ring has stalled, and the others keep quorum.
+//
+// Nothing changes in the fence domain: the node becomes a victim as usual when corosync has noticed, and is switched
+// on again then. See "Failover before the token timeout" in docs/rules/fencing.md.
 
 const (
 	// WatchLease is how long api.VoteWatch counts. Ours: three heartbeats of a voter.
@@ -388,7 +394,7 @@ func (ef *earlyFencer) checkSuspect(s *suspect) {
 		return
 	}
 	s.checks++
-	s.statusRun = ef.startEarlyRun(s, true)
+	s.statusRun = ef.startEarlyRun(s, askStatus)
 }
 
 // actOnReport acts on a report that the stalled ring confirms: it declares the node proven off, or switches it off.
@@ -403,7 +409,7 @@ func (ef *earlyFencer) actOnReport(s *suspect) {
 		ef.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", ef.nodeName(s.node))
 		ef.reportEarly(api.EventSwitchedOff, s.node, ef.nodeName(ef.self.Node), "")
 		s.offTried = true
-		s.offRun = ef.startEarlyRun(s, false)
+		s.offRun = ef.startEarlyRun(s, switchOff)
 		ef.leftOff = append(ef.leftOff, s.node)
 		ef.lastOrderAt = ef.now
 		if m := ef.state.member(s.node); m != nil {
@@ -432,6 +438,12 @@ func (ef *earlyFencer) isEarlyMaster() bool {
 	return i >= 0 && ef.state.Members[i].Node == ef.self.Node
 }
 
+// These are the values of startEarlyRun's argument statusOnly.
+const (
+	askStatus = true
+	switchOff = false
+)
+
 // startEarlyRun asks the daemon for the status of a suspect, or to switch it off, and returns the Run.
 func (ef *earlyFencer) startEarlyRun(s *suspect, statusOnly bool) (run int) {
 	run = ef.newRun()
@@ -442,7 +454,7 @@ func (ef *earlyFencer) startEarlyRun(s *suspect, statusOnly bool) (run int) {
 // earlyRunEnded takes the end of a run. Only a status check proves that a node is off.
 func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
 	for _, s := range ef.suspects {
-		answered := s.probes.ended(ef.now, ev)
+		answered := s.probes.takeResult(ef.now, ev)
 		if answered {
 			ef.silenceProbed(s, ev.Result)
 			return

@@ -21,6 +21,10 @@ import (
 //   - No attempt begins once this node has announced its leave, which would cancel the agent half way.
 //   - At most one agent at a time may switch a node off, also counting those of detached jobs.
 //   - It gives a victim up only when the state has ended it. A failed attempt is repeated without a limit.
+//
+// A job is the work on one victim, and an attempt is one run through the victim's fence methods. An order is a
+// request to a fence device to switch the node off. A probe only asks whether the node has power. In a fence race,
+// both sides of a split have quorum, and take turns to fence.
 type fencer struct {
 	*link
 	relocations *relocationTracker
@@ -75,13 +79,15 @@ type job struct {
 	permitAt time.Time
 	// reached is OrderDue.Reached of its last request.
 	reached bool
-	// raceOver says that it need not take turns, because the victim was found off, or has lost a merge.
+	// raceOver says that the attempt need not wait for a turn of a fence race: a probe has found the victim off, or
+	// the victim is in this ring again and its engine was told to end.
 	raceOver bool
-	// ordered says that it has had a permit.
+	// ordered says that the newest attempt has had a permit, so an order may have gone out.
 	ordered bool
 	// deviceWasSilent says that an attempt or a probe has not got through to the fence devices.
 	deviceWasSilent bool
-	// mergedBy is mergeTime after an attempt has first got through since then, or zero.
+	// mergedBy is until when the first order waits for corosync to find the victim, because the network may just have
+	// come back: see orderDue. It is zero if no such wait has begun.
 	mergedBy time.Time
 	// retryAt is the earliest time for the next attempt.
 	retryAt time.Time
@@ -141,7 +147,7 @@ func (fc *fencer) dropFinishedJobs() {
 func (fc *fencer) detachOrCancel(j *job) {
 	r := fc.findRecord(j.node)
 	nodeIsBack := r != nil && r.How == api.HowMember
-	orderIsOut := j.ordered && j.permitAt.IsZero()
+	orderIsOut := j.ordered && !j.awaitsPermit()
 	if nodeIsBack && orderIsOut {
 		fc.detached = append(fc.detached, j)
 	} else {
@@ -226,7 +232,7 @@ func (fc *fencer) advanceJob(j *job) {
 	}
 	fc.probeVictim(j, v)
 	base, over := fc.awaitRelease(j)
-	restarted := v.FenceIssued && fc.hasRestarted(v)
+	restarted := fc.restartedDespiteOrder(v)
 	mayRejoin := !restarted && fc.awaitsReturn(v)
 	if mayRejoin || !over {
 		return
@@ -242,11 +248,11 @@ func (fc *fencer) advanceJob(j *job) {
 		return
 	}
 	if restarted {
-		// The node is back with a new daemon. Either it is switched off in a moment, or the
-		// attempts have failed and it is left alone.
+		// The node is back with a new daemon, so no new attempt begins. But an earlier order may still switch it off.
+		// When that is no longer possible, the group is told, and the new daemon may join.
 		if !fc.awaitRunTime(j.mayHitUntil) {
 			j.retryAt = fc.now.Add(fc.cfg.OverrideTime) // The node joins meanwhile.
-			fc.sendFenceIssued(j, false)
+			fc.sendFenceIssued(j, noOrderCanHit)
 		}
 		return
 	}
@@ -293,7 +299,7 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 		return
 	}
 	j := fc.jobs[i]
-	if !j.ordered && j.permitAt.IsZero() {
+	if !j.ordered && !j.awaitsPermit() { // The attempt has ended before it came to an order.
 		j.deviceWasSilent, j.mergedBy = true, time.Time{}
 	}
 	j.running, j.permitAt = false, time.Time{}
@@ -336,10 +342,11 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 		return
 	}
 	if j.ordered && fc.now.Sub(j.startedAt) >= fc.cfg.OffTime {
-		// A refusal comes at once, so this request may be pending.
+		// A device that refuses an order says so at once. This attempt has failed slowly, so the device may have
+		// accepted the order, and may still carry it out.
 		j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
 	}
-	pause := fc.retryPause(j)
+	pause := fc.takeRetryPause(j)
 	j.retryAt = fc.now.Add(pause)
 	fc.log(slog.LevelDebug, "fence %s attempt %d failed, next in %s", name, j.attempt, phrase.Duration(pause))
 	if fc.ready() {
@@ -347,8 +354,9 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 	}
 }
 
-// retryPause returns the time between a failed attempt and the next one. It is called once for each.
-func (fc *fencer) retryPause(j *job) time.Duration {
+// takeRetryPause returns the time between a failed attempt and the next one. It clears j.outdated, so it must be
+// called only once for each attempt.
+func (fc *fencer) takeRetryPause(j *job) time.Duration {
 	if j.outdated {
 		j.outdated = false
 		return 0
@@ -360,7 +368,14 @@ func (fc *fencer) retryPause(j *job) time.Duration {
 	return min(p, fc.cfg.RetryMax)
 }
 
-// sendFenceIssued tells the group that an agent may be switching a victim off, or no longer can.
+// These are the arguments of sendFenceIssued.
+const (
+	orderMayHit   = true
+	noOrderCanHit = false
+)
+
+// sendFenceIssued tells the group that an agent may be switching a victim off, or no longer can. It sends nothing
+// while an earlier such command is on its way.
 func (fc *fencer) sendFenceIssued(j *job, issued bool) {
 	if !j.sentIssued {
 		j.sentIssued = true

@@ -23,10 +23,11 @@ type link struct {
 	engine  engineView
 	group   groupState
 	sent    inFlight
-	// missed are the nodes that this daemon has reported as lost, and not as joined since. It outlives the state.
-	missed []cluster.NodeID
-	// ordered are the daemons whose nodes this daemon's side may have switched off, or has called off, at most one
-	// for a node. It outlives the state.
+	// reportedLost are the nodes that this daemon has reported as lost, and not as joined since. It outlives the
+	// state.
+	reportedLost []cluster.NodeID
+	// ordered are the daemons whose nodes this daemon's side of a split may have switched off, or has declared off.
+	// Such a daemon must not rejoin. There is at most one for a node. The list outlives the state.
 	ordered []cluster.Member
 	// lastOrderAt is when this daemon last let an agent send an order, or zero.
 	lastOrderAt time.Time

@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
+// This file keeps the cluster from trusting a fence device that controls the wrong machine. Each node tells the group
+// which machine it is, and which devices have "called it off": they have answered "off" in a proof (a test of the
+// fence devices) while the node was running. Package method does not use such a device to fence the node.
+
 // Identity is what a node has said about itself as a member. It outlives the node, so that a device which does not
 // control that machine is not believed when the node has failed: its "off" would be about another machine.
 type Identity struct {
@@ -51,6 +55,7 @@ func (all Identities) Of(node string) Identity {
 	return Identity{Node: node}
 }
 
+// lacks reports whether x is newer than the entry of its node.
 func (all Identities) lacks(x Identity) bool { return x.Time.After(all.Of(x.Node).Time) }
 
 // put keeps an identity unless a later one of its node is known.
@@ -93,8 +98,9 @@ func (id *identifier) load(saved Identities) {
 	id.saved, id.sent.savedIdentities = slices.Clone(saved), false
 }
 
-// staysOut takes the word of a node that has never said what it is as a member. Otherwise its absence would get a
-// stranger fenced. The entry is older than any other, so that a clone cannot speak for its original.
+// staysOut records the machine of a node that refuses to join, because its fence methods do not fit that machine.
+// Without the entry, the node's absence could get the wrong machine fenced. The entry is older than any other, so it
+// counts only if the node has never said what it is as a member. A clone thus cannot replace its original's entry.
 func (id *identifier) staysOut(ev StaysOut) {
 	if x := (Identity{Node: ev.Node, Time: time.Unix(1, 0).UTC(), Machine: ev.Machine}); id.saved.lacks(x) {
 		id.saved.put(x)

@@ -16,8 +16,9 @@ import (
 // It does not ask to join before the node is unfenced, nor while an agent may still be switching the node off.
 // Otherwise services could start on a node that has no access to its disks, or is about to lose its power.
 //
-// A daemon that stops does not leave while the daemon of another node is restarting, for as long as the others wait
-// for that. That daemon would not learn of the leave if no other member stayed to tell it, and would fence this node.
+// A daemon that stops delays its leave while the daemon of another node is restarting, for as long as the others wait
+// for that restart. Say that A left while the daemon of B restarts, and no other member stays. The new daemon of B
+// would never learn that A has left cleanly, and would fence A.
 type joiner struct {
 	*link
 	race *raceInput
@@ -74,7 +75,7 @@ func (jn *joiner) wantLeave(ev Leave) {
 func (jn *joiner) advance() {
 	jn.awaitRestart()
 	mine := jn.localMember()
-	if jn.isBeingFenced() {
+	if jn.awaitOwnFencing() {
 		jn.sent.newDaemon, jn.sent.join = false, false // It introduces itself again later.
 		return
 	}
@@ -96,7 +97,8 @@ func (jn *joiner) advance() {
 	jn.race.share(mine)
 }
 
-// awaitRestart sets leaveAwaits.
+// awaitRestart decides whether this node's leave must wait for the restart of another node's daemon, and records that
+// node in leaveAwaits.
 func (jn *joiner) awaitRestart() {
 	i := slices.IndexFunc(jn.state.Victims, func(v victim) bool { return jn.mayBeRestarting(&v) })
 	if i < 0 {
@@ -199,9 +201,9 @@ func unfenceFault(r Result) string {
 	return "its devices could not be run"
 }
 
-// isBeingFenced reports whether this node is about to lose its power. If no node is left
-// to fence it, that ends once the last attempt can no longer switch it off.
-func (jn *joiner) isBeingFenced() bool {
+// awaitOwnFencing reports whether this node is about to lose its power, and so must not join yet. If no member is
+// left to fence it, it starts a wait that ends once the last attempt can no longer switch the node off.
+func (jn *joiner) awaitOwnFencing() bool {
 	x := jn.state.victim(jn.self.Node)
 	if x == nil || !x.FenceIssued {
 		jn.orphanedAt = time.Time{}

@@ -11,9 +11,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// RACF commonly revokes a user at the third wrong password in a row, and then nobody can be fenced. So all logins of
-// the cluster share one budget. Those that can wait take turns, and all nodes hear of a refusal before the next turn.
-// Those that cannot wait are counted too. See "Proofs and logins" in docs/rules/fencing.md.
+// RACF, the security manager of z/VM, commonly revokes a user at the third wrong password in a row, and then nobody
+// can be fenced. So all logins of the cluster at fence devices share one budget of wrong passwords.
+//
+// Logins that can wait take turns: one daemon at a time has the turn, and all nodes hear its verdict (the password
+// was accepted or refused) before the next turn. Logins that cannot wait run out of turn, and are counted too. The
+// urge of a login says which kind it is. See "Proofs and logins" in docs/rules/fencing.md.
 
 const (
 	// maxRefusals is how often one password is sent to a server in vain, unless a person insists. Source:
@@ -98,7 +101,12 @@ type Refusal struct {
 	At time.Time `json:"at" cbor:"40,keyasint,omitzero"`
 }
 
-// allows reports whether a login other than that of a fencing may send the password, at a cluster time.
+// allows reports whether a login other than that of a fencing may send the password, at a cluster time. A password
+// that is not refused may always be sent, and so may one on which a person insists. Otherwise, after maxRefusals
+// nobody may send it. Before that, the remaining try goes to:
+//   - a person's check (api.UrgeCheck);
+//   - a routine login, if the configuration has changed since the refusal;
+//   - a routine login of a third-party agent, whose refusal is only a guess (api.UrgeGuess), also after reproveFirst.
 func (r Refusal) allows(w WantLogin, now time.Time) bool {
 	switch {
 	case r.Count == 0, w.Urge == api.UrgeInsist:
@@ -181,8 +189,9 @@ func (s *state) endLoginsOutOfTurn(daemon cluster.Member) {
 	s.LoginsOutOfTurn = slices.DeleteFunc(s.LoginsOutOfTurn, func(m cluster.Member) bool { return m == daemon })
 }
 
-// mayProbe reports whether this node is one of those that ask the devices of a silent member. A ring that stands still
-// carries no refusal, so no more nodes may send a password than the budget has room for.
+// mayProbe reports whether this node is one of those that ask the devices of a silent member. While the ring stands
+// still, no node can tell the others of a refused password. So only the first maxRefusals of the other members may
+// ask, if that needs a password.
 func (lk *link) mayProbe(id cluster.NodeID) bool {
 	others := slices.DeleteFunc(memberIDs(lk.state.Members), func(n cluster.NodeID) bool { return n == id })
 	return !lk.configuredNode(id).NeedsPassword || slices.Index(others, lk.self.Node) < maxRefusals
@@ -350,7 +359,7 @@ func (lg *loginGate) answerWithoutTurn(w WantLogin) bool {
 	case w.Urge == api.UrgeFence:
 		return lg.answerFencing(w)
 	case !lg.hasTry(w):
-		lg.do(MayLogin{w.ID, false})
+		lg.do(MayLogin{ID: w.ID, OK: false})
 	case w.Urge == api.UrgeReport, w.Urge == api.UrgeProbe && !slices.ContainsFunc(lg.running, isProbe):
 		lg.begin(w)
 	default:
@@ -374,11 +383,11 @@ func (lg *loginGate) hasTry(w WantLogin) bool {
 func (lg *loginGate) answerFencing(w WantLogin) bool {
 	switch {
 	case w.Servers == "", lg.refusalsAt(w.Login) == 0:
-		lg.do(MayLogin{w.ID, true})
+		lg.do(MayLogin{ID: w.ID, OK: true})
 	case lg.refusalsAt(w.Login) >= maxRefusals, lg.isPaused(w.Login):
-		lg.do(MayLogin{w.ID, false})
+		lg.do(MayLogin{ID: w.ID, OK: false})
 	case slices.ContainsFunc(lg.running, func(l runningLogin) bool { return l.serversID() == w.serversID() }):
-		return false // That verdict comes first.
+		return false // Another login at these servers is running. Its verdict decides whether a try is left.
 	default:
 		lg.begin(w)
 	}
@@ -387,7 +396,7 @@ func (lg *loginGate) answerFencing(w WantLogin) bool {
 
 func (lg *loginGate) begin(w WantLogin) {
 	lg.running = append(lg.running, runningLogin{w, lg.now.Add(TurnLimit)})
-	lg.do(MayLogin{w.ID, true})
+	lg.do(MayLogin{ID: w.ID, OK: true})
 }
 
 // passTurn gives the turn to the next login of this node, asks the group for it, or gives it back.

@@ -18,7 +18,8 @@ type engineView struct {
 	joinedAt map[cluster.NodeID]time.Time
 	// justGainedQuorum says that the last change of the members has brought quorum.
 	justGainedQuorum bool
-	// awaitedViewRing is a ring in which a member of the group has failed. Nothing is decided before its view.
+	// awaitedViewRing is a ring that has lost a node with a daemon in the group. The engine reports the group's view
+	// of that ring separately, and nothing is decided until that view has come: see ringsAgree.
 	awaitedViewRing uint64
 	// processedRing is the newest ring whose consequences are in the state.
 	processedRing uint64

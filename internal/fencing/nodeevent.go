@@ -54,12 +54,12 @@ func (lk *link) reportTransition(n transition, id string) {
 	w := NodeEvent{Name: lk.nodeName(n.node), By: lk.nodeName(lk.self.Node), ID: id}
 	switch n.kind {
 	case memberJoined:
-		lk.missed = slices.DeleteFunc(lk.missed, func(id cluster.NodeID) bool { return id == n.node })
+		lk.reportedLost = slices.DeleteFunc(lk.reportedLost, func(id cluster.NodeID) bool { return id == n.node })
 		w.Kind, w.Instance = api.EventJoined, lk.state.member(n.node).Instance
 	case nodeFailed:
 		w.Kind = api.EventLost
-		if !slices.Contains(lk.missed, n.node) {
-			lk.missed = append(lk.missed, n.node)
+		if !slices.Contains(lk.reportedLost, n.node) {
+			lk.reportedLost = append(lk.reportedLost, n.node)
 		}
 	case daemonFailed:
 		w.Kind = api.EventDaemonEnded
@@ -74,12 +74,12 @@ func (lk *link) reportTransition(n transition, id string) {
 	lk.do(w)
 }
 
-// reportReunion reports the return of the members that this daemon has missed during a split. They have never left
-// the winning state, so that has no transition for them.
+// reportReunion reports the return of the members that this daemon has reported as lost during a split. This daemon
+// now has the state of their side, in which they have never left. So that state has no transition for their return.
 func (lk *link) reportReunion() {
 	for _, m := range lk.state.Members {
-		if i := slices.Index(lk.missed, m.Node); i >= 0 {
-			lk.missed = slices.Delete(lk.missed, i, i+1)
+		if i := slices.Index(lk.reportedLost, m.Node); i >= 0 {
+			lk.reportedLost = slices.Delete(lk.reportedLost, i, i+1)
 			lk.do(NodeEvent{
 				Kind: api.EventJoined, Name: lk.nodeName(m.Node), By: lk.nodeName(lk.self.Node), Instance: m.Instance,
 				ID: fmt.Sprint(lk.engine.members.Ring, "/", m.Node), Detail: api.AfterSplit,

@@ -46,8 +46,9 @@ func (ob *outbox) setTime(now time.Time) {
 	ob.now, ob.nextTickAt = now, time.Time{}
 }
 
-// runTime is a clock that stands still while this process is paused during awaitRunTime. What this node waits for may
-// have been paused with it, so that time must not count as waited.
+// runTime is a clock that leaves out the time for which this process was paused, as late Ticks have shown. It is for
+// waits on something that may have been paused together with this node, such as a hypervisor that still has to carry
+// out an order. awaitRunTime asks for the regular Ticks that make a pause visible.
 func (ob *outbox) runTime() time.Time { return ob.now.Add(-ob.paused) }
 
 // awaitRunTime reports whether runTime is still before end, and asks for the Ticks that this wait needs.

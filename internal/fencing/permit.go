@@ -7,8 +7,13 @@ import (
 	"time"
 )
 
-// An attempt may spend a long time on reaching a fence device. So it needs a permit for each order that switches the
-// node off, and the master looks again before it gives one. It also knows from that whether an order may have arrived.
+// An attempt to fence a node (the victim) may spend a long time on reaching a fence device, and the victim may come
+// back meanwhile. So the attempt needs a permit for each order, which is a request to the device to switch the node
+// off:
+//  1. The attempt asks for a permit with OrderDue.
+//  2. The master checks again that the victim must be fenced, and answers with Permit or Cancel.
+//  3. With the first permit, the master tells the group that an order may go out (kindFenceIssued). From then on, the
+//     victim cannot rejoin without being fenced.
 
 const (
 	// promptLimit is how soon an agent has reached its device if nothing was in the way. TCP repeats a connection
@@ -36,9 +41,13 @@ type Permit struct {
 func (OrderDue) event() {}
 func (Permit) action()  {}
 
-// orderDue takes a request for a permit. The first of an attempt waits for advanceJob, which needs quorum, and in a
-// fence race each later one does too. Otherwise an attempt that has sent an order goes on in any case. But it sends
-// none that could hit another boot, nor after a pause, in which another master may have taken over.
+// orderDue takes a request for a permit. There are four cases:
+//  1. It is the attempt's first order. The request waits for grantPermit, which runs only with quorum. If the network
+//     may just have come back, it also waits mergeTime, so that the victim can rejoin instead.
+//  2. It is a later order, but the victim has ended, has failed anew or is back, or this node was paused. The permit
+//     is denied: the order could hit a later boot of the node, or another master may have taken over.
+//  3. It is a later order in a fence race. The request waits for grantPermit, because it needs a turn of this side.
+//  4. It is any other later order. It is permitted at once, even without quorum, so that the attempt can finish.
 func (fc *fencer) orderDue(ev OrderDue) {
 	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
 	if i < 0 {
@@ -66,6 +75,9 @@ func (fc *fencer) orderDue(ev OrderDue) {
 	}
 }
 
+// awaitsPermit reports whether the job's attempt has asked for a permit, and has no answer yet.
+func (j *job) awaitsPermit() bool { return !j.permitAt.IsZero() }
+
 // mayStillMerge reports whether a victim is away, and no order has gone out that would keep it from rejoining.
 func (fc *fencer) mayStillMerge(v *victim) bool {
 	return v != nil && !v.FenceIssued && !fc.engine.has(v.Node)
@@ -80,12 +92,18 @@ func (fc *fencer) isBack(v *victim) bool {
 	return v.FenceIssued && hasRebooted
 }
 
+// restartedDespiteOrder reports whether a victim has a new fence daemon, although an order may be under way. Unlike
+// isBack, it is also true if only the daemon was restarted, and the node has never left the cluster. That is enough to
+// begin no new attempt, and to deny a permit that is still waiting. It does not stop a later order in orderDue, which
+// would hit the same boot as the first one.
+func (lk *link) restartedDespiteOrder(v *victim) bool { return v.FenceIssued && lk.hasRestarted(v) }
+
 // reviewOrder denies the permit that an attempt waits for, if the attempt would not begin now.
 func (fc *fencer) reviewOrder(j *job, v *victim) {
 	switch {
-	case j.permitAt.IsZero():
+	case !j.awaitsPermit():
 		return
-	case fc.isBack(v), v.FenceIssued && fc.hasRestarted(v):
+	case fc.isBack(v), fc.restartedDespiteOrder(v):
 		fc.denyPermit(j, "it is back")
 	case fc.inMaintenance():
 		fc.denyPermit(j, "the cluster is in maintenance mode")
@@ -100,9 +118,11 @@ func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 	inTurn, nextTurn := fc.nextTurn(j, v, base)
 	racing := !j.raceOver && !fc.engine.has(j.node)
 	switch {
-	case j.permitAt.IsZero():
-		if j.ordered && !v.FenceIssued { // The command was dropped.
-			fc.sendFenceIssued(j, true)
+	case !j.awaitsPermit():
+		// An order was permitted, but the state does not say so. The kindFenceIssued is still on its way, or a change
+		// of the membership has dropped it. Only in the second case is it sent again.
+		if j.ordered && !v.FenceIssued {
+			fc.sendFenceIssued(j, orderMayHit)
 		}
 	case fc.now.Before(j.permitAt):
 		fc.wakeAt(j.permitAt)
@@ -111,7 +131,7 @@ func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 	default:
 		fc.noteOrder(v.daemon())
 		if !v.FenceIssued {
-			fc.sendFenceIssued(j, true)
+			fc.sendFenceIssued(j, orderMayHit)
 		}
 		fc.permit(j)
 	}

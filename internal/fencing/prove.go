@@ -14,8 +14,12 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// Fencing is proven before it is needed. The node that would fence a member asks that
-// member's devices for its status, and all nodes keep the result. See "Proofs and logins" in docs/rules/fencing.md.
+// Fencing is proven before it is needed. The node that would fence a member asks that member's fence devices for its
+// status. The result is a proof, whether the devices have worked or not, and all nodes keep it.
+//
+// A routine proof is one that the daemon makes by itself. An authoritative one comes from a real fencing, or from a
+// check on which a person insists. The Sum of a proof is the Fingerprint of the configuration that it was made with.
+// See "Proofs and logins" in docs/rules/fencing.md.
 
 const (
 	// proveEvery is how often the proof of each node is repeated. Ours.
@@ -99,6 +103,7 @@ func (all *Proofs) put(p api.Proof) {
 	*all = (*all)[max(0, len(*all)-maxProofs):]
 }
 
+// lacks reports whether p is newer than the proof of its node, or there is none.
 func (all Proofs) lacks(p api.Proof) bool {
 	old := all.find(p.Node)
 	return old == nil || p.Time.After(old.Time)
@@ -208,10 +213,11 @@ func (pv *prover) proverOf(id cluster.NodeID) cluster.NodeID {
 // isProvable reports whether some node has to prove a node.
 func (pv *prover) isProvable(n Node) bool { return n.HasMethods && pv.state.member(n.ID) != nil }
 
-// standsForDevice reports whether a node is the first one of some fence device, so that its proof monitors that. The
-// master comes last. So it makes all those logins itself, except at a device that no other member has.
+// standsForDevice reports whether the proof of a node also monitors some fence device, and so is repeated more often.
+// For each device, that is the lowest member that uses it, except that the master comes last. The master proves all
+// other members, so it makes all these logins itself, except at a device that only the master uses.
 func (pv *prover) standsForDevice(n Node) bool {
-	master := pv.proverOf(0)
+	master := pv.proverOf(0) // No node has the ID 0, so none is left out.
 	comesFirst := func(o Node) bool {
 		if o.ID == master {
 			return false
@@ -297,6 +303,8 @@ func (lk *link) CheckProof() error {
 	return nil
 }
 
+// sendProof sends a proof that this node has made to the group. It leaves out a routine proof that says nothing new,
+// and a first failure that may pass by itself.
 func (pv *prover) sendProof(p api.Proof) {
 	if pv.CheckProof() != nil || len(p.Answers) == 0 {
 		return

@@ -10,6 +10,11 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
+// This file decides fence races. If both sides of a split have quorum, as with two nodes, each would fence the other.
+// So the sides take turns. A policy says which side wins, from input that was replicated before the split. That input
+// is settled if all members had confirmed it. The rank of a side is the number of turns that it waits for its first
+// attempt. See "Fence races" in the package comment.
+
 // winsEveryRace is the victim.RaceWins of survivors that win under every policy.
 const winsEveryRace = 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk
 
@@ -124,6 +129,8 @@ func (c *Config) mayStart(v *victim, base time.Time, lead time.Duration, now tim
 	turn, open := c.Turn(), c.headStart()/2
 	start := base.Add(time.Duration(c.rank(v)) * turn)
 	if now.Sub(start) > open {
+		// The first turn is over. From now on the sides alternate, so this side has one turn in each round. Find the
+		// first of those turns that is still open, or is yet to come.
 		round := 2 * turn
 		start = base.Add(round + (lead+time.Duration(v.laterRank())*turn)%round)
 		late := max(now.Sub(start)-open, 0)
@@ -186,7 +193,7 @@ func (fc *fencer) probeVictim(j *job, v *victim) {
 		return
 	}
 	due, _ := fc.cfg.mayStart(v, j.releasedAt, j.lead, fc.now)
-	orderAwaitsTurn := !j.permitAt.IsZero() && !j.raceOver
+	orderAwaitsTurn := j.awaitsPermit() && !j.raceOver
 	switch {
 	case due, j.running && !orderAwaitsTurn:
 		return
@@ -195,14 +202,14 @@ func (fc *fencer) probeVictim(j *job, v *victim) {
 	case fc.now.Before(j.retryAt):
 		fc.wakeAt(j.retryAt)
 	case fc.probeIsDue(&j.probes):
-		fc.beginProbe(&j.probes, j.node, false)
+		fc.beginProbe(&j.probes, j.node, ofVictim)
 	}
 }
 
 // victimProbed takes the answer to such a probe.
 func (fc *fencer) victimProbed(ev FenceEnded) {
 	for _, j := range fc.jobs {
-		answered := j.probes.ended(fc.now, ev)
+		answered := j.probes.takeResult(fc.now, ev)
 		if answered && j.victimIsOff() {
 			fc.log(slog.LevelInfo, "%s is off, so there is no fence race to wait for", fc.nodeName(j.node))
 		}

@@ -11,8 +11,11 @@ import (
 )
 
 // After a split, one side's state wins, and the daemons of the other sides find themselves among its victims. This
-// file lets them become members again without being fenced. That is safe only if no order to switch them off can have
-// gone out, and neither side has taken over from the other.
+// file lets them become members again without being fenced. That is safe only if no order (a request to a fence
+// device) to switch them off can have gone out, and neither side has taken over from the other.
+//  1. The returning daemon checks what its own side has done, and that DLM is not in use on its node.
+//  2. It sends kindOfferRejoin. If it cannot rejoin, it becomes stale instead, and sends kindStale to be fenced.
+//  3. When all victims that are back have answered in one of these ways, the master sends kindReadmit.
 
 // returnGrace is how long a victim that is back in the cluster may take to rejoin, or to start a new daemon. Our
 // choice: both take a moment, but a machine that boots is busy. A longer Config.Tolerance takes its place.
@@ -47,8 +50,9 @@ const (
 	dlmUnused
 )
 
-// begin is called when the state of another side has replaced lost. mustRejoin says that others may have relied on
-// this daemon. Even if nobody has, it must pass on what its side has done.
+// begin is called when the state of another side has replaced this daemon's own, which is lost. mustRejoin says that
+// services may have relied on this daemon. In any case, begin remembers the nodes that this daemon's side has fenced
+// or begun to fence, so that the winning side learns of them and does not readmit them.
 func (rj *rejoiner) begin(lost *state, mustRejoin bool) {
 	rj.group.rejoining, rj.dlm = mustRejoin && !rj.group.stale, dlmNotAsked
 	for _, v := range lost.Victims {
@@ -191,7 +195,8 @@ func (s *state) applyOffer(from cluster.Member, c command) {
 	}
 }
 
-// applyRefusal takes the word of a stale daemon. What its side has done also bars the nodes that it was done to.
+// applyRefusal takes the kindStale of a daemon that cannot rejoin. It bars that daemon, and also the daemons whose
+// nodes its side may have switched off.
 func (s *state) applyRefusal(from cluster.Member, c command) {
 	if x := s.victim(from.Node); x != nil && x.daemon() == from {
 		x.Answered, x.Barred = true, true
@@ -201,7 +206,8 @@ func (s *state) applyRefusal(from cluster.Member, c command) {
 	}
 }
 
-// withdrawAnswer handles a daemon that has left the group. If it comes back, it has been on another side again.
+// withdrawAnswer forgets the answer of a victim's daemon that has left the group. If that daemon comes back, it has
+// been on another side of a split again, and must answer anew.
 func (s *state) withdrawAnswer(daemon cluster.Member) {
 	if x := s.victim(daemon.Node); x != nil && x.daemon() == daemon {
 		x.Answered = false
@@ -213,13 +219,15 @@ func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, c command) 
 	if x.Answered && s.mayRejoin(&x, c.stamp()) {
 		s.endVictim(x.Node, api.HowMember, by, c.SentAt, 0)
 		s.addMember(x.daemon(), v, command{})
-		s.member(x.Node).Established = true // Only such a daemon offers, even if this side has missed that.
+		// Only an established daemon offers to rejoin, even if this side never saw it become established.
+		s.member(x.Node).Established = true
 	}
 }
 
-// readmitVictim reports whether a victim's offer to rejoin stands. It accepts the offer when all victims that are back
-// have answered, because any of them may know of something against it. Only the master does that: its own orders are
-// then in the state before its consent.
+// readmitVictim reports whether a victim's offer to rejoin stands. It accepts the offer when all victims that are
+// back have answered, because any of them may know of an order against this victim. Only the master accepts offers.
+// Commands of one sender arrive in order, so each kindFenceIssued of the master is in the state before its
+// kindReadmit.
 func (fc *fencer) readmitVictim(j *job, v *victim) bool {
 	offerStands := v.Answered && fc.state.mayRejoin(v, fc.clock.Now())
 	if !offerStands || slices.Contains(fc.ordered, v.daemon()) {

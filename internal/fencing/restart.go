@@ -8,9 +8,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// A node whose fence daemon has ended is a victim until the next daemon speaks. It is not fenced while its other
-// daemons say that systemd is starting that one: processGrace counts from their last word. Otherwise a slow restart
-// on a busy node would cost that node its services.
+// A node whose fence daemon has ended is a victim until its next daemon speaks in the group. The other nodes wait
+// processGrace for that. Meanwhile they ask the node's other daemons whether systemd is starting the fence daemon,
+// and processGrace begins again with each "yes" (the event Starting). Otherwise a slow restart on a busy node would
+// cost that node its services.
 
 const (
 	// RestartPoll is how often the daemon asks the nodes of [Core.Restarting]. Our choice: several answers may be
@@ -66,8 +67,9 @@ func (lk *link) noteStarting(id cluster.NodeID) {
 	lk.restarts[id] = p
 }
 
-// restartDeadline returns until when a victim may still get its new daemon, beyond the first processGrace. That begins
-// again with each word of the node, and after the ring has stood still, because no word could come then.
+// restartDeadline returns until when a victim may still get its new daemon, beyond the first processGrace. That grace
+// begins again with each Starting of the node. It also does after the ring has stood still, because the node could
+// not answer then.
 func (lk *link) restartDeadline(v *victim) (deadline time.Time) {
 	if !lk.awaitsDaemon(v) {
 		return deadline

@@ -46,8 +46,8 @@ type probeSeries struct {
 	last api.FenceCode
 }
 
-// open reports whether another probe may follow. Only "on" is asked about again, because a failure may be a wrong
-// password.
+// open reports whether another probe may follow. The devices are asked again only after the answer "on". A probe that
+// has failed is not repeated, because its password may be wrong, and more tries could lock the account.
 func (p *probeSeries) open() bool {
 	if p.run != 0 || p.count >= maxProbes {
 		return false
@@ -55,8 +55,8 @@ func (p *probeSeries) open() bool {
 	return p.last == 0 || p.last == api.CodeStatusOn
 }
 
-// ended takes the end of a run, and reports whether it was the probe of this series.
-func (p *probeSeries) ended(now time.Time, ev FenceEnded) bool {
+// takeResult records the result of a run if it was the probe of this series, and reports whether it was.
+func (p *probeSeries) takeResult(now time.Time, ev FenceEnded) bool {
 	if p.run != ev.Run {
 		return false
 	}
@@ -83,6 +83,12 @@ func (lk *link) probeIsDue(p *probeSeries) bool {
 	}
 	return true
 }
+
+// These are the values of beginProbe's argument early.
+const (
+	ofMember = true
+	ofVictim = false
+)
 
 // beginProbe asks the devices whether a node has power. early says that corosync still counts it as a member.
 func (lk *link) beginProbe(p *probeSeries, id cluster.NodeID, early bool) {
@@ -115,7 +121,8 @@ func (lk *link) statusIsProven(id cluster.NodeID) bool {
 	if outdated {
 		return false
 	}
-	// Of a node that was no member, "off" is an answer that works.
+	// A proof also counts as working if the node was fenced, or was rightly called off while it was not a member.
+	// Neither shows that the devices say "on" of the running node.
 	if p.Authoritative || slices.ContainsFunc(p.Answers, api.DeviceAnswer.SaidOff) {
 		return false
 	}
@@ -147,7 +154,7 @@ func (ef *earlyFencer) probeSilent(s *suspect) {
 	if s.probes.count == 0 {
 		ef.log(slog.LevelInfo, "%s has missed heartbeats; asking its fence devices whether it is off", name)
 	}
-	ef.beginProbe(&s.probes, s.node, true)
+	ef.beginProbe(&s.probes, s.node, ofMember)
 }
 
 // silenceProbed takes the answer to a probe of a silent member.

@@ -68,5 +68,5 @@ func (fc *fencer) unseenChecked(j *job, r Result) {
 		fc.log(slog.LevelWarn, "%s has not joined the cluster, and services are waiting for it; %s. If it hangs, "+
 			"run haobox node fence %s", name, text, name)
 	}
-	j.retryAt = fc.now.Add(fc.retryPause(j))
+	j.retryAt = fc.now.Add(fc.takeRetryPause(j))
 }

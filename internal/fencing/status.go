@@ -85,14 +85,15 @@ func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	if n.State != api.NodeOff {
 		return n
 	}
+	// The state has the node as off, so it has a record, and r is not nil.
 	since := rr.engine.joinedRing[id]
 	cameBack := since > r.OffRing
 	if since == r.OffRing {
 		cameBack = rr.engine.has(id)
 	}
 	if cameBack && ring >= since {
-		// It came back, and its daemon did not: what is known is about its earlier
-		// incarnation, even if it is gone again.
+		// The node has joined the cluster again since it was fenced, but its fence daemon has not spoken. So "off" is
+		// true only of the rings before that join, even if the node is gone again.
 		n.Ring = since - 1
 	}
 	return n

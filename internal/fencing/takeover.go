@@ -72,8 +72,9 @@ func (rc *rollCall) detectStall() {
 	}
 }
 
-// findUnresponsive returns a member that is to be marked, or the zero Member. One that is marked already is named
-// again by a node that is marked too, which ends the mark of that node.
+// findUnresponsive returns a member that is to be marked as unresponsive, and logs that. It returns the zero Member
+// if there is none. If this node is marked itself, it also names a member that is marked already. applyPresent then
+// ends this node's mark, so that a working daemon takes the place of the one that hangs.
 func (rc *rollCall) findUnresponsive(mine *member) cluster.Member {
 	racing := slices.ContainsFunc(rc.state.Victims, func(v victim) bool { return rc.cfg.isRace(&v) })
 	if racing || !rc.engine.quorate() {

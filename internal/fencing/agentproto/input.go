@@ -76,7 +76,7 @@ func FromCommandLine(options []Option, line *CommandLine) (*Values, error) {
 			verbose++
 			v.set["verbose_level"] = strconv.Itoa(verbose)
 		}
-		err := v.put(o, value, true)
+		err := v.put(o, value, onCommandLine)
 		if err != nil {
 			return nil, err
 		}
@@ -219,7 +219,7 @@ func (v *Values) readLine(n int, line string) error {
 		v.Notes = append(v.Notes, fmt.Sprintf("line %d of standard input is ignored: %s has no value", n, o.Name))
 		return nil
 	}
-	return v.put(o, value, false)
+	return v.put(o, value, onStdin)
 }
 
 // misspeltAction reports whether an unknown key, or the words of a line
@@ -286,6 +286,12 @@ func abbreviate(s string) string {
 	}
 	return s
 }
+
+// These are the values of put's argument strict.
+const (
+	onCommandLine = true
+	onStdin       = false
+)
 
 // put stores a value after checking its type. A boolean that is neither true nor false is refused on the command line
 // (strict), and dropped with a note on standard input, as the Python agents do.

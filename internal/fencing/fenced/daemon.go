@@ -188,8 +188,8 @@ func (d *Daemon) Vote(v fencing.Vote) {
 	})
 }
 
-// voteWithDisk hands a report to the core. Of two nodes, only the master of the quorum
-// disk has its votes. The other one gets them if the master is off, so it counts them too.
+// voteWithDisk hands a report about a node to the core. In a cluster of two nodes, only the master of the quorum disk
+// may have the disk's votes. If this node would get them once the reported node is off, they count as spare votes.
 func (d *Daemon) voteWithDisk(v fencing.Vote) {
 	conf := d.world.Conf()
 	n := conf.NodeByID(int(v.Node))
@@ -290,7 +290,7 @@ func (d *Daemon) carryOut(a fencing.Action) {
 		if i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return at.Run == a.Run }); i >= 0 {
 			at := d.attempts[i]
 			at.kill()
-			d.endAttempt(at, fencing.Result{}, true)
+			d.endAttempt(at, fencing.Result{}, wasCanceled)
 		}
 	case fencing.Permit:
 		d.grantPermit(a)
@@ -299,7 +299,7 @@ func (d *Daemon) carryOut(a fencing.Action) {
 	case fencing.Unfence:
 		d.unfence()
 	case fencing.Exit:
-		d.end(false)
+		d.end(asLeave)
 	}
 }
 
@@ -320,7 +320,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	d.attempts = append(d.attempts, at)
 	program := func(agent method.Start, ended func(method.Ended)) func() {
 		if r, off := run.Off(); off {
-			d.endAttempt(at, r, false) // Services need not wait until the node is on again.
+			d.endAttempt(at, r, hasResult) // Services need not wait until the node is on again.
 		}
 		if !a.StatusOnly {
 			d.proving.heldUntil = d.world.Now().Add(proofHoldOff)
@@ -341,12 +341,12 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 			}
 		}
 		if r.OK || !checksUnseenNode(a) {
-			d.endAttempt(at, r, false)
+			d.endAttempt(at, r, hasResult)
 			return
 		}
 		d.world.Ask(Linked{a.Node}, func(n uint32, err error) {
 			r.Linked = err == nil && n > 0
-			d.endAttempt(at, r, false)
+			d.endAttempt(at, r, hasResult)
 		})
 	})
 }
@@ -354,11 +354,17 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 // checksUnseenNode reports whether an attempt asks for the status of a node that was never seen in the domain.
 func checksUnseenNode(a fencing.Fence) bool { return a.StatusOnly && !a.Early && !a.Probe }
 
-// endAttempt ends an attempt.
+// These are the values of endAttempt's argument canceled.
+const (
+	wasCanceled = true
+	hasResult   = false
+)
+
+// endAttempt ends an attempt. Unless the core has canceled it, the core gets its result.
 func (d *Daemon) endAttempt(at *attempt, r fencing.Result, canceled bool) {
 	i := slices.Index(d.attempts, at)
 	if i < 0 {
-		return // It was canceled.
+		return // It was canceled, or its result was passed on as soon as the node was off.
 	}
 	d.attempts = slices.Delete(d.attempts, i, i+1)
 	at.answerPermit(false)
@@ -381,6 +387,15 @@ func (d *Daemon) unfence() {
 		d.Step(fencing.Unfenced{Result: done.Result})
 	})
 }
+
+// These are the values of end's argument silently.
+const (
+	// asFailure makes the engine report a failure of this daemon. If its node is in the fence domain, the others wait
+	// for the next daemon, and fence the node if none comes.
+	asFailure = true
+	// asLeave makes the engine report an orderly leave, unless services may still be running here.
+	asLeave = false
+)
 
 // end ends the daemon, with its agents.
 func (d *Daemon) end(silently bool) {

@@ -13,6 +13,10 @@ const (
 	SilenceRepeat = time.Second
 )
 
+// changesToLearn is how many changes of a counter are needed to know the gap between two heartbeats. The first change
+// is only the first reading, and the second comes after a part of a gap. The third ends a whole gap.
+const changesToLearn = 3
+
 // SilenceDetector finds out that a node has missed a heartbeat, from a counter of heartbeats that is read at regular
 // times. It learns how many readings lie between two heartbeats, because corosync.conf need not be ours. It counts
 // readings and not time, so a pause of this node is no silence of the other. The zero value is ready for use.
@@ -21,7 +25,7 @@ type SilenceDetector struct {
 	count uint64
 	// readings is the number of readings since the counter last changed.
 	readings int
-	// changes is how often it has changed, up to 3. The first is no heartbeat, and the second ends no whole gap.
+	// changes is how often the counter has changed, up to changesToLearn.
 	changes int
 	// gaps are the last two distances between changes, in readings. The shorter one counts: the other may have been
 	// a silence.
@@ -34,13 +38,13 @@ func (s *SilenceDetector) Observe(count uint64) (silentReadings int) {
 	s.readings++
 	if count != s.count {
 		s.gaps = [2]int{s.gaps[1], s.readings}
-		if s.changes < 3 {
+		if s.changes < changesToLearn {
 			s.changes++
 			s.gaps[0] = s.readings
 		}
 		s.count, s.readings = count, 0
 	}
-	if s.changes < 3 || s.readings <= min(s.gaps[0], s.gaps[1]) {
+	if s.changes < changesToLearn || s.readings <= min(s.gaps[0], s.gaps[1]) {
 		return 0
 	}
 	return s.readings

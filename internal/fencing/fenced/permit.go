@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 )
 
+// An order is a request to a fence device to switch a node off. An order against a victim needs a permit of the core,
+// which checks once more that the node must be fenced. This file passes the agents' questions to the core, and its
+// answers back.
+
 // runAgent runs an agent of an attempt. One that may send an order needs the core's permit. Our agents for
 // hypervisors get a ticket, and ask when they have reached their device. For all others, the run itself is the order.
 // An early attempt has no permits, because the ring stands still.
@@ -21,7 +25,7 @@ func (d *Daemon) runAgent(at *attempt, agent method.Start, ended func(method.End
 		return d.world.Run(agent, ended)
 	}
 	killAgent := func() {}
-	d.awaitPermit(at, false, func(granted bool) {
+	d.awaitPermit(at, beforeAgent, func(granted bool) {
 		if granted {
 			killAgent = d.world.Run(agent, ended)
 		}
@@ -39,9 +43,16 @@ func (d *Daemon) AskPermit(ticket string, answer func(granted bool)) {
 		answer(false)
 		return
 	}
-	d.awaitPermit(d.attempts[i], true, answer)
+	d.awaitPermit(d.attempts[i], deviceReached, answer)
 }
 
+// These are the values of awaitPermit's argument reached.
+const (
+	deviceReached = true  // The agent is running, and its fence device has just answered.
+	beforeAgent   = false // The agent has yet to start.
+)
+
+// awaitPermit asks the core for a permit, and has answer called with the decision.
 func (d *Daemon) awaitPermit(at *attempt, reached bool, answer func(granted bool)) {
 	at.answerPermit(false) // The agent that has asked before has ended.
 	at.permit = answer

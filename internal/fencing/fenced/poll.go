@@ -70,7 +70,7 @@ func (d *Daemon) poll() {
 	if f.needs.Check {
 		q.Wait = 0
 	}
-	answered := false
+	answered := false // Ask may answer before it returns, and then there is nothing to cancel.
 	cancel := d.world.Ask(q, func(n uint32, err error) {
 		answered, f.cancelWeight = true, nil
 		if err != nil {
@@ -84,6 +84,8 @@ func (d *Daemon) poll() {
 	}
 }
 
+// askDisk is the last step of a round of questions. It asks qdiskd if the core needs that, and schedules the next
+// round.
 func (d *Daemon) askDisk() {
 	f := &d.polling
 	if !f.needs.QuorumDisk {

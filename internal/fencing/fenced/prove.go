@@ -87,7 +87,7 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 		return
 	}
 	identity := d.core.IdentityOf(n.Name)
-	// Only fencing can be refused.
+	// New fails only with ModeFence.
 	run, actions, _ := method.New(d.world.Now(), method.ModeStatus, conf, n.Name, method.Options{
 		AgentLimit: proofLimit, Running: true, Brief: d.core.ProofIsBrief(id), Patience: d.patience,
 		Identity: identity,

@@ -10,8 +10,9 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// restriction leaves some nodes only one fence method, so that the drill of a site needs the proof that its real loss
-// would. It can delay a fencing, and never makes one succeed. It ends by itself.
+// restriction leaves some nodes only one fence method during a drill, a rehearsal of the loss of a site. The drill
+// must then succeed with the same method as a real loss would. A restriction can delay a fencing, but never makes one
+// succeed. It ends after api.RestrictionLease unless it is renewed.
 type restriction struct {
 	api.FenceRestriction
 	since time.Time
@@ -27,7 +28,8 @@ func (d *Daemon) Restrict(r api.FenceRestriction) {
 	d.restriction = restriction{r, d.world.Now()}
 }
 
-// method returns the value of method.Options.Method for a node, which may be nil.
+// method returns the number of the only method that may fence a node, counted from 1 as in method.Options.Method. It
+// returns 0, which allows all methods, if n is nil, is not restricted, or has no method of that name.
 func (r restriction) method(now time.Time, n *config.Node) int {
 	if n == nil || r.Methods[n.Name] == "" {
 		return 0

@@ -74,11 +74,11 @@ func (d *Daemon) Terminate() {
 	d.askBusy(func() {
 		switch {
 		case !d.shutdown.busy:
-			d.end(false)
+			d.end(asLeave)
 		case d.core.Info().Joined || d.core.JoinInFlight(): // A member that ends without leaving is fenced.
 			d.endMember()
 		default:
-			d.end(true)
+			d.end(asFailure)
 		}
 	})
 }
@@ -89,7 +89,7 @@ func (d *Daemon) endMember() {
 		if err == nil && n > 0 {
 			d.log(slog.LevelInfo, "restarting; this node stays in the fence domain")
 			d.shutdown.restart = true
-			d.end(true)
+			d.end(asFailure)
 			return
 		}
 		if !d.core.Info().Joined && !d.core.Refused() {
@@ -171,7 +171,7 @@ func (d *Daemon) leaveWhenUnused() {
 		if now.Sub(d.shutdown.inUseSince) >= inUseLimit {
 			d.log(slog.LevelError, "%v, which relies on fencing, is still there after %v: exiting without leaving, "+
 				"so that the others fence this node", err, phrase.Duration(inUseLimit))
-			d.end(true)
+			d.end(asFailure)
 			return
 		}
 		d.world.After(inUseEvery, d.leaveWhenUnused)
@@ -211,7 +211,7 @@ func (d *Daemon) limitLeave(waited time.Duration) {
 		d.log(slog.LevelError,
 			"the fence domain did not confirm within %v that this node has left: the others may fence it",
 			phrase.Duration(waited))
-		d.end(false)
+		d.end(asLeave)
 	}
 }
 
@@ -226,12 +226,12 @@ func (d *Daemon) noticeLeft() {
 	d.leaving = false
 	d.forgetSelf()
 	if d.shutdown.leaving {
-		d.end(false)
+		d.end(asLeave)
 	}
 }
 
-// forgetSelf leaves only the other nodes in what was saved. The next daemon of this node
-// then has no stop to finish, and does not know the lock spaces that it finds.
+// forgetSelf removes this node from the saved domain. The next daemon of this node then knows that the node has left:
+// it has no stop to finish, and it refuses to start if it finds lock spaces.
 func (d *Daemon) forgetSelf() {
 	if i := slices.Index(d.savedDomain, d.self.ID); i >= 0 {
 		d.savedDomain = slices.Delete(slices.Clone(d.savedDomain), i, i+1)

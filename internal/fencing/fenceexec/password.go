@@ -1,7 +1,8 @@
 //go:build linux
 
 // This file keeps checks and subscriptions from having a hypervisor's user revoked. RACF commonly does that at the
-// third wrong password in a row, and then nobody can be fenced.
+// third wrong password in a row, and then nobody can be fenced. So each login first asks fenced for a turn. Only one
+// login of the cluster has the turn at a time, and all nodes learn of a refused password before the next one.
 
 package fenceexec
 
@@ -68,7 +69,7 @@ func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method
 	end := api.LoginResult{ID: turn.ID, Password: id, Servers: account.Servers()}
 	defer func() { p.endTurn(ctx, end) }()
 	where := id + " " + account.Servers()
-	if p.Routine { // A proof gives way to anything else, but a password that has gone out must be counted.
+	if p.Routine { // A proof is often canceled, but its agent must finish so that a refusal is counted.
 		ctx = context.WithoutCancel(ctx)
 	} else if !p.tried[where] { // A person learns that the password is right even if the agent fails.
 		p.tried[where] = true

@@ -40,9 +40,13 @@ type Runner struct {
 	// Debugf gets the lines that agents print, without secrets; nil throws them
 	// away.
 	Debugf func(format string, args ...any)
-	// Passwords is set for a check, and Urgent for a fencing or a probe.
+	// Passwords and Urgent keep wrong passwords from locking the account at a fence device. Either may withhold a
+	// password that was refused before, so that the agent is not run. With neither, passwords are sent unchecked.
+	//
+	// Passwords is set for a check or a proof. Its logins wait for their turn in the cluster.
 	Passwords *Passwords
-	Urgent    *Urgent
+	// Urgent is set for a fencing or a probe. Its logins need no turn, but their refusals are counted.
+	Urgent *Urgent
 	// CheckAgent, unless it is nil, returns why this machine must not run an agent now.
 	CheckAgent func(agent string) error
 }
@@ -155,19 +159,20 @@ func (r Runner) AskAll(ctx context.Context, run *method.Run, actions []method.Ac
 	return r.runEach(ctx, run, actions, r.AskStatus)
 }
 
+// runEach runs each agent with start, until the run is done. method.New returns exactly one action, and so does Step
+// for an Ended with the ID of the last Start, which start always returns. ctx is left to start: after its end, the
+// remaining agents fail, and the run has only a limited number of steps.
 func (r Runner) runEach(
 	ctx context.Context, run *method.Run, actions []method.Action,
 	start func(context.Context, method.Start) method.Ended,
 ) method.Done {
 	for {
-		for _, a := range actions {
-			switch a := a.(type) {
-			case method.Done:
-				return a
-			case method.Start:
-				ev := start(ctx, a)
-				actions = run.Step(r.Env.Clock.Now(), ev)
-			}
+		switch a := actions[0].(type) {
+		case method.Done:
+			return a
+		case method.Start:
+			ev := start(ctx, a)
+			actions = run.Step(r.Env.Clock.Now(), ev)
 		}
 	}
 }

@@ -81,13 +81,14 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 	if !turn.OK {
 		return notRun(s, l.withheld)
 	}
-	// After a report, speed counts, and a proof has used the password within the last minute.
+	// An agent that checks a hypervisor's report of a failure may send several requests at once. Speed counts there,
+	// and the risk is small, because a proof has used the password within the last minute.
 	if s.Urge != api.UrgeReport {
 		s = r.withSingleLogin(s)
 	}
 	ev := r.start(ctx, s)
 	verdict := api.VerdictUnknown
-	// A third-party agent that fails to fence has too many other reasons.
+	// If a third-party agent fails to fence, that is not counted as a refused password: it has many other causes.
 	thirdPartyFences := s.Urge == api.UrgeFence && PasswordID(s) != ""
 	if !thirdPartyFences || s.Answered(ev) {
 		verdict = r.verdictOf(ctx, s, ev)

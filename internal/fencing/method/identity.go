@@ -11,8 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 )
 
-// A method that is known to control another machine is not run: it would switch a stranger off, and its success
-// would start the services beside a running node.
+// A method that is known to control another machine is not run. It would switch the wrong machine off, and its
+// success would start the services a second time while the node is still running. There are two signs of such a
+// method: its port contradicts what the node has said about its machine, or one of its devices has "called the node
+// off", that is, has answered "off" while the node was running.
 
 // targetOf identifies the machine that a device controls. A secret counts with 16 bits, as in fencing.Fingerprint.
 func targetOf(conf *config.Config, d config.Device) api.TargetID {

@@ -71,6 +71,9 @@ const (
 // for off and for on.
 const DefaultAgentLimit = 5 * time.Minute
 
+// exitOff is the exit status with which an agent answers "off" to the action status (the Fence Agent API).
+const exitOff = 2
+
 // ErrSelf means that a node was asked to fence itself. Nobody would be left to see the result.
 var ErrSelf = errors.New("a node does not fence itself")
 
@@ -96,9 +99,10 @@ type Options struct {
 	AgentLimit time.Duration
 	// Method is the only one to use, from 1; 0 means all.
 	Method int
-	// Early is for a node that corosync still counts as a member. The run leaves
-	// the node off, and uses no method that cuts it off without stopping it. It does
-	// not switch it off by a method behind such a one: nobody would switch it on again.
+	// Early is for a node that corosync still counts as a member. The run leaves the node off. It uses no method that
+	// only cuts the node off from its disks or its network, and leaves it running. Nor does it switch the node off by
+	// a method that comes after such a one. The regular fencing would later succeed with the earlier method, so
+	// nobody would switch the node on again.
 	Early bool
 	// Probe is for a status that decides something about a node that may be healthy. The run uses no method that
 	// only cuts the node off, and each Start has Probe.
@@ -175,7 +179,7 @@ func (s Start) Answered(ev Ended) bool {
 	if ev.Failure != ExitedItself {
 		return false
 	}
-	saidOff := ev.Exit == 2 && s.AsksStatus()
+	saidOff := ev.Exit == exitOff && s.AsksStatus()
 	return ev.Exit == 0 || saidOff
 }
 
@@ -391,10 +395,12 @@ func (r *Run) plan(n *config.Node) {
 		switch refusal := r.refusal(m, devices); {
 		case r.mayBeHealthy() && slices.ContainsFunc(devices, r.cutsOff):
 			if r.mode == ModeFence && !r.opt.SwitchOn {
-				return
+				return // The methods after this one are not used either: see Options.Early.
 			}
 		case r.opt.Early && slices.ContainsFunc(devices, r.asksHost):
-			continue // An early proof needs the answer of z/VM, so the partition is on. The HMC would only cost time.
+			// This method asks the HMC whether the partition of the node's z/VM system is on. An early proof needs an
+			// answer of z/VM itself, which shows that already. So the HMC would only cost time.
+			continue
 		case len(devices) == 0:
 			r.methods = append(r.methods, fault(m, api.CodeNoDevice))
 		case refusal != nil:
@@ -598,6 +604,7 @@ func passedArgs(args []config.Arg, action string) (out []config.Arg) {
 }
 
 // Step takes the end of the agent under way. An Ended of another ID is ignored.
+// Otherwise the result is exactly one action, as is that of New.
 func (r *Run) Step(now time.Time, ev Ended) []Action {
 	if r.finished || ev.ID != r.id {
 		return nil
@@ -620,7 +627,7 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 		switch {
 		case good:
 			code = api.CodeStatusOn
-		case ev.Failure == ExitedItself && ev.Exit == 2: // the agents' API, action status
+		case ev.Failure == ExitedItself && ev.Exit == exitOff:
 			code = api.CodeStatusOff
 		case ev.Failure == NotAsked:
 			code = api.CodeNotAsked

@@ -24,7 +24,8 @@ const (
 // a device without an entry has the configured limits.
 type Patience map[string]int
 
-// learn takes the end of an agent that has run for the time took.
+// learn adjusts the factor of a device after its agent has run for the time took. A missed limit doubles the factor.
+// A quick end or a refused connection resets it. Any other slow failure doubles it only up to maxUnclearFactor.
 func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	doubled := 2 * max(s.LimitFactor, 1)
 	missedLimit := ev.Failure == TimedOut || api.TooSlow(ev.Detail)

@@ -39,8 +39,9 @@ func SeenBy(conf *config.Config, n *config.Node, p api.Proof) (seen []Guest) {
 	return seen
 }
 
-// knownGuestArg returns the argument that tells the agent of a device what is known of its guest, or "". It comes
-// last, because it takes the place of the look-up that a configured verify_plug asks for.
+// knownGuestArg returns the argument that tells the agent of a device what is known of its guest, or "". The option
+// verify_plug says how the agent makes sure that an inactive guest exists. The argument must come last in the agent's
+// input, so that it overrides a verify_plug of cluster.conf.
 func (r *Run) knownGuestArg(d config.Device) string {
 	switch {
 	case !r.conf.FenceAgent(d).UnknownIsOff:

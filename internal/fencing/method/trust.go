@@ -77,10 +77,10 @@ func OptInHints(conf *config.Config, isBuiltin IsBuiltin) (hints []string) {
 
 // CanHoldOff reports whether a node has methods that switch it off with Early and TrustAll, and on with SwitchOn.
 func CanHoldOff(conf *config.Config, n *config.Node) bool {
-	works := func(on bool) bool {
-		r := &Run{conf: conf, opt: Options{Early: true, TrustAll: true, SwitchOn: on}}
+	works := func(opt Options) bool {
+		r := &Run{conf: conf, opt: opt}
 		r.plan(n)
 		return slices.ContainsFunc(r.methods, r.provesOff)
 	}
-	return works(false) && works(true)
+	return works(Options{Early: true, TrustAll: true}) && works(Options{Early: true, TrustAll: true, SwitchOn: true})
 }

@@ -137,7 +137,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 		local, _ := localnode.LocalName(ctx, c.env, c.conf) // Without a name there is nothing to compare.
 		agents.CheckAgent = facts.Judge(c.conf, local).CheckAgent
 	}
-	// New refuses only to fence.
+	// New fails only with ModeFence.
 	run, actions, _ := method.New(c.env.Clock.Now(), method.ModeStatus, c.conf, n.Name,
 		method.Options{Method: number, Running: wasMember, Identity: identity})
 	entries := agents.RunAll(ctx, run, actions).Result.Entries

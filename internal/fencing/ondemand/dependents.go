@@ -19,8 +19,9 @@ func DLMProcess(files platform.FS) int {
 	return pid
 }
 
-// Dependents describes what relies on fencing on this node, and so forbids it to leave the
-// fence domain: mounted cluster file systems and DLM lock spaces.
+// Dependents describes what relies on fencing on this node, and so forbids it to leave the fence domain: mounted
+// cluster file systems and DLM lock spaces. A source that cannot be read adds nothing. /sys/kernel/dlm is missing on
+// every machine that has not loaded DLM.
 func Dependents(fs platform.FS) (found []string) {
 	mounts, _ := fs.ReadFile("/proc/mounts")
 	for line := range strings.Lines(string(mounts)) {

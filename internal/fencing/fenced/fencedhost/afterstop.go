@@ -12,11 +12,12 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// StopUnfinished reports whether systemd is stopping the unit, or has stopped it, although no daemon has left the
-// fence domain: the stop came between two daemons. Without an answer it is not a stop, and the node stays in it.
+// StopUnfinished reports whether this node still has to leave the fence domain, because fenced's unit was stopped in
+// the middle of a restart. The old daemon has then ended without leaving, and no new one has started that could
+// leave. If systemd does not answer, the result is false, and the node stays in the domain.
 //
-// A restart can become a stop right after any answer. So the question is asked once more when the unit is at rest, by
-// haobox-fence-domain.service.
+// A restart can become a stop right after any answer of systemd. So haobox-fence-domain.service asks once more when
+// the unit is at rest.
 func StopUnfinished(ctx context.Context) bool {
 	ask, cancel := context.WithTimeout(ctx, daemon.JobLimit)
 	defer cancel()

@@ -13,6 +13,10 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 )
 
+// This file saves what must outlive the daemon: the last decision to turn maintenance mode on or off, and with
+// saveJSON also the other state files. Each write runs in a goroutine of its own, so that a slow disk does not hold
+// up fencing.
+
 const (
 	decisionFile = api.MaintenanceFile
 	// saveLimit is how long the end of the daemon waits for that file.

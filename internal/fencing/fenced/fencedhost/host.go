@@ -205,7 +205,7 @@ func (h *daemonHost) Engine() cluster.Engine {
 	}}
 }
 
-// Conf returns the configuration that runs now.
+// Conf first loads a newer configuration if there is one, and then returns the running configuration.
 func (h *daemonHost) Conf() *config.Config {
 	h.d.Refresh()
 	return h.d.Conf()
@@ -235,7 +235,8 @@ func (h *daemonHost) Run(agent method.Start, ended func(method.Ended)) (kill fun
 		h.d.Loop.Post(func() { ended(e) })
 	}()
 	if agent.AsksStatus() && fenceexec.SendsPassword(agent) {
-		// The answer is no longer wanted, but a password that has gone out must be counted.
+		// Such an agent is not killed at once when its answer is no longer wanted. It may have sent its password
+		// already, and a refusal must still be counted against the cluster's budget for wrong passwords.
 		return func() { h.After(fencing.TurnLimit, cancel) }
 	}
 	return cancel
@@ -284,7 +285,7 @@ func (h *daemonHost) Do(a fencing.Action) {
 		h.giveTurn(a)
 	case fencing.StopCheck:
 		if h.Checker() == a.PID { // Another process may have the number by now.
-			_ = proc.Kill(a.PID, 15) // SIGTERM
+			_ = proc.Kill(a.PID, 15) // 15 is SIGTERM. Fencing goes on whether the check ends or not.
 		}
 	case fenced.Attempted:
 		h.finder.attempted(a)

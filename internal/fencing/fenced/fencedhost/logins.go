@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 )
 
+// Too many wrong passwords in a row can lock the account at a fence device. So a login first asks the core for a
+// turn, which is the permission to send its password, and afterwards reports whether the password was accepted. This
+// file connects the logins of other goroutines and processes to the core, which runs in the daemon's loop.
+
 // refusalFile keeps the passwords that fence devices have refused.
 const refusalFile = "/var/lib/haobox/fence_refusals.json"
 

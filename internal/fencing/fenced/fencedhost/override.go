@@ -29,7 +29,7 @@ func (h *daemonHost) setOverride(open bool) {
 	if file == "" {
 		return
 	}
-	_ = h.d.Env.FS.MkdirAll(path.Dir(file), 0o755)
+	_ = h.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // If this fails, MakeFIFO reports the missing folder.
 	var pipe *proc.FIFO
 	err := reserve.Use(h.d.Env.FS, func() (err error) { pipe, err = proc.MakeFIFO(h.d.Env.FS.Path(file)); return err })
 	if err != nil {

@@ -16,6 +16,9 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
+// A proof is the result of asking a node's fence devices for its status, which shows whether the node could be
+// fenced. This file runs the agents for the daemon's own proofs, loads the saved ones, and takes those of commands.
+
 const (
 	// proofFile keeps the last proof of each node.
 	proofFile = "/var/lib/haobox/fence_proofs.json"

@@ -104,7 +104,8 @@ func (h *daemonHost) awaitSecrets(ctx context.Context) {
 	}
 }
 
-// shareSecrets starts the exchanges. Without secrets there are none, and at rest there is no timer.
+// shareSecrets starts the goroutine that exchanges the secrets with the other members whenever that is requested. A
+// failed exchange is repeated after a pause that doubles. While nothing is requested, no timer runs.
 func (h *daemonHost) shareSecrets() {
 	fresh := sync.OnceFunc(func() { close(h.secrets.firstDone) })
 	if len(h.d.Conf().NamedSecrets()) == 0 {
@@ -128,7 +129,7 @@ func (h *daemonHost) shareSecrets() {
 				if err == nil {
 					break
 				}
-				if pause < shareMax && 2*pause >= shareMax {
+				if pause < shareMax && 2*pause >= shareMax { // It warns once, before the pause reaches its maximum.
 					h.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`,
 						err)
 				}
@@ -192,7 +193,7 @@ func (h *daemonHost) pendingEdits(
 ) (edits []selfcheck.Edit, unsettled error) {
 	own, _ := h.keystore().State(conf) // The exchange reports that error.
 	if len(survey) > 0 {
-		survey = survey[1:]
+		survey = survey[1:] // The first entry is this node's own.
 	}
 	for _, e := range own.Edited {
 		edits = append(edits, selfcheck.Edit{ID: e.ID, Lacking: survey.Lacking(e)})
@@ -221,8 +222,9 @@ func (h *daemonHost) secretsDigest() string {
 	return fmt.Sprint(secrets.Digest(h.d.Env.FS), qnetd.Matches(h.d.Env.FS, h.d.Conf()))
 }
 
-// checkSecrets is part of each look at this node. It orders an exchange if something has changed since the last one.
-// It returns what that could neither repair nor adopt, and what has been overwritten.
+// checkSecrets returns the problems of keys and secrets for this node's report: what the last exchange could neither
+// repair nor adopt, and the files that were overwritten. It also removes an expired staged key, and requests an
+// exchange if something has changed since the last one.
 func (h *daemonHost) checkSecrets() []api.Problem {
 	h.expireStagedKey()
 	node, now := h.engine.Local().Name, h.secretsDigest()
@@ -245,7 +247,8 @@ func (h *daemonHost) checkSecrets() []api.Problem {
 	return append(problems, h.secrets.problems...)
 }
 
-// expireStagedKey stops accepting the key of a change whose end this node has missed.
+// expireStagedKey stops accepting a staged key: the new cluster key that the nodes accept beside the old one while
+// the key is being changed. If no operation is unfinished, this node has missed the end of that change.
 func (h *daemonHost) expireStagedKey() {
 	files := h.d.Env.FS
 	info, err := files.Stat(localnode.StagedIDPath)

@@ -16,7 +16,8 @@ import (
 const successorHeadStart = 100 * time.Millisecond
 
 // voteAfterSuccessors hands a hypervisor's report to the daemon. Each node checks an "off" at the fence device, and
-// SMAPI may answer one request at a time. So the nodes that clients are waiting for go first. It must run in the loop.
+// z/VM's management API (SMAPI) may answer one request at a time. So the successors go first: the nodes that were
+// appointed to start the failed node's services. The other nodes wait successorHeadStart. It must run in the loop.
 func (h *daemonHost) voteAfterSuccessors(v fencing.Vote) {
 	conf := h.d.Conf()
 	self := conf.NodeByID(int(h.engine.Local().ID))

@@ -19,7 +19,8 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// vote serves an external voter, such as "haobox vote".
+// vote serves an external voter, such as "haobox vote". A voter is a program that reports a node's failure before
+// corosync notices it. Its vote is such a report, and has nothing to do with the votes of quorum.
 func (h *daemonHost) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
 	if err := in.Check(); err != nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
@@ -44,7 +45,7 @@ func (h *daemonHost) vote(ctx context.Context, in *api.VoteRequest) (any, error)
 	}
 	for _, w := range *h.hypervisors.Load() {
 		if v.Verb == api.VoteFailed && !w.CanProveOff(ctx, v.Node, v.Voter) {
-			return nil, nil
+			return nil, nil // The report is dropped, and the watcher has logged why. The node is fenced as usual.
 		}
 	}
 	return nil, h.inLoop(ctx, func() { h.Vote(v) })
