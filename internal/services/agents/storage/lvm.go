@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform"
 )
 
 // LVM activates a volume group, or one logical volume of it, on one node at a time.
@@ -410,6 +412,15 @@ func (l lvmAgent) mappedVolumes(c *agents.Call) []string {
 	return out
 }
 
+// checkKernelReadable must succeed before an empty result of mappedVolumes is taken as the only proof that no volume
+// is active. A missing folder passes, because it has no devices.
+func checkKernelReadable(c *agents.Call) error {
+	if _, err := c.Env.FS.ReadDir(sysBlock); err != nil && !agents.IsMissing(err) {
+		return platform.NoAnswer(fmt.Errorf("%s: cannot tell whether its volumes are active: %w", c.Instance(), err))
+	}
+	return nil
+}
+
 // unmap removes the volumes that the kernel still has. LVM does not see them if their disks
 // are gone or its configuration is broken. why is the reason for the log if some stay.
 func (l lvmAgent) unmap(ctx context.Context, c *agents.Call, why string) error {
@@ -514,6 +525,9 @@ func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 	why := "LVM did not deactivate them"
 	if agents.Code(err) == agents.NotInstalled {
 		why = err.Error()
+		if err := checkKernelReadable(c); err != nil {
+			return err
+		}
 	} else if err != nil {
 		return err
 	}
@@ -548,6 +562,9 @@ func (l lvmAgent) status(ctx context.Context, c *agents.Call) error {
 	case agents.Code(err) == agents.NotInstalled && active:
 		return agents.Fail(agents.Generic, "%w; the kernel still has its volumes", errors.Unwrap(err))
 	case agents.Code(err) == agents.NotInstalled:
+		if err := checkKernelReadable(c); err != nil {
+			return err
+		}
 		return agents.Fail(agents.NotRunning, "%w", errors.Unwrap(err))
 	case err != nil:
 		return err

@@ -290,6 +290,23 @@ func TestLVM_StopOfASecondResource(t *testing.T) {
 	}
 }
 
+// If neither LVM nor the kernel can be asked, the volumes may still be active.
+func TestLVM_NoProofWithoutTheKernel(t *testing.T) {
+	t.Parallel()
+	for _, action := range []string{"stop", "status"} {
+		m := lvmMachine{lost: true}
+		a := LVM(m.install(t, nil))
+		// A file in place of the folder makes the listing fail, even for root.
+		if err := os.RemoveAll(filepath.Join(m.env.Root, sysBlock)); err != nil {
+			t.Fatal(err)
+		}
+		agentstest.Write(t, m.env, "sys/class/block", "")
+		if got := agentstest.Do(t, m.env, a, agents.RGManager, action, 0, "vg_name=vg"); got != agents.Generic {
+			t.Errorf("%s: status %d, want %d\n%s", action, got, agents.Generic, m.env.Stdout)
+		}
+	}
+}
+
 func TestExamineLVM(t *testing.T) {
 	t.Parallel()
 	for want, m := range map[string]lvmMachine{
