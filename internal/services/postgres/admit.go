@@ -26,6 +26,12 @@ const admitInterval = 10 * time.Second
 // sslModes are libpq's values of sslmode that use TLS if the server has it.
 var sslModes = []string{"prefer", "require", "verify-ca", "verify-full"}
 
+// These say whether admitNodes asks the name service about all nodes, or only about those that pg_hba.conf lacks.
+const (
+	resolveAll = true
+	resolveNew = false
+)
+
 // hbaLock is held while a pg_hba.conf is read and written back.
 var hbaLock sync.Mutex
 
@@ -80,7 +86,7 @@ func (na nodeAccess) admitInBackground(ctx context.Context) {
 		}
 	}
 	a.hosts, a.began = na.meta("hosts"), now
-	a.run = a.task.start(func(err *error) { *err = na.admitNodes(context.WithoutCancel(ctx), true) })
+	a.run = a.task.start(func(err *error) { *err = na.admitNodes(context.WithoutCancel(ctx), resolveAll) })
 }
 
 // inspectAdmission is the inspection that keeps pg_hba.conf up to date.
@@ -92,8 +98,8 @@ func (na nodeAccess) inspectAdmission(ctx context.Context, _ bool, found *resour
 	}
 }
 
-// admitNodes puts our lines at the top of pg_hba.conf, and has a running server read them. Without refresh, it asks
-// the name service only about new nodes.
+// admitNodes puts our lines at the top of pg_hba.conf, and has a running server read them. refresh is resolveAll or
+// resolveNew.
 func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	hosts := strings.Fields(na.meta("hosts"))
 	if len(hosts) == 0 {
@@ -182,9 +188,10 @@ func (na nodeAccess) findSources(ctx context.Context, hosts []string, known []so
 	return all, unknown
 }
 
-// serviceSources returns the addresses of services that Linux may choose as the source of a connection to a node. It
-// does so for those in whose network a node is: always with IPv6, and with IPv4 if that network is smaller than that
-// of the node's own address.
+// serviceSources returns the virtual addresses of services that Linux may choose as the source of a connection to a
+// node. With IPv6, any of them may be chosen. With IPv4, that happens if the virtual address has a network that
+// contains the node and is smaller than the network of the sender's own address. It returns none if cluster.conf
+// cannot be read.
 func (na nodeAccess) serviceSources(nodes []source) (all []netip.Addr) {
 	text, err := na.call.Env.FS.ReadFile(config.Path)
 	if err != nil {

@@ -22,13 +22,16 @@ const (
 // Agent runs one instance of a PostgreSQL database with streaming replication. It always
 // starts as a standby. All actions run in rgmanager's process, and keep a session with the server.
 func Agent(m agents.Machine) *agents.Agent {
-	var idle sync.Map // the *sessionState of each resource on which no action is running
-	var watches sync.Map
+	var idle sync.Map    // the *sessionState of each resource on which no action is running
+	var watches sync.Map // the *livenessState of each resource
 	takeIdle := func(key string) *sessionState {
 		kept, _ := idle.LoadAndDelete(key)
 		cache, _ := kept.(*sessionState)
 		return cmp.Or(cache, &sessionState{})
 	}
+	// with turns a function into an action. The action takes the SQL session of the resource out of idle, so that no
+	// other action uses it meanwhile, and puts it back at its end. If another action has put one there by then, this
+	// one is closed.
 	with := func(do func(context.Context, instance) error) agents.Action {
 		return func(ctx context.Context, c *agents.Call) error {
 			if err := agents.CheckName(c); err != nil {

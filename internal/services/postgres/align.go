@@ -1,4 +1,10 @@
 // This file decides what becomes of the data of an instance that is to follow a primary.
+//
+// Each promotion begins a new timeline, and a history is the list of timelines through which some WAL has gone. The
+// fork is the position at which the history of the instance and that of the primary part. If the instance has no WAL
+// past the fork, it can follow as it is. Otherwise it needs a rewind (pg_rewind undoes that WAL) or a rebuild (a new
+// copy of the primary's data). Both discard commits, so they require that the timeline is abandoned: a failover has
+// left it, or an administrator has accepted its loss.
 
 package postgres
 
@@ -56,7 +62,8 @@ func (sb standby) freezeWAL(ctx context.Context, to *upstream) (walExtent, error
 	own, err := sb.replay.extent(ctx)
 	var lacks missingWAL
 	if errors.As(err, &lacks) && lacks.backup != 0 {
-		// A backup that was restored without its WAL can get that from the primary, if it was taken on the way there.
+		// A backup that was restored without its WAL can get that WAL from the primary, provided that the backup's
+		// timeline is the one that the primary's history has at that position.
 		own.system, own.history = lacks.system, to.history.until(lacks.at+1)
 		own.stop, own.end = lacks.backup, lacks.backup
 		if own.history[len(own.history)-1].id == lacks.timeline {
@@ -69,13 +76,15 @@ func (sb standby) freezeWAL(ctx context.Context, to *upstream) (walExtent, error
 	return own, err
 }
 
-// reconcile is the part of align that follows once the data are known to be of the same database as the primary's.
+// reconcile is the part of align that follows once the data are known to be of the same database as the primary's. It
+// returns nil if they can follow now, perhaps after a rewind, and a rebuildError if they must be replaced.
 func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) error {
 	fork, ambiguous := own.history.fork(to.history)
-	same, complete, err := sb.remote.compareWAL(ctx, to, own, min(fork, own.end, to.end))
+	same, primaryHasWAL, err := sb.remote.compareWAL(ctx, to, own, min(fork, own.end, to.end))
 	if err != nil {
 		return err
 	}
+	// contained says that the primary has all WAL of this instance, so that nothing has to be discarded.
 	contained := same && own.end <= min(fork, to.end)
 	if !contained {
 		if err := sb.checkAbandoned(to, own); err != nil {
@@ -85,6 +94,7 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 			return err
 		}
 	}
+	// heading leads to the newest timeline that has a history file here. The server will try to reach that one.
 	heading := sb.wal.ownHistory()
 	headsForPrimary := slices.Contains(to.history, heading[len(heading)-1])
 	promotedIndependently := ambiguous || min(fork, own.end) > to.end
@@ -94,9 +104,9 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 		return needsRebuild("its WAL differs from that of %s on the same timeline", to.node)
 	case !contained && promotedIndependently:
 		return needsRebuild("it was promoted independently of %s, to a timeline with the same number", to.node)
-	case !complete && canCatchUp:
+	case !primaryHasWAL && canCatchUp:
 		return sb.catchUp(ctx, to, own.end)
-	case !complete:
+	case !primaryHasWAL:
 		return needsRebuild("it needs WAL from %v on, which %s no longer has", min(fork, own.end), to.node)
 	case !contained:
 		return sb.rewind(ctx, to, own.end, fork)
@@ -110,7 +120,8 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 // checkAbandoned refuses to give up WAL of a timeline that rgmanager has not abandoned.
 func (sb standby) checkAbandoned(to *upstream, own walExtent) error {
 	has, theirs := own.position(), to.history.position(to.system, to.end)
-	abandoned, _ := resource.ParseTimelines(sb.meta("abandoned")) // no list allows nothing
+	// A list that cannot be parsed is empty, so nothing may be discarded.
+	abandoned, _ := resource.ParseTimelines(sb.meta("abandoned"))
 	if !slices.Contains(abandoned, has.Timeline()) {
 		return sb.refuse("%s may hold acknowledged commits that the primary lacks: it has WAL up to %v, and %s has "+
 			"other WAL up to %v", sb.data, has, to.node, theirs)
@@ -118,8 +129,8 @@ func (sb standby) checkAbandoned(to *upstream, own walExtent) error {
 	return nil
 }
 
-// replayOwn makes sure that the control file knows where the WAL ends, once the server is stopped. pg_rewind looks
-// only there.
+// replayOwn makes the server replay its own WAL up to end, and starts it for that if necessary. pg_rewind looks for
+// the end of the WAL only in the control file, which does not cover WAL that has not been replayed.
 func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 	control, err := sb.dir.control(ctx)
 	if err != nil {

@@ -1,4 +1,12 @@
-// This file keeps the WAL archive whole across promotions, and reports what is wrong with it.
+// This file keeps the WAL archive complete across promotions, and reports what is wrong with it.
+//
+// Only the primary archives, so WAL that it has not archived when it fails would be missing for good. To prevent that:
+//
+//  1. The primary records in archivedFile how far the archive is complete.
+//  2. Each standby copies that record, and keeps the later WAL with the replication slot archiveSlot.
+//  3. A new primary marks that WAL as ready, so that its own archiver archives it.
+//
+// Files that the archive may lack and that the new primary does not have are a gap, and are listed in gapFile.
 
 package postgres
 
@@ -35,7 +43,7 @@ const (
 )
 
 const (
-	// archivedFile is the file of the data folder that has an archived. Standbys copy the primary's.
+	// archivedFile is the file in the data folder that holds a value of type archived. Standbys copy the primary's.
 	archivedFile = "haobox_archived"
 	// gapFile lists the files that the archive may lack and the primary does not have. Standbys copy it too.
 	gapFile = "haobox_archive_gap"
@@ -49,7 +57,8 @@ const (
 
 // archived says how far the archive is complete, except for the files of gapFile. The zero value says nothing.
 type archived struct {
-	// primary is the timeline of the primary whose statusFolder has all the rest.
+	// primary is the timeline of the primary that has written this record. That server is responsible for archiving
+	// everything after history and next.
 	primary uint64
 	// history is the timeline up to which the history files are archived, and next where the first segment begins
 	// that may not be.
@@ -217,6 +226,8 @@ func (ar archive) startCheck(ctx context.Context) <-chan struct{} {
 	return ended
 }
 
+// check is one check of the archive. A standby copies the primary's record. A primary updates its record, publishes
+// its problems, helps a failing archiver, and now and then asks the archive which timelines are taken.
 func (ar archive) check(ctx context.Context, w *archiveWatch) error {
 	server := ar.procs.postmaster()
 	row, err := ar.sql.row(ctx, 2, "SELECT pg_is_in_recovery(), current_setting('archive_mode')")
@@ -312,7 +323,8 @@ func (ar archive) saveArchived(ctx context.Context, a archived) error {
 	return ar.keepWAL(ctx, a.next)
 }
 
-// keepWAL makes archiveSlot keep the WAL from a position on, as far as max_slot_wal_keep_size allows.
+// keepWAL makes archiveSlot keep the WAL from a position on, as far as max_slot_wal_keep_size allows. The slot only
+// moves forward, so the position 0 keeps all that it holds, and math.MaxUint64 releases all WAL that is replayed.
 func (ar archive) keepWAL(ctx context.Context, from lsn) error {
 	const ours = " FROM pg_replication_slots WHERE slot_name = '" + archiveSlot + "'"
 	_, err := ar.sql.query(ctx,
@@ -326,7 +338,7 @@ func (ar archive) keepWAL(ctx context.Context, from lsn) error {
 // recordArchived notes how far the archiver of a primary has got. A new primary first gives it what the old one has
 // left.
 func (ar archive) recordArchived(ctx context.Context) (archiveState, error) {
-	for taken := false; ; taken = true {
+	for tookOver := false; ; tookOver = true {
 		row, err := ar.sql.row(ctx, archiveColumns, archiveSQL)
 		if err != nil {
 			return archiveState{}, err
@@ -336,7 +348,7 @@ func (ar archive) recordArchived(ctx context.Context) (archiveState, error) {
 			return s, err
 		}
 		ofOldPrimary := s.saved.primary != 0 && s.saved.primary != s.now.primary
-		if taken || !ofOldPrimary {
+		if tookOver || !ofOldPrimary {
 			return s, ar.saveArchived(ctx, s.now)
 		}
 		if err := ar.takeOverArchive(ctx, s); err != nil {
@@ -396,8 +408,9 @@ func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
 	return ar.asOwner(func() error { return ar.dir.syncFolder(ar.data + "/" + statusFolder) })
 }
 
-// withoutArchived drops the first files if the archive has them and archive_command would refuse them. The old
-// primary has gone on since a standby last asked it. This spares each switchover a failure of the archiver.
+// withoutArchived drops the leading names that the archive already has with the same contents. The old primary may
+// have archived them after this standby last copied its record. This matters only for an archive_command that refuses
+// existing files, as with "test ! -f", which would otherwise fail after each switchover.
 func (ar archive) withoutArchived(ctx context.Context, names []string) []string {
 	if !strings.Contains(ar.dir.adminSetting("archive_command"), " ! -") {
 		return names

@@ -119,8 +119,12 @@ func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, reader stri
 	})
 }
 
-// catchUp puts WAL from the archive into pg_wal, for data that lead to the primary's and end at a position from which
-// it has none. It takes only the segments of the primary's history. It never succeeds: a later follow goes on.
+// catchUp is for a standby whose WAL ends at from, when the primary has already removed the WAL after that. It copies
+// one batch of segments from the archive into pg_wal, only from the primary's history, and lets the server replay
+// them.
+//
+// It never returns nil. After a batch it returns a retryError, so that the next follow continues. If the archive has
+// nothing to add, it returns a rebuildError.
 func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err error) {
 	lacking := needsRebuild("it needs WAL from %v on, which %s no longer has", from, to.node)
 	if sb.dir.restoreCommand() == "" {

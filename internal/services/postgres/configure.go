@@ -57,7 +57,8 @@ func (cf settings) validate(context.Context) error {
 		return err
 	}
 	if cf.rebuildAsked() && !cf.call.Report.Rebuilt {
-		return cf.dir.needConfig(false)
+		const filled = false // The rebuild will replace whatever the data folder has.
+		return cf.dir.needConfig(filled)
 	}
 	filled, err := cf.dir.hasData()
 	if err != nil {

@@ -121,7 +121,8 @@ func (d dataDir) control(ctx context.Context) (map[string]string, error) {
 	return lines, err
 }
 
-// needConfig fails without a postgresql.conf. One in the data folder may still come with the data.
+// needConfig fails if postgresql.conf is missing. filled says that the data folder has data. Without data, a
+// postgresql.conf that belongs in the data folder may be missing, because it comes with the copy from the primary.
 func (d dataDir) needConfig(filled bool) error {
 	file := d.config()
 	comesWithData := !filled && path.Dir(file) == d.data

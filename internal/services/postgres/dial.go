@@ -1,4 +1,6 @@
-// This file logs in to the local server, and notices when a lock holds the login up.
+// This file logs in to the local server, and notices when a lock holds the login up. A login reads the system
+// catalogs, so a transaction that has locked one of them blocks it. The agent then tries a spare database, template1.
+// If that is blocked too, phase can still tell from the server's files whether it is a primary.
 
 package postgres
 

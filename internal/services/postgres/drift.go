@@ -1,4 +1,7 @@
-// This file has the inspections of the settings: what the instances compare, and what is not active.
+// This file has the part of the status check that looks at the settings. It reports a digest (a checksum) of each
+// setting, so that differences between the instances can be found, and the settings that are in the files but not
+// active. The queries are expensive, so their results are kept until the stamp changes: a text made of the time of the
+// last reload and of the size, time and owner of each configuration file.
 
 package postgres
 

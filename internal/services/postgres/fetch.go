@@ -27,8 +27,9 @@ const (
 	fetchLimit = 60 * time.Second
 	// withoutRestoreCommand is the option of a server that overrides even postgresql.auto.conf.
 	withoutRestoreCommand = " -c restore_command="
-	// placeholder is the history file of a timeline that is none of ours. It names no parent, so no standby follows
-	// it. A promotion skips its number, and a standby asks for a file of each number up to the primary's.
+	// placeholder is the text of a history file that only reserves the number of a timeline, which the archive has
+	// from another server. A promotion then skips that number. The file names no parent, so no standby follows that
+	// timeline. It must exist all the same, because a standby asks for the file of each number up to the primary's.
 	placeholder = "# Written by haobox: the WAL archive has a timeline of this number.\n"
 )
 
@@ -103,7 +104,8 @@ func samePrefix(a, b string, size int64) bool {
 	}
 }
 
-// lastTaken returns the last of the timelines that the archive has behind a known one, as far as it has answered.
+// lastTaken returns the highest timeline in the archive, counting up from known until a history file is missing. After
+// an error, it returns the highest one so far.
 func (wd walDir) lastTaken(ctx context.Context, known uint64) (uint64, error) {
 	for ; ; known++ {
 		if found, err := wd.fetch(ctx, historyName(known+1), nil); !found || err != nil {

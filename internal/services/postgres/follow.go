@@ -1,4 +1,6 @@
-// This file makes an instance follow the primary: as it is, after a rewind, or after a rebuild.
+// This file makes an instance follow the primary, as a standby that streams its WAL. The data must be a part of the
+// primary's history for that. If they are not, they get a rewind (pg_rewind undoes the WAL that the primary lacks) or
+// a rebuild (a new copy of the primary's data replaces them). align.go chooses between these.
 
 package postgres
 
@@ -101,8 +103,10 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 	}
 	conninfo := sb.remote.conninfo(to.host) + " dbname=postgres application_name=" + slotName(sb.meta("on_node"))
 	if sb.streamsFrom(ctx, conninfo) {
-		_ = sb.remote.identify(ctx, to) // The primary may not list us because we connect from a new address.
-		return nil                      // wal_receiver_timeout ends a link that has stalled
+		// identify records the address from which the primary sees this node. The primary accepts a standby only from
+		// an address that it knows, and ours may have changed. After an error, the next follow tries again.
+		_ = sb.remote.identify(ctx, to)
+		return nil // wal_receiver_timeout ends a link that has stalled
 	}
 	if err := sb.prepareData(ctx, to); err != nil {
 		return err
@@ -112,7 +116,7 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 		return err
 	}
 	sb.replay.endBlockers(ctx) // it connects only when it has replayed its own WAL
-	// The slots of its time as a primary would keep WAL forever.
+	// If this server was the primary before, its slots for the other nodes would keep WAL forever.
 	_, _ = sb.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
 		"WHERE starts_with(slot_name, '"+slotPrefix+"') AND NOT active AND slot_name <> '"+archiveSlot+"'")
 	sb.archive.startCheck(ctx)

@@ -1,5 +1,9 @@
 // This file keeps everybody but the cluster from starting a server on the data of an instance. A server that is
 // started by hand or by its package would be a second primary.
+//
+// The guard is a file that the administrator's postgresql.conf includes. It gives one setting an invalid value, so
+// that the server refuses to start and prints that value as the reason. The cluster starts the server with a
+// configuration of its own, which includes postgresql.conf and then overrides the setting.
 
 package postgres
 
@@ -42,8 +46,9 @@ func (g guard) message() string {
 	return "only the haobox cluster may start the server in " + g.data + "; see postgres.sh(8)"
 }
 
-// lines returns what the guard adds to a postgresql.conf. In the data folder, that file goes into backups, so the name
-// must not lead back to these data.
+// lines returns what the guard adds to a postgresql.conf. If that file is in the data folder, it goes into backups.
+// The guard is then included by a relative name, so that a backup restored elsewhere does not find the guard of these
+// data.
 func (g guard) lines(config string) string {
 	file := guardName
 	if g.call.ResolveMountPoint(path.Dir(config), nil) != g.call.ResolveMountPoint(g.data, nil) {
@@ -79,7 +84,7 @@ func (g guard) install() error {
 	if g.works(config) {
 		return nil
 	}
-	if err := g.setLines(config, true); err != nil {
+	if err := g.setLines(config, addLines); err != nil {
 		return fmt.Errorf("include %s/%s: %w", g.data, guardName, err)
 	}
 	if !g.works(config) {
@@ -90,9 +95,15 @@ func (g guard) install() error {
 
 // lift lets anybody start the server.
 func (g guard) lift() error {
-	_ = g.setLines(g.dir.config(), false) // They do nothing without the file.
+	_ = g.setLines(g.dir.config(), removeLines) // They do nothing without the file.
 	return g.dir.writeData(guardName, "")
 }
+
+// These are the values of wanted for setLines.
+const (
+	addLines    = true
+	removeLines = false
+)
 
 // setLines makes config end with the guard's lines, or not. It changes the file in place, which keeps its owner, its
 // label and the links to it.
@@ -112,9 +123,9 @@ func (g guard) setLines(config string, wanted bool) error {
 		_, err = io.WriteString(f, lines)
 	}
 	// Half a line, as on a full disk, would also stop the cluster's own server. So a failed write is undone.
-	removesLines := !wanted || err != nil
+	truncates := !wanted || err != nil
 	var truncateErr error
-	if file, ok := f.(interface{ Truncate(size int64) error }); ok && removesLines {
+	if file, ok := f.(interface{ Truncate(size int64) error }); ok && truncates {
 		truncateErr = file.Truncate(int64(len(rest)))
 	}
 	syncErr := f.Sync()

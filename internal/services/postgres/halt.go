@@ -1,4 +1,10 @@
-// This file stops a server, also one that hangs, or whose disk or archiver does.
+// This file stops a server, even one that hangs, or whose disk or archiver hangs. The steps are:
+//
+//  1. A healthy primary writes a checkpoint while it still serves clients.
+//  2. SIGINT asks for a fast shutdown, which may go on as long as it makes progress.
+//  3. SIGQUIT asks for an immediate shutdown.
+//  4. SIGKILL ends all processes that are left. On a disk that hangs, the stop begins here.
+//  5. standby.signal is written, so that the next start is that of a standby.
 
 package postgres
 
@@ -15,7 +21,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// These limits are our choice. Without progress, which restarts the timeout of stop, they are together below it.
+// These limits are our choice. If the server makes no progress, their sum is below rgmanager's timeout for a stop. Any
+// progress restarts that timeout.
 const (
 	// checkpointLimit is how long the checkpoint that a stop asks for first may make no progress, and
 	// longCheckpointLimit how long it may take in all. The primary cannot replace its standby meanwhile.
@@ -87,7 +94,9 @@ func (sv server) terminate(ctx context.Context) (gone bool, err error) {
 	}
 	_ = sv.call.Env.FS.Remove(sv.pidFile()) // a server that ends in order removes it
 	sv.watch.with(func() { sv.watch.observations = observations{halted: true} })
-	if main != 0 || sv.state() == statePromoted { // "pg_ctl restart" uses our settings, and so passes the guard.
+	// "pg_ctl restart" reuses the options of our last start, and so gets past the guard against starts by hand. Only
+	// standby.signal keeps that server from being a primary.
+	if main != 0 || sv.state() == statePromoted {
 		sv.markStandbyInTime(ctx)
 	}
 	return gone, nil
@@ -126,6 +135,7 @@ func (sv server) awaitShutdown(ctx context.Context, failed bool, main int, gone 
 		ctx, cancel = platform.WithLimit(ctx, failedLimit)
 		defer cancel()
 	}
+	// archiver is from the end of the previous pass, so an archiver that is alone gets another archiverWait.
 	for archiver := 0; !sv.poll(ctx, archiverWait, gone); archiver = sv.lastArchiver(ctx, main) {
 		if ctx.Err() != nil {
 			return false
@@ -143,8 +153,9 @@ func (sv server) awaitShutdown(ctx context.Context, failed bool, main int, gone 
 	return true
 }
 
-// lastArchiver returns the archiver if a shutdown waits for nothing else, or 0. The senders end when their standbys
-// have the last checkpoint. It also wakes the processes that somebody has stopped.
+// lastArchiver returns the process ID of the archiver if the shutdown waits for nothing else, and otherwise 0. The WAL
+// senders end by themselves once their standbys have the last checkpoint. As a side effect, it sends SIGCONT to the
+// processes that a signal has stopped.
 func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
 	senders := false
 	for _, pid := range sv.procs.list().InData() {

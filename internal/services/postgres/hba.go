@@ -1,4 +1,6 @@
-// This file makes our lines of pg_hba.conf (PostgreSQL documentation, "The pg_hba.conf File").
+// This file makes the lines of pg_hba.conf that let the other nodes log in as the role Login (PostgreSQL
+// documentation, "The pg_hba.conf File"). The first matching line wins, and ours are at the top. So they must demand
+// TLS and a client certificate wherever the administrator's lines would, or they would weaken those.
 
 package postgres
 

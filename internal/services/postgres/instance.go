@@ -94,6 +94,8 @@ func newInstance(sql session) instance {
 	}
 }
 
+// start starts the server as a standby that follows nobody yet. An instance that needs a rebuild counts as started
+// without a server, so that rgmanager calls follow, which copies the data.
 func (p instance) start(ctx context.Context) error {
 	if p.procs.postmaster() != 0 {
 		return nil

@@ -1,4 +1,6 @@
-// This file keeps the limits that a standby shares with its primary from stopping it.
+// This file handles the limits that a standby shares with its primary, such as max_connections. A standby pauses its
+// replay or exits when it meets WAL from a primary with a higher value than its own. The agent therefore starts a
+// standby with the higher values from its control file, which are called raised limits.
 
 package postgres
 
@@ -41,9 +43,11 @@ func (cf settings) limitsTooLow(ctx context.Context, have func(name string) stri
 	return all, err
 }
 
-// launchOptions returns the options with which the server can replay its WAL. A standby gets the limits of its control
-// file, where its own are lower. A server that is started to be promoted keeps its own: it takes no connections until
-// then, and so is not checked. They are options because those override ALTER SYSTEM.
+// launchOptions returns the command line options with which the server can replay its WAL, and records the limits in
+// limitsFile. They are options and not settings, because options override ALTER SYSTEM.
+//
+// A standby gets the limits of its control file where its own are lower. A server that is started to be promoted keeps
+// its own limits and gets hot_standby=off instead, because PostgreSQL compares the limits only in hot standby.
 func (cf settings) launchOptions(ctx context.Context) string {
 	var own []string
 	raised, _ := cf.limitsTooLow(ctx, func(name string) string { // the server says what is wrong with the control file
@@ -79,8 +83,8 @@ func (cf settings) lackedLimits(ctx context.Context) bool {
 	return low != nil && cf.call.Exists(cf.data+"/standby.signal")
 }
 
-// hasRaisedLimits reports whether a standby runs with higher limits than its own, and has followed nobody since its
-// start. So its promotion is no failover, and there is time for a restart.
+// hasRaisedLimits reports whether a standby is running with raised limits, and has received no WAL since its start.
+// Its promotion is then not a failover, so there is time to restart it with its own limits.
 func (cf settings) hasRaisedLimits(ctx context.Context) bool {
 	if cf.procs.postmaster() == 0 || !strings.Contains(cf.dir.readData("postmaster.opts"), `"--max_`) {
 		return false

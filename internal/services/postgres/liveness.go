@@ -1,4 +1,11 @@
-// This file distinguishes a server or disk that hangs from one that is only slow.
+// This file distinguishes a server or disk that hangs from one that is only slow. A hang leads to a failover, so only
+// time without any sign of progress counts against a limit.
+//
+// A check runs two probes in the background: a write to each disk, and a login to the server. It waits for them in
+// rounds of half a second. After a round without an answer, it compares the counters in /proc with those from before
+// the round. The postmaster (PostgreSQL's main process) is silent if it did not wake up for a new connection. The
+// server is idle if none of its processes was running or waiting for a disk. A stall is a disk or a WAL flush that
+// does not advance.
 
 package postgres
 
@@ -39,7 +46,8 @@ const (
 const loginInterval = 15 * time.Second
 
 // livenessState is what this process knows about the liveness of a resource. Unlike sessionState, it survives the end
-// of a session. Its tasks are the accesses that can hang on a frozen disk.
+// of a session. Its tasks are the accesses that can hang on a frozen disk: lock reads postmaster.pid, mark writes
+// standby.signal, control runs pg_controldata, and controlFile reads pg_control directly.
 type livenessState struct {
 	probe       task[diskProbe]
 	login       task[loginResult]
@@ -77,9 +85,9 @@ type observations struct {
 	// commit says the same of the oldest commit that waits for a standby, slots of a lack of connections, and locked
 	// of a lock that keeps logins out of mainDatabase.
 	commit, slots, locked standstill
-	// idleAt is where the WAL has ended when idle began to count.
+	// idleAt is the end of the WAL at the time when idle began to count.
 	idleAt lsn
-	// silentAt is where it has ended when the postmaster was last silent.
+	// silentAt is the end of the WAL at the time when stillCommits last found new WAL.
 	silentAt lsn
 	// blockedSenders has the logins of standbys that wait for a lock, by process ID.
 	blockedSenders map[int]standstill
@@ -302,6 +310,12 @@ const probeSQL = `SELECT r, CASE WHEN r THEN pg_is_wal_replay_paused() END,
 		min(backend_xid::text::int8) FILTER (WHERE wait_event = 'SyncRep') AS waiting,
 		count(*) FILTER (WHERE backend_type = 'client backend') AS clients FROM pg_stat_get_activity(NULL)) a`
 
+// These are the numbers of connections that exist only for a probe.
+const (
+	onNewConnection  = 1
+	onOpenConnection = 0
+)
+
 // parseProbe reads a row of probeSQL. temporary is how many connections exist only for this query.
 func parseProbe(row []string, temporary int) loginResult {
 	free, err := strconv.Atoi(row[6])
@@ -335,7 +349,7 @@ func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult
 			mustWait := queueIsFull(err) || allBlocked
 			again = mustWait && mo.call.Sleep(ctx, pollInterval) == nil
 		}
-		*v = parseProbe(row, 1)
+		*v = parseProbe(row, onNewConnection)
 		v.err, v.known = err, err == nil
 		v.usedUp = v.usedUp || isFull(err)
 		v.locked = mo.sql.cache.spare != nil || errors.Is(err, errBlocked)
@@ -457,7 +471,7 @@ func (mo monitor) probeWithoutLogin(ctx, thisRound context.Context) (v loginResu
 	// A reload may have changed who can log in.
 	before := mo.sql.cache.probedLoad
 	mo.sql.cache.probedLoad = row[probeColumns-1]
-	return parseProbe(row, 0), before == mo.sql.cache.probedLoad
+	return parseProbe(row, onOpenConnection), before == mo.sql.cache.probedLoad
 }
 
 // evaluateLogin ends a round in which a login probe has not ended. It reports whether the postmaster was silent, and
@@ -484,8 +498,9 @@ func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, di
 	return silent, ""
 }
 
-// stillCommits reports whether a primary with a silent postmaster has written WAL since the last look, and then begins
-// to count again. That does not excuse a postmaster that a signal has stopped, because it never continues by itself.
+// stillCommits reports whether a primary with a silent postmaster has written WAL since the last look. If so, its
+// clients are still being served, and stillCommits resets the time of silence. That does not excuse a postmaster that
+// a signal has stopped, because it never continues by itself.
 func (mo monitor) stillCommits(ctx context.Context, main int) bool {
 	if mo.state() != statePromoted || mo.procs.activityOf(main).stopped() {
 		return false
@@ -535,7 +550,7 @@ func (mo monitor) isStuck(last *standstill, at lsn, waiting bool) bool {
 	return mo.standsFor(stuckLimit, last, at, waiting)
 }
 
-// standsFor is isStuck with another limit.
+// standsFor is isStuck with another limit. It updates last, so each check must call it.
 func (mo monitor) standsFor(limit time.Duration, last *standstill, at lsn, waiting bool) (long bool) {
 	mo.watch.with(func() {
 		if !waiting {

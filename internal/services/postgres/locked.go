@@ -1,5 +1,9 @@
-// This file lets a standby follow a primary whose system catalogs are locked. The lock may belong to
-// a commit that waits for this very standby.
+// This file lets a standby follow a primary whose system catalogs are locked. Without it, this deadlock could occur:
+//
+//  1. A transaction on the primary locks a catalog, and its commit waits for the standby.
+//  2. The standby's agent runs SQL on the primary before it lets its server connect, and waits for that lock.
+//
+// So the agent falls back to a physical replication connection, which does not read the catalogs of a database.
 
 package postgres
 

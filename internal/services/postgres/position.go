@@ -1,5 +1,9 @@
-// This file finds out how much WAL an instance has. It reads the files, so the answer does not depend on the state of
-// the server.
+// This file finds out how much WAL an instance has. rgmanager compares these positions to decide which instance may be
+// promoted. The answer comes from the files, so it does not depend on the state of the server:
+//
+//  1. pg_control, or backup_label, gives the last checkpoint.
+//  2. The history files give the timelines that follow it.
+//  3. The records of the last segment are read until one is incomplete or has a wrong checksum.
 
 package postgres
 
@@ -204,7 +208,8 @@ func readHistory(data fs.FS, files []fs.DirEntry, format walFormat, c checkpoint
 	return parseHistory(c.timeline, ""), nil
 }
 
-// readExtent finds the end of the WAL in a data folder. replayed and received are from a running standby, or 0.
+// readExtent finds the end of the WAL in a data folder. replayed and received are from a running standby, or 0. It
+// syncs the last record to the disk if that ends after received, so a caller passes noLimit to skip the sync.
 func readExtent(data fs.FS, replayed, received lsn) (walExtent, error) {
 	c, err := readCheckpoint(data)
 	if err != nil {
@@ -232,6 +237,7 @@ func readExtent(data fs.FS, replayed, received lsn) (walExtent, error) {
 	}
 	return walExtent{
 		walFormat: r.walFormat, history: r.history, stop: last.stop, end: max(last.end, replayed),
+		// The reader has failed at a byte that the standby claims to have flushed.
 		received: received, damaged: last.end >= replayed && r.at <= received,
 	}, r.err
 }

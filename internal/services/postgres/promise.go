@@ -1,5 +1,8 @@
-// This file checks the promise that a failover loses no commit. A subscription, a role or a database can
-// have a synchronous_commit of its own, with which its commits do not wait for the standby.
+// This file checks the promise that a failover loses no commit. A subscription, a role or a database can have a
+// synchronous_commit of its own, with which its commits do not wait for the standby. That is called an exemption.
+//
+// The status check reports each exemption as a problem. It keeps doing so after the setting is removed, until the
+// sessions that began with it have ended and the standby has their commits.
 
 package postgres
 
@@ -258,7 +261,8 @@ func (rl replication) hasEffect(ctx context.Context, e *trackedExemption) bool {
 	return row[2] != "" && parseLSN(row[2]) < e.end // A new synchronous standby catches up first.
 }
 
-// reportPromise adds the findings to the result of a check. They come first, because rgmanager cuts a long list.
+// reportPromise adds the findings to the result of a check, and uses up one of checksLeft. The findings come first,
+// because rgmanager cuts a long list.
 func (rl replication) reportPromise(standby bool, found *resource.Health) {
 	watch := rl.sql.watch
 	watch.with(func() {

@@ -1,4 +1,12 @@
-// This file promotes and demotes an instance.
+// This file promotes and demotes an instance. A promotion must not lose a commit that the old primary has
+// acknowledged, so it has these steps:
+//
+//  1. Find the end of the WAL in the files, and wait until the standby has replayed up to there.
+//  2. Make sure that the first commit will already wait for the new synchronous standby.
+//  3. Promote the server, and verify that its new timeline begins after all of that WAL.
+//
+// If the server cannot confirm step 1, commits are held until step 3 has passed: they wait for a standby that cannot
+// exist.
 
 package postgres
 
@@ -126,7 +134,7 @@ func (pr primary) leaveRecovery(ctx context.Context, own walExtent) error {
 			return errors.Join(err, fmt.Errorf("promote the server in %s: %s", pr.data, why))
 		}
 	}
-	if err := pr.replay.awaitReplay(ctx, own.end, true); err != nil {
+	if err := pr.replay.awaitReplay(ctx, own.end, untilPromoted); err != nil {
 		return err
 	}
 	return pr.checkPromotion(ctx, own)
@@ -137,7 +145,8 @@ func (pr primary) leaveRecovery(ctx context.Context, own walExtent) error {
 func (pr primary) prepareForPromotion(ctx context.Context, set runSettings) error {
 	if strings.HasSuffix(pr.call.ReadText(pr.confFile()), standbysLine(set.standbys)) &&
 		set.standbys == pr.waitingFor("") {
-		return nil // so it has been since the start
+		// The server was started with this value, so there is no reload to wait for.
+		return nil
 	}
 	if err := pr.conf.reconfigure(ctx, set); err != nil {
 		return err
@@ -170,7 +179,8 @@ func (pr primary) afterPromotion(ctx context.Context, sql session) {
 			_, _ = sql.query(ctx, makeSlot(slotName(node)))
 		}
 	}
-	if sql.isOpen() { // and not one with a server that has started since
+	// This uses the connection directly, because query would reconnect, perhaps to a server that has started since.
+	if sql.isOpen() {
 		_, _ = sql.cache.conn.Query(ctx, "CHECKPOINT")
 	}
 }
@@ -224,7 +234,7 @@ func (pr primary) readyForPromotion(ctx context.Context, set runSettings) (own w
 		return own, false, err
 	}
 	if why == nil {
-		why = pr.replay.awaitReplay(ctx, own.end, false)
+		why = pr.replay.awaitReplay(ctx, own.end, untilReplayed)
 		if why == nil {
 			why = pr.prepareForPromotion(ctx, set)
 		}
@@ -278,7 +288,9 @@ func (pr primary) checkPromotion(ctx context.Context, before walExtent) error {
 	return err
 }
 
-// promoteWithLimits is promote for a server whose limits are not those of its WAL.
+// promoteWithLimits is the action promote. It calls promote, and restarts the server if its limits, such as
+// max_connections, are in the way: before, if it is running with higher limits than its own, and after a failure, if
+// the old primary had higher ones.
 func (pr primary) promoteWithLimits(ctx context.Context) error {
 	if pr.conf.hasRaisedLimits(ctx) {
 		pr.call.Noticef("Restarting the server in %s with its lower limits", pr.data)

@@ -1,4 +1,6 @@
-// This file gives the data of a removed service back to the administrator.
+// This file gives the data of a removed service back to the administrator. While the cluster manages a data folder, a
+// guard (guard.go) makes every start by hand fail. Each node keeps a record of its guarded folders. When a folder is
+// no longer in cluster.conf, Release sets it up as a primary or a standby, and then removes the guard.
 
 package postgres
 
@@ -154,7 +156,9 @@ func (x Guarded) Release(env platform.Env, m agents.Machine, writable bool) (str
 	return fmt.Sprintf("the server in %s on %s can be started by hand again, as a standby", x.Data, x.Node), nil
 }
 
-// release reports false if somebody else was first. The role is on the disk before the guard goes.
+// release reports false if the record has changed or gone since x was read, or if the guard was already removed by
+// hand. It syncs standby.signal before it removes the guard, so that a crash cannot leave a standby that would start
+// as a primary.
 func (g guard) release(x Guarded, writable bool) (done bool, err error) {
 	defer g.lock()()
 	if now, _ := readGuarded(g.call.Env.FS, g.recordFile()); now != x {

@@ -79,7 +79,8 @@ func (pc primaryClient) run(ctx context.Context, to *upstream, kind, sql string)
 	if err != nil {
 		return "", err
 	}
-	if kind != physicalConnection { // As an option of the login, it would look like a refusal.
+	// lock_timeout is set by a statement. As an option of the login, its expiry would look like a refused login.
+	if kind != physicalConnection {
 		sql = "SET lock_timeout = '" + connectLimit.String() + "';\n" + sql
 	}
 	const noConnection, noPrivilege, noLock = 2, " 42501: ", " 55P03: " // the exit status of psql(1), and SQLSTATEs
@@ -172,9 +173,11 @@ func (pc primaryClient) ensureSlot(ctx context.Context, to *upstream) error {
 	return err
 }
 
-// compareWAL reports whether the primary has the same bytes in front of a position, as far as both still have them,
-// and whether it still has its WAL from there on. Two servers that were promoted at one position have the same history
-// file, so only the bytes tell them apart.
+// compareWAL compares a sample of this node's WAL, just before the position from, with the same bytes on the primary.
+// Two servers that were promoted at one position have the same history file, so only the bytes tell them apart.
+//
+// same is false if the bytes differ, or if the histories have nothing in common. It is true if the primary no longer
+// has the sample, or this node cannot read it. whole says that the primary still has its WAL from that position on.
 func (pc primaryClient) compareWAL(
 	ctx context.Context, to *upstream, own walExtent, from lsn,
 ) (same, whole bool, err error) {
@@ -273,7 +276,8 @@ func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err erro
 	if !done {
 		return retryLater("%s has not finished its first checkpoint", to.node)
 	}
-	// It cannot work on a connection for replication, but a base backup can.
+	// pg_rewind needs an ordinary connection, and clients may hold all of those. A base backup only needs one for
+	// replication, so a rebuild is the way out.
 	pc.call.Poll(ctx, time.Second, sessionWait, func() bool {
 		_, err = pc.queryWith(ctx, to, ordinaryConnection, sql)
 		return !errors.As(err, &retryError{})

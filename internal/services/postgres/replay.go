@@ -134,13 +134,21 @@ type replayWatch struct {
 	end       lsn
 	promoting bool
 	// progress changes when the replay advances.
-	progress                               string
+	progress string
+	// These are the times at which the wait began, the position last changed, the replay was last not idle, the
+	// progress was last logged, and the server last got SIGHUP.
 	began, advanced, busy, reported, woken time.Time
 	// clock gives those times.
 	clock *platform.Stopwatch
 	// work sees the progress that no position shows, such as that of the checkpoint at the end of a recovery.
 	work *progressWatch
 }
+
+// These are the values of promoting for awaitReplay.
+const (
+	untilReplayed = false
+	untilPromoted = true
+)
 
 // awaitReplay waits until the standby has replayed up to end, or has ended its promotion, as long as it advances.
 func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err error) {

@@ -1,4 +1,9 @@
-// This file makes the commits of a primary wait for its synchronous standby.
+// This file makes the commits of a primary wait for its synchronous standby. rgmanager may promote that standby after
+// a failure, so the action sync succeeds only after these steps:
+//
+//  1. A test commit is seen to wait for a standby (proveWaiting).
+//  2. synchronous_standby_names names the node, and only the node's WAL sender can release commits.
+//  3. The node has flushed all WAL that the primary had after step 2 (catchUp).
 
 package postgres
 
@@ -114,6 +119,7 @@ func (rl replication) sync(ctx context.Context) error {
 	if node == "" {
 		return rl.release(ctx, set)
 	}
+	// proveWaiting blocks all commits, so the real standby must be named next even if the proof has failed.
 	var unproven error
 	if !rl.waits {
 		unproven = rl.proveWaiting(ctx)
@@ -124,7 +130,7 @@ func (rl replication) sync(ctx context.Context) error {
 	return rl.catchUp(ctx, node)
 }
 
-// catchUp returns once only a node confirms commits, and it has all earlier ones.
+// catchUp returns nil once the node is the only standby that can confirm commits, and has all earlier commits.
 func (rl replication) catchUp(ctx context.Context, node string) error {
 	// Each WAL sender reloads the setting on its own. One that still has the old value could release commits.
 	ours := "w.state = 'streaming' AND s.slot_name = '" + slotName(node) + "'"
@@ -212,7 +218,9 @@ type confirmed struct {
 	position *resource.Position
 }
 
-// reportFlushed reports the last record of a primary that ends at flushed or before. That reads a page or two.
+// reportFlushed sets Report.Position to the end of the last record that ends at flushed or before. That reads a page
+// or two. After an error the position is nil, which means unknown. The next call reads again, except after a timeout:
+// then it waits for flushed to change.
 func (rl replication) reportFlushed(ctx context.Context, flushed lsn) {
 	c := &rl.confirmed
 	if flushed != c.flushed { // so a disk that hangs is asked only once

@@ -1,4 +1,11 @@
-// This file has the steps of a point-in-time recovery that act on the files of one node.
+// This file has the steps of a point-in-time recovery that act on the files of one node. The present data are those in
+// the data folder of the instance, which stay untouched until step 2.
+//
+//  1. Recover restores a backup beside the present data, and replays it to the target with a private server.
+//  2. Install moves the present data aside, and puts the recovered data in their place. The instance must be stopped.
+//  3. After the promotion, AwaitArchive waits until the new timeline is archived, and Finish cleans up.
+//
+// RestoreState is saved after each phase, so that an interrupted restore can continue.
 
 package postgres
 
@@ -562,7 +569,8 @@ func (r *Restore) Install(ctx context.Context) error {
 // moveAside moves the present data to one folder, however often it is interrupted.
 func (r *Restore) moveAside(ctx context.Context, locations []location) error {
 	p := r.live
-	// While they have their control file, none has moved, and a server may have changed them since an earlier copy.
+	// The control file moves first. While the data folder still has it, nothing has moved, and a server may have
+	// changed the data since an earlier attempt copied them. So this attempt gets a new folder.
 	if r.state.Kept == "" || p.dir.readData("global/pg_control") != "" {
 		r.state.Kept = p.dir.keptName("old")
 	}

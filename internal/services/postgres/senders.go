@@ -1,4 +1,7 @@
-// This file finds out who confirms the commits of a primary.
+// This file finds out who confirms the commits of a primary. The primary has one WAL sender process for each receiver,
+// which may be a standby of the cluster or any other client. PostgreSQL chooses the synchronous standby only by its
+// application_name. So a namesake, a foreign receiver with that name, could confirm commits that the real standby
+// lacks. The standby is then bypassed, and must not be promoted.
 
 package postgres
 
@@ -162,7 +165,8 @@ func (rl replication) survey(ctx context.Context) (survey, error) {
 			continue
 		}
 		s.senders = append(s.senders, sender{client, row[3] == "t", row[4] == "t", parseLSN(row[5]), parseLSN(row[6])})
-		if client.slot != "" || !strings.HasPrefix(client.name, slotPrefix) { // A suspect is looked up each time.
+		// A client with one of our names but no slot is not cached, so that a slot which it takes later is noticed.
+		if client.slot != "" || !strings.HasPrefix(client.name, slotPrefix) {
 			known[row[2]] = client
 		}
 	}

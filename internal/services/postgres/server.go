@@ -51,7 +51,8 @@ func (sv server) launch(ctx context.Context, set runSettings) error {
 		if ctx.Err() != nil || sv.procs.postmaster() != 0 {
 			return err
 		}
-		// It may have replayed a record with higher limits.
+		// The server ends if it replays WAL from a primary with higher limits, such as max_connections. The control
+		// file then has those limits, so another attempt can start with them.
 		tried := options
 		options = sv.conf.launchOptions(ctx)
 		if options == tried {
@@ -115,7 +116,7 @@ func (sv server) prepareStart(set runSettings) error {
 		sv.call.Warn(sv.asOwner(func() error { return os.Chmod(sv.call.Env.FS.Path(socketFolder), 0o755) }))
 	}
 	sv.call.Warn(serverLog{sv.action}.forget())
-	sv.call.Warn(sv.access.admitNodes(context.Background(), false))
+	sv.call.Warn(sv.access.admitNodes(context.Background(), resolveNew))
 	if err := sv.asOwner(func() error { return sv.procs.list().RemoveStaleLocks() }); err != nil {
 		return err
 	}

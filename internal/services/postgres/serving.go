@@ -1,5 +1,6 @@
-// This file has the part of the check that asks what a client would meet: do commits end, at the address of the
-// service?
+// This file has the part of the status check that asks whether clients can commit. It looks for addresses of the
+// service on which the server does not listen, full disks, commits that wait for a standby, and a lack of connections.
+// On a primary these are problems. On a standby, the first two make it unfit for a promotion.
 
 package postgres
 

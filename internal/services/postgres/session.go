@@ -72,6 +72,8 @@ func prepared(ctx context.Context, statements ...string) request {
 	return func(c *pgsql.Conn) ([][]string, error) { return c.QueryPrepared(ctx, statements...) }
 }
 
+// exchange sends a request to mainDatabase. If a lock is in the way and avoidsLocks is set, it sends this request and
+// the later ones of the action to spareDatabase.
 func (se session) exchange(ctx context.Context, send request) (rows [][]string, err error) {
 	if se.cache.spare == nil {
 		rows, err = se.exchangeMain(ctx, send)

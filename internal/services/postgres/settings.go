@@ -1,4 +1,6 @@
-// This file tests the shared settings and rules with a real server, and applies them.
+// This file applies the shared settings and rules: the PostgreSQL settings and the lines for pg_hba.conf that
+// cluster.conf has for all instances. A wrong one could keep every instance from starting. So a real server tries them
+// first in a scratch folder (dryRun), and those that it refuses are left out.
 
 package postgres
 
@@ -150,6 +152,7 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	}
 	cmd.StartInGroup, cmd.Limit = false, dryRunLimit // a check must not take it for a rest of the resource
 	o, err := cf.call.Run(ctx, cmd)
+	// The server always fails in the end. It has accepted the settings if it got far enough to create that folder.
 	unaccepted := cf.asOwner(func() error { _, err := os.Stat(dir + "/" + statusFolder); return err })
 	switch {
 	case err == nil && unaccepted == nil:
@@ -253,7 +256,9 @@ func (cf settings) applySettings(ctx context.Context) error {
 	switch {
 	case platform.Unknown(refusal) && cf.call.Exists(cf.sharedFile()):
 		return refusal
-	case platform.Unknown(refusal): // after a boot; the server may need them
+	// The test has no result, and no earlier settings exist, as after a boot. The server may need the settings to
+	// start, so it gets them untested.
+	case platform.Unknown(refusal):
 		settings = slices.DeleteFunc(settings, func(s Setting) bool { return s.Check() != nil })
 	case refusal != nil:
 		if err := cf.dryRun(ctx, nil, nil); err != nil {
@@ -291,7 +296,7 @@ func (cf settings) applyRules(ctx context.Context) error {
 		return err
 	}
 	file := cf.dir.hbaFile()
-	// edit reports whether the file lacks the rules.
+	// edit reports whether the file has other rules than these. If write is set, it also replaces them.
 	edit := func(write bool) (differs bool, err error) {
 		hbaLock.Lock()
 		defer hbaLock.Unlock()
@@ -315,7 +320,8 @@ func (cf settings) applyRules(ctx context.Context) error {
 		}
 		return differs, err
 	}
-	differs, err := edit(false)
+	const compareOnly, write = false, true
+	differs, err := edit(compareOnly)
 	if err != nil || !differs {
 		return err
 	}
@@ -325,7 +331,7 @@ func (cf settings) applyRules(ctx context.Context) error {
 		}
 	}
 	cf.call.Noticef("Writing the rules of cluster.conf to %s", file)
-	_, err = edit(true)
+	_, err = edit(write)
 	return err
 }
 

@@ -60,7 +60,9 @@ func (sb standby) makeRoom(ctx context.Context, to *upstream, fresh string, loca
 		return sb.swap.deleteOld(locations)
 	}
 	if filled, err := sb.dir.hasData(); !filled {
-		return err // The attempt decides, because a file system may compress.
+		// Without old data, the size is not checked. The copy may fit even if it looks too large, because a file
+		// system may compress it.
+		return err
 	}
 	for _, d := range sb.demands(ctx, to, fresh, locations) {
 		if free, err := volume.Room(sb.call.Env.FS.Path(d.dir)); err == nil && free < d.size {

@@ -1,4 +1,8 @@
-// This file has the status check. It finds out what a client of the server would meet.
+// This file has the status check. It finds out what a client of the server would meet, and has two kinds of result.
+//
+// The exit status says whether the server is stopped, a standby, a primary, or has failed. Report.Health has what does
+// not fail the check: the problems that the inspections find, why a standby is unfit for a promotion, and a stall,
+// which means that the disk or the WAL takes no writes. rgmanager decides whether a failover would cure a stall.
 
 package postgres
 

@@ -1,4 +1,6 @@
-// This file exchanges the data of an instance for new ones, and keeps the old ones.
+// This file exchanges the data of an instance for a new copy, and keeps the old data. The new copy is first written to
+// a folder called fresh. WAL and tablespaces on other disks (locations) each go to a stage, a folder inside their
+// final one. Then moveAside moves the old data to a folder called kept, and install moves the new data into place.
 
 package postgres
 

@@ -1,4 +1,6 @@
-// This file tells the WAL that a failover leaves on the old primary from WAL that was written later.
+// This file examines the tail of an old primary: the WAL that it has past the fork, where the new primary's timeline
+// begins. A failover may discard the tail of the server that has failed. But somebody may have started that server by
+// hand afterwards, and its commits were then acknowledged to clients. Such a tail must not be discarded.
 
 package postgres
 
@@ -67,8 +69,9 @@ func endedByPromotion(file string, id uint64) bool {
 	return false
 }
 
-// checkTail returns nil if the WAL of an abandoned timeline may be given up. A failover covers only what is proven to
-// be from before it. Any other timeline was abandoned by a person, and its WAL may be long gone. same is the result of
+// checkTail returns nil if the tail of an abandoned timeline may be discarded. A foreign tail never may. If a failover
+// has abandoned the timeline, the tail must be proven to be from the cluster's own server. Any other timeline was
+// abandoned by an administrator, and its WAL may be long gone, so an unknown tail passes. same is the result of
 // compareWAL.
 func (sb standby) checkTail(ctx context.Context, to *upstream, own walExtent, fork lsn, same bool) (err error) {
 	tail := tailUnknown

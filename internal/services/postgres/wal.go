@@ -255,7 +255,9 @@ func (r *walReader) scan(from, limit lsn, follows func(start, previous lsn) bool
 	return last, found
 }
 
-// last is scan from a record shortly before near. It goes back no further than floor, where a record must begin.
+// last returns the last record that ends at limit or before. To avoid reading all WAL, it goes back page by page from
+// near until it finds a record, and scans forward from there. It goes back no further than floor, where a record must
+// begin.
 func (r *walReader) last(floor, near, limit lsn) (record, bool) {
 	// What is left in a reused file links to a position that is more than a segment back.
 	recent := func(start, previous lsn) bool { return previous < start && start-previous <= r.segment }
