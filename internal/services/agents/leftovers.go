@@ -111,10 +111,12 @@ func (c *Call) ResourceProcesses() []int {
 	})
 }
 
-// StopProgram stops what a script or OCF agent has started. If it cannot run, cannotRun says
-// why: it may be gone with its disk. Its processes are then ended instead. They are also
-// ended if it reports success and leaves them, because another node may start the resource at
-// once. For that, only the control group is a proof, not the environment.
+// StopProgram stops what a script or an OCF agent has started. It calls run with "stop", and then ends the processes
+// that are left, because another node may start the resource at once. That last step needs control groups: the
+// environment of a process is not enough to kill it after a successful stop.
+//
+// cannotRun is why the script cannot be run, or nil. It may be gone with its disk, for example. StopProgram then only
+// ends the processes.
 func (c *Call) StopProgram(
 	ctx context.Context, kill Kill, cannotRun error, run func(context.Context, *Call, string) error,
 ) error {

@@ -1,3 +1,6 @@
+// This file reads /proc. A file that cannot be read counts as a process that has ended. If the real cause is a lack of
+// memory or descriptors, the file system of the call records that, and a stop cannot succeed (unknown.go).
+
 package agents
 
 import (

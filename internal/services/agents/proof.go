@@ -1,3 +1,8 @@
+// This file asks the cluster manager for the name of this node, and whether another node may still use a resource. The
+// agent lvm needs that. It leaves a mark with the owner's name on a volume group, and must not replace the mark of
+// another node without a proof that the group is inactive there. An agent that is run by hand or by rg_test asks the
+// same questions.
+
 package agents
 
 import (
@@ -14,9 +19,6 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
-
-// This file asks the manager for the name of this node, and whether another node may still use a resource. An agent
-// that is run by hand or by rg_test asks the same questions.
 
 const (
 	// OffVariable is set by rgmanager when it starts a service before corosync has noticed
@@ -80,6 +82,7 @@ func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof
 	}
 	client := m.Manager(c.Env).WithLimit(proofLimit)
 	var a api.Answer
+	// Await only repeats the question while the cluster is changing. The last answer is in a and err.
 	_ = c.Await(ctx, proofWait, func() error {
 		a, err = client.ConfirmInactive(ctx, api.ConfirmInactiveRequest{Node: node, Resource: c.Instance()})
 		inFlux := a.Code == api.ResultAgain || a.Code == api.ResultFencePending
@@ -129,7 +132,7 @@ func proveInactiveByPacemaker(ctx context.Context, c *Call, node string) (proof 
 	case !slices.Contains(members, node):
 		return "it is not in the cluster", nil
 	}
-	// fails without the attribute
+	// The query fails if the attribute is not set. Any failure leaves the node without a proof.
 	out, _ = c.Query(ctx, QueryLimit, "attrd_updater", "-n", c.stoppedAttribute(), "-Q", "-N", node)
 	if !strings.Contains(out, `host="`+node+`" value="stopped"`) {
 		return "", errors.New("it is a member of the cluster")

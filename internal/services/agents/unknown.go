@@ -88,8 +88,8 @@ var oomKills struct {
 	noticedAt    time.Time
 }
 
-// OOMKillOccurred reports whether the kernel has ended a process for lack of memory that no earlier call has counted:
-// then one that SIGKILL ended says nothing about a resource. The kernel may end several programs in the same moment.
+// OOMKillOccurred reports whether the kernel's OOM killer may explain why a program has just died of SIGKILL. Such a
+// death says nothing about a resource. Each recent kill explains one death, so a call that returns true uses one up.
 func OOMKillOccurred(env platform.Env) bool {
 	text, err := env.FS.ReadFile("/proc/vmstat")
 	if err != nil {
@@ -165,8 +165,9 @@ func (c *Call) recordShortage(cmd platform.Cmd, res platform.Result, short strin
 	}
 }
 
-// runAction runs an action and returns its error. It is platform.Unknown if the
-// action failed, or if it stopped something, while such an error was recorded.
+// runAction runs an action, and records the errors of its files and programs that platform.Unknown accepts. After such
+// an error, the action may have overlooked something. So its failure becomes an unknown result, and so does the
+// success of a stop.
 func (c *Call) runAction(ctx context.Context, do Action) error {
 	x := *c // something of the action may go on behind its end
 	x.uncertainty = &uncertainty{}

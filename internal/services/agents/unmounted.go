@@ -6,8 +6,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// BlamesLocalFiles reports whether an error message names files, and none of them is on one of the absent file systems
-// or links to one. Only then is the error certain, because the other files may appear when those are mounted.
+// BlamesLocalFiles reports whether an error message is about files of the node itself. folders are the mount points of
+// file systems that are not mounted here. The message must name at least one file, and none may be on those file
+// systems or link to them. Only then is the error certain, because other files may appear with a mount.
 func BlamesLocalFiles(env platform.Env, complaint string, folders []string) bool {
 	c := &Call{Env: env}
 	absent := make([]Mount, len(folders))

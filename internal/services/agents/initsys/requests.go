@@ -1,3 +1,12 @@
+// This file distinguishes a crash of a unit from a stop or restart that somebody has requested from systemd. A package
+// update or an administrator's restart must not move the service, so only a crash is a failure.
+//
+// To see requests, the agent starts a marker: a transient unit that is PartOf= the real one. systemd stops or restarts
+// the marker with each job that stops or restarts the unit. So platform.Unit.Marker is "" after a stop job, has a new
+// value after a restart job, and stays the same if the server just dies. Each check compares it with a unitRecord.
+//
+// A transaction is one run of the package manager. An umbrella is a unit that only starts others, called its parts.
+
 package initsys
 
 import (
@@ -17,9 +26,6 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pkglock"
 )
-
-// This file tells a stop or a restart that somebody has asked systemd for from a crash. A package update or
-// an administrator's restart must not move the service, so only a crash is a failure.
 
 const (
 	// defaultRestartDelay is the default of restart_delay. Our choice: a hook that stops a server to renew its
@@ -60,7 +66,8 @@ type circumstances struct {
 	transaction string
 }
 
-// explainStop says why a unit is not working, and notes what it has found out. The text is "" for a failure.
+// explainStop says why a unit is not working. The text is "" for a failure. Otherwise it may update StartAt and
+// Transaction, and the caller must save the record.
 func (r *unitRecord) explainStop(u *platform.Unit, x circumstances) (resource.FaultClass, string) {
 	stopping := u.Marker == "" && u.Active == "deactivating"
 	switch {
@@ -228,6 +235,8 @@ func (s systemdAgent) confirm(ctx context.Context, c *agents.Call, unit string, 
 	if r.Marker == "" {
 		unmarked = s.units.Mark(ctx, unit)
 	}
+	// The first answer gives the marker. The second one shows whether the unit was stopped or restarted meanwhile, in
+	// which case that marker may already be from after the job.
 	looks, err := s.units.Describe(ctx, unit, unit)
 	if err != nil {
 		return err
@@ -251,7 +260,8 @@ func restartDelay(c *agents.Call) time.Duration {
 	return delay
 }
 
-// requestedStop returns the result of a check if requests explain all units that do not work, and otherwise nil.
+// requestedStop returns the result of a check if requests explain all units that do not work, and otherwise nil. It
+// saves in their records when they are due to be started again.
 func requestedStop(c *agents.Call, f *UnitGroup) error {
 	if c.OnlyLooks() {
 		return nil

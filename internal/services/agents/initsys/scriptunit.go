@@ -1,3 +1,6 @@
+// This file extends the agent script for init scripts that pass their work on to systemd. As for the agent systemd, a
+// stop or restart that somebody requests from systemd is not a failure; requests.go tells the two apart.
+
 package initsys
 
 import (
@@ -57,7 +60,8 @@ func (s scriptAgent) start(ctx context.Context, c *agents.Call) error {
 	if err := s.script.Start(ctx, c); err != nil {
 		return err
 	}
-	forgetScriptUnit(c) // This time the script may have done without it.
+	// The record of an earlier start is out of date, and this time the script may not have used its unit.
+	forgetScriptUnit(c)
 	if f := s.group(ctx, c); f != nil {
 		s.systemd.noteWorking(ctx, c, f)
 	}

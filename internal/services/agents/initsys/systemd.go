@@ -1,3 +1,9 @@
+// This file has the agent systemd. It controls a unit together with its parts, which stop with it, and its triggers:
+// the sockets, timers and paths that can start it. An umbrella is a unit that only starts its parts.
+//
+// A start holds the unit, which means that a shutdown of the node leaves it running until the cluster stops it in the
+// order of the service. A stop releases the hold, and succeeds only when no process and no job of these units is left.
+
 package initsys
 
 import (
@@ -255,7 +261,8 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 	for _, u := range f.Members() {
 		removeRecord(c, u.Name)
 	}
-	c.Warn(f.RememberTriggers(c.Env.FS)) // A node that has joined later has had no takeover.
+	// The triggers were not recorded on a node that joined after the cluster took the unit over.
+	c.Warn(f.RememberTriggers(c.Env.FS))
 	if err := s.runJobs(ctx, agents.UnitQueryLimit, s.units.Release, []string{unit}); err != nil {
 		c.Warnf("%v", err) // the stop gets past a hold too, only later
 	}

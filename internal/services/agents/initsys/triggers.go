@@ -1,3 +1,6 @@
+// This file remembers the triggers of a unit: the sockets, timers, paths and automounts that start it. They are
+// disabled once the cluster manages the unit, so the agent must know which of them to start with it.
+
 package initsys
 
 import (

@@ -1,3 +1,8 @@
+// This file has the agent ip. A start chooses an interface, probes the network for another machine with the address,
+// adds the address, and announces it to the neighbors. Further announcements and a longer check for a duplicate follow
+// in the background, so that a failover does not wait for them. The probe is skipped if the address was known to be
+// free on that interface a moment ago, which is called a vacancy.
+
 package network
 
 import (
@@ -73,8 +78,9 @@ type vacancy struct {
 	at   time.Time
 }
 
-// wasVacant reports, once, whether the address was free on this interface a moment ago.
-func (ip *ipAgent) wasVacant(a netip.Addr, link int, now time.Time) bool {
+// takeVacancy reports whether the address was free on this interface a moment ago. It deletes the vacancy, so that
+// only one start can skip its probe.
+func (ip *ipAgent) takeVacancy(a netip.Addr, link int, now time.Time) bool {
 	v, _ := ip.vacant.LoadAndDelete(a)
 	r, ok := v.(vacancy)
 	return ok && r.link == link && now.Sub(r.at) <= vacancyLimit
@@ -195,7 +201,7 @@ func (ip *ipAgent) prepareStart(ctx context.Context, c *agents.Call) error {
 	if err != nil || have != nil {
 		return err
 	}
-	l, _, err := chooseLink(state, a, true) // Nobody can answer without a link.
+	l, _, err := chooseLink(state, a, requireLink) // Nobody can answer without a link.
 	if err != nil {
 		return agents.Quiet(agents.Generic)
 	}
@@ -240,7 +246,7 @@ func (ip *ipAgent) add(
 	p netip.Prefix,
 ) error {
 	c.Infof("Adding %s address %v to %s", a.family(), p, l.Name)
-	if checkDuplicate(c) && !ip.wasVacant(a.Addr, l.Index, c.Env.Clock.Now()) {
+	if checkDuplicate(c) && !ip.takeVacancy(a.Addr, l.Index, c.Env.Clock.Now()) {
 		c.Debugf("Ping addr %v from dev %s", a.Addr, l.Name)
 		owner, err := net.Probe(ctx, l, a.Addr)
 		if err != nil {
@@ -274,19 +280,19 @@ func awaitInterface(
 	ctx context.Context, c *agents.Call, net agents.Net, a address,
 ) (n *platform.Network, l *platform.Link, p netip.Prefix, err error) {
 	monitor := monitorLink(c)
-	look := func(monitor bool) func() error {
+	look := func(needsLink bool) func() error {
 		return func() error {
 			var err error
 			n, err = net.State()
 			if err == nil {
-				l, p, err = chooseLink(n, a, monitor)
+				l, p, err = chooseLink(n, a, needsLink)
 			}
 			return err
 		}
 	}
-	err = c.Await(ctx, min(addressWait, c.Budget(addressWait)), look(false))
+	err = c.Await(ctx, min(addressWait, c.Budget(addressWait)), look(ignoreLink))
 	if err == nil && monitor {
-		err = c.Await(ctx, linkWait, look(true))
+		err = c.Await(ctx, linkWait, look(requireLink))
 	}
 	if err == nil && monitor {
 		c.Debugf("Link for %s: Detected", l.Name)
@@ -514,7 +520,8 @@ func isLost(c *agents.Call, state *platform.Network, have *platform.LinkAddr) bo
 	return monitorLink(c) && !state.HasLink(have.Link)
 }
 
-// checkPresent checks an address that is configured.
+// checkPresent checks an address that is configured. Unless the check must change nothing, it also repairs the order
+// of the addresses and the source of the routes.
 func (ip *ipAgent) checkPresent(
 	ctx context.Context, c *agents.Call, net agents.Net, state *platform.Network, have *platform.LinkAddr, a address,
 ) error {

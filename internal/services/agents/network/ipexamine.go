@@ -46,7 +46,7 @@ func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.C
 	if have := a.find(c, state); have != nil && mustBeFree {
 		return fmt.Errorf("%s already has the address %v; choose a free one", state.Link(have.Link).Name, a.Addr)
 	}
-	l, p, err := chooseLink(state, a, false)
+	l, p, err := chooseLink(state, a, ignoreLink)
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, placementAdvice(state, a))
 	}
@@ -98,7 +98,7 @@ func isReserved(p netip.Prefix) bool {
 // placementAdvice says what to type instead of an address that fits no interface.
 func placementAdvice(state *platform.Network, a address) string {
 	a.bits = -1
-	if _, p, err := chooseLink(state, a, false); err == nil {
+	if _, p, err := chooseLink(state, a, ignoreLink); err == nil {
 		return "write it as " + p.String()
 	}
 	if len(a.place().Candidates(state)) > 0 {

@@ -20,15 +20,21 @@ func (a address) place() platform.ServiceAddr {
 	return platform.ServiceAddr{Addr: a.Addr, Bits: a.bits, Prefer: a.prefer}
 }
 
+// These say whether chooseLink accepts only an interface that has a link (a carrier).
+const (
+	requireLink = true
+	ignoreLink  = false
+)
+
 // chooseLink finds the interface for an address: the first of its candidates that works. The error
 // says what was wrong with each that came close.
-func chooseLink(n *platform.Network, a address, monitor bool) (*platform.Link, netip.Prefix, error) {
+func chooseLink(n *platform.Network, a address, needsLink bool) (*platform.Link, netip.Prefix, error) {
 	var near []string
 	for _, h := range a.place().Candidates(n) {
 		switch {
 		case !h.Link.Up:
 			near = append(near, h.Link.Name+": it is down")
-		case monitor && !n.HasLink(h.Link.Index):
+		case needsLink && !n.HasLink(h.Link.Index):
 			near = append(near, h.Link.Name+": it has no link")
 		default:
 			return h.Link, netip.PrefixFrom(a.Addr, h.Bits), nil
@@ -106,7 +112,9 @@ func (a address) owns(c *agents.Call, n *platform.Network, have platform.LinkAdd
 	if name, _ := c.Env.FS.Readlink(a.recordFile()); name == l.Name { // the networks have changed since the start
 		return true
 	}
-	// Its interface may have lost its own address. Then a start could have made this entry.
+	// The entry is on an interface that does not fit the address now. It still counts if no interface fits, because
+	// this one may have lost its own address since the start. A host address (/32 or /128) counts only if the resource
+	// is configured with that length.
 	if len(candidates) > 0 || l.Loopback {
 		return false
 	}

@@ -1,3 +1,7 @@
+// This file implements the parameter update_source, which makes a virtual address the source address of outgoing
+// packets in its network. If several such addresses share a network, the one that was started last is the source. A
+// repair, a restart of rgmanager and a new route do not change that.
+
 package network
 
 import (
@@ -7,9 +11,6 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )
-
-// This file implements update_source. Of several such addresses in one network, the one that was started last is the
-// source. A repair, a restart of rgmanager and a new route do not change that.
 
 // sourceFolder has a file for each started address with update_source. The file has its rank: the highest one wins.
 const sourceFolder = agents.RunRoot + "/source-addresses/"

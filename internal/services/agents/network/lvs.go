@@ -1,3 +1,7 @@
+// This file has the agent lvs, which configures IPVS, the kernel's load balancer. Clients connect to a virtual server,
+// and the kernel passes each connection to one of the real servers. A real server with the weight 0 is draining: it
+// keeps its connections, and gets no new ones.
+
 package network
 
 import (

@@ -194,7 +194,7 @@ func (n nfsClient) start(ctx context.Context, c *agents.Call) error {
 		if !o.OK() {
 			continue
 		}
-		if name, err := n.lookup(ctx, c, false); err != nil || name != "" {
+		if name, err := n.lookup(ctx, c, freshTable); err != nil || name != "" {
 			return err
 		}
 	}
@@ -208,7 +208,7 @@ func (n nfsClient) stop(ctx context.Context, c *agents.Call) error {
 	if !validTarget || c.Param("path") == "" {
 		return nil // cannot have been exported
 	}
-	name, err := n.lookup(ctx, c, false)
+	name, err := n.lookup(ctx, c, freshTable)
 	if err != nil {
 		if nfsThreads(c) == 0 {
 			return nil // nobody serves it
@@ -225,7 +225,7 @@ func (n nfsClient) stop(ctx context.Context, c *agents.Call) error {
 	} else if !o.OK() {
 		c.Debugf("exportfs -u %s: %s", n.exportName(c), o.LastLine())
 	}
-	if left, err := n.lookup(ctx, c, false); err != nil || left == "" {
+	if left, err := n.lookup(ctx, c, freshTable); err != nil || left == "" {
 		return err
 	}
 	// Its table has another name for the target.
@@ -233,7 +233,7 @@ func (n nfsClient) stop(ctx context.Context, c *agents.Call) error {
 		bracketed(name)+":"+c.Param("path")); err != nil {
 		return err
 	}
-	if left, err := n.lookup(ctx, c, false); err != nil || left == "" {
+	if left, err := n.lookup(ctx, c, freshTable); err != nil || left == "" {
 		return err
 	}
 	return agents.Fail(agents.Generic, "%s is still exported after exportfs -u", n.exportName(c))
@@ -266,6 +266,9 @@ func (n nfsClient) recover(ctx context.Context, c *agents.Call) error {
 
 // export is one line of "exportfs -v".
 type export struct{ path, client string }
+
+// freshTable makes lookup run exportfs even if a cached table exists.
+const freshTable = false
 
 // lookup returns the target's name in the export table, or "". With cached it may use the
 // table that another client of the service has just read.

@@ -1,3 +1,9 @@
+// This file starts and stops the NFS server of the node, for all NFS agents. It also bind-mounts state folders of a
+// service below /var/lib/nfs, so that the server's list of clients moves with the service.
+//
+// After a start, the server has a grace period in which its former clients may reclaim their locks. The server scope
+// is the name by which a client of NFS 4.1 recognizes the server on another node.
+
 package nfs
 
 import (
@@ -323,8 +329,8 @@ func statdOptions(c *agents.Call) (options []string) {
 	return options
 }
 
-// prepareStatd gives rpc.statd our options for its next start. It returns the daemon's
-// name if it runs without them now.
+// prepareStatd makes systemd start rpc.statd with our options from now on. If rpc.statd is running without them,
+// outdated has its name, and the caller must restart it.
 func (nfsd) prepareStatd(ctx context.Context, c *agents.Call) (outdated []string, err error) {
 	program, err := c.Find(statDaemon)
 	if err != nil {

@@ -18,15 +18,17 @@ import (
 	"github.com/haobox/haobox/internal/services/agents/network"
 )
 
-// A client of NFS version 3 does not notice that its server has lost its locks. It must be
-// notified, while the new server is in its grace period and has the exports and the address:
+// This file moves the locks of NFS version 3 with a service. Such a client does not notice that its server has lost
+// its locks, so the new server must notify it. The client can reclaim the locks only during the server's grace period,
+// and only once the exports and the address are there:
 //
-//  1. nfsserver, or a file system with nfslock, attaches its list of clients. rpc.statd
-//     adds each new client to all attached lists, so they survive a power loss.
+//  1. nfsserver, or a file system with nfslock, attaches its list of clients: it bind-mounts the list from the shared
+//     disk below /var/lib/nfs. rpc.statd adds each new client to all attached lists, so they survive a power loss.
 //  2. nfsserver, or an address with nfslock, begins a grace period.
-//  3. Each address that comes during that period tells the clients.
+//  3. Each address that is added during that period notifies the clients.
 //
-// A list is a folder with two folders, which have an empty file for each client.
+// A list is a folder with two folders, which have an empty file for each client. Each notification carries a state
+// number, which tells the client that the server has restarted since the last one.
 const (
 	// formerClients had locks before the last start, and recentClients since then.
 	formerClients = "sm"
@@ -45,7 +47,8 @@ const (
 	ownClients = notifiedFolder + "/node"
 	// graceFile has the state number of the last grace period that an agent began.
 	graceFile = nfsRun + "/grace"
-	// stateUsedFile says that an address has left since then: its clients have seen that number.
+	// stateUsedFile exists if an address with nfslock has left this node since that grace period began. Its clients
+	// have seen the state number, and would ignore it if the address came back.
 	stateUsedFile = nfsRun + "/spent"
 	// nameFile has the parameter krbhost of an nfsserver, from the end of its start.
 	nameFile = nfsRun + "/name"
@@ -260,9 +263,11 @@ func stateNumbers(c *agents.Call) (last, now int64) {
 	return last, max(c.Env.Clock.Now().Unix()-stateEpoch, 0)*2 + 1
 }
 
-// recordGracePeriod runs after a start of the kernel's server. own had locks on the one before.
+// recordGracePeriod runs after a start of the kernel's server, and saves a new state number. own are the clients that
+// had locks on this node before the start. If no client is awaited, it ends lockd's grace period at once.
 func recordGracePeriod(c *agents.Call, own []string) error {
 	last, now := stateNumbers(c)
+	// The number must be odd, and higher than the last one even if the clock has gone back.
 	number := strconv.FormatInt(max(now, last+2)|1, 10)
 	err := errors.Join(c.WriteText(ownClients, strings.Join(own, "\n"), 0o600), c.WriteText(graceFile, number, 0o600))
 	if err != nil {
@@ -414,6 +419,7 @@ func clientsMayAwaitNotice(c *agents.Call) bool {
 func needsNewGrace(c *agents.Call) bool {
 	last, now := stateNumbers(c)
 	unused := inGrace(c) && last > 0 && !c.Exists(stateUsedFile)
+	// State numbers grow by two each second.
 	fresh := max(now-last, last-now)/2 < int64(graceFresh/time.Second)
 	if unused && fresh {
 		return false

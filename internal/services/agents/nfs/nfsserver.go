@@ -1,3 +1,7 @@
+// This file has the agent nfsserver. A node has only one NFS server, so the agent takes it over: it stops the server,
+// mounts the service's state over that of the node, and starts the server again. The state lists the clients that may
+// reclaim their locks. For NFS version 4, the kernel keeps that list through a tracker, which is normally nfsdcld.
+
 package nfs
 
 import (
@@ -220,8 +224,9 @@ func trackerHasOpen(c *agents.Call, end string) bool {
 	return false
 }
 
-// stop needs no parameter, and leaves a server alone that the resource has not taken. If the mount that shows this is
-// lost, the server still runs with the state of the service.
+// stop needs no parameter, and leaves a server alone that the resource has not taken over. It goes by ownerFile as
+// well as by ownsServer: somebody may have unmounted the list of clients while the server still runs with the state of
+// the service.
 func (n nfsServer) stop(ctx context.Context, c *agents.Call) error {
 	if !n.ownsServer(c) && c.ReadText(ownerFile) != attachedList(c) {
 		c.Debugf("NFS Server %s is not running", c.Name)

@@ -80,6 +80,11 @@ func (o *ocf) monitor(ctx context.Context, c *agents.Call) error {
 	return err
 }
 
+// stop runs the stop of the OCF agent, and ends the processes that are left. It still fails in two cases:
+//
+//   - The agent cannot run, and the resource was seen running without processes, as a mount or an address does.
+//     Nothing has stopped it then.
+//   - The agent has reported success, but its monitor keeps saying that the resource is running.
 func (o *ocf) stop(ctx context.Context, c *agents.Call, kill agents.Kill) error {
 	began, cannotRun := c.Env.Clock.Now(), o.validate(ctx, c)
 	err := c.StopProgram(ctx, kill, cannotRun, func(ctx context.Context, c *agents.Call, word string) error {
@@ -111,6 +116,7 @@ func (o *ocf) stop(ctx context.Context, c *agents.Call, kill agents.Kill) error 
 // as a probe does, which must cope with a stopped resource. A monitor that fails or is slow contradicts nothing: it
 // may need what the stop has removed. began is when the stop began.
 func (o *ocf) isStillRunning(ctx context.Context, c *agents.Call, began time.Time) bool {
+	// A monitor that has never said "not running" on this node may be one that always reports success.
 	if c.ReadText(ocfRecord(c, ocfSeenStopped)) != c.Param("agent") {
 		return false
 	}

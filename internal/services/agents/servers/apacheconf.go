@@ -1,3 +1,7 @@
+// This file generates the configuration of an apache resource from the administrator's. It puts the addresses of the
+// service into each Listen directive, and gives the server a pid file of its own. An included file is copied into the
+// result only if it may need such a change.
+
 package servers
 
 import (

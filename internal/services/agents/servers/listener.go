@@ -110,7 +110,7 @@ func listeners(c *agents.Call, pid int, table string) [][]string {
 		}
 	}
 	// TCP: the state 0A is TCP_LISTEN. Unix: the flag is __SO_ACCEPTCON.
-	state, value, inode := 3, "0A", 9
+	state, value, inode := 3, "0A", 9 // state and inode are the numbers of the columns.
 	if table == "net/unix" {
 		state, value, inode = 3, "00010000", 6
 	}

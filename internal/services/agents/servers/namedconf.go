@@ -1,3 +1,6 @@
+// This file generates the configuration of a named resource from the administrator's. It replaces the addresses and
+// the pid file in the options statement, and keeps all other text as it is.
+
 package servers
 
 import (

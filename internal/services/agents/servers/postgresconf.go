@@ -1,3 +1,6 @@
+// This file finds the configuration and the data folder of a PostgreSQL server, and reads settings from its files
+// without asking the server. "Cluster" is PostgreSQL's term here, for one server with its data.
+
 package servers
 
 import (

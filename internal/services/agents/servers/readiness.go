@@ -1,3 +1,6 @@
+// This file waits until a server that has been started answers a request in its own protocol. A server that is still
+// working, as in a crash recovery, gets more time than one that is idle.
+
 package servers
 
 import (

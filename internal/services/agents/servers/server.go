@@ -1,3 +1,10 @@
+// This file has the start, stop and check of a server that runs in the background and writes a pid file. The pid file
+// is only a hint, because it may be stale and the server's user can write it. So the process that it names must also
+// run one of the server's programs, and must not belong to another resource. Leftovers are processes of the server
+// that outlive its main process; both a start and a stop end them.
+//
+// The log messages in title case are those of rgmanager's shell agents.
+
 package servers
 
 import (

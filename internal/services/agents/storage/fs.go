@@ -1,3 +1,12 @@
+// This file has the agents fs, clusterfs and netfs, which mount a file system.
+//
+// Another node mounts the device after a stop, so the stop must prove that this node has released it. It first
+// unmounts the file system. With force_unmount, it also kills the processes that use it, and removes the blockers:
+// other mounts, loop devices, swap files and exports that depend on it. Then it asks the kernel whether the device is
+// still in use.
+//
+// A look into a file system can hang, so a status check does that in a child process (checkAccess).
+
 package storage
 
 import (
@@ -72,7 +81,8 @@ const (
 	umountLimit = 10 * time.Minute
 )
 
-// Statuses of the action that looks into a file system, and the word for it.
+// accessAction is the action of the child process that looks into a file system, and the numbers after it are its exit
+// statuses. writablePrefix begins the name of the file that it writes.
 const (
 	accessAction   = "access"
 	noDirectory    = 10
@@ -82,6 +92,12 @@ const (
 	writablePrefix = ".check_writable."
 	// writableTries is how many names are tried that a check left behind.
 	writableTries = 10
+)
+
+// From these check levels on, a status check also lists the mount point, and writes a file in it.
+const (
+	readDepth  = 10
+	writeDepth = 20
 )
 
 // mounter is an agent that mounts something.
@@ -174,7 +190,9 @@ func (m mounter) isOurMount(c *agents.Call, x *agents.Mount, device, point strin
 	return sameDevice(c, x, device)
 }
 
-// findMount finds the device in the mount table: at the right place first.
+// findMount looks for the device in the mount table. here is its mount on the configured mount point, or nil. If here
+// is nil, elsewhere is another place where the device is mounted, or "", and inUse says that something else is mounted
+// on the mount point.
 func (m mounter) findMount(
 	c *agents.Call, device string,
 ) (here *agents.Mount, elsewhere string, inUse bool, err error) {
@@ -272,7 +290,8 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 	if err := makeMountPoint(c, device, point); err != nil {
 		return err
 	}
-	if elsewhere == "" && m.kind == "fs" { // others may be mounted by many
+	// Only fs needs the device for itself. Several nodes may mount a clusterfs or a netfs at once.
+	if elsewhere == "" && m.kind == "fs" {
 		if err := m.ensureUnused(ctx, c, device, place); err != nil {
 			return err
 		}
@@ -402,6 +421,7 @@ func fsck(ctx context.Context, c *agents.Call, device, fstype string) error {
 	// fsck(8): 0 no errors, 1 errors corrected.
 	interrupted := o.TimedOut || o.Signal != 0
 	if interrupted || o.ExitCode > 1 {
+		// The start fails in any case, so errors of these two steps change nothing.
 		_ = c.WriteText(log, o.Text+"\n", 0o600)
 		_, _ = c.Exec(ctx, agents.QueryLimit, "blockdev", "--flushbufs", device)
 		return agents.Fail(agents.Generic, "'fsck -p %s' failed, error=%d; check %s for errors", device, o.ExitCode,
@@ -440,8 +460,8 @@ func (m mounter) enableQuotas(ctx context.Context, c *agents.Call, point, option
 	}
 }
 
-// newUserFinder returns a finder for the file system that is, or was, mounted at a place.
-// It goes by the mounts at that place, or with all by every mount of the device.
+// newUserFinder returns a finder for the processes that use a file system which is, or was, mounted on point. If all
+// is set, it covers every mount of the device, and otherwise only those on point.
 func (m mounter) newUserFinder(c *agents.Call, device, point string, all bool) userFinder {
 	v := userFinder{Machine: m.Machine}
 	v.matches = func(x *agents.Mount, foreign bool) bool {
@@ -622,8 +642,8 @@ func (m mounter) awaitUnmount(
 		if !c.Bool("force_unmount") || len(v.withBlockers(list).users(c)) > 0 {
 			return false
 		}
-		// An exiting process disappears from here a moment before it lets go of its files, and one that looks at the
-		// files of others holds them for that long.
+		// No user is left, but the unmount may still fail for a moment. An exiting process disappears from /proc just
+		// before it closes its files, and a process that inspects the files of others holds them briefly.
 		b, _, err := m.removeBlockers(ctx, c, v, logged)
 		stillStuck := b != nil && b.description == stuck
 		return err != nil || !stillStuck
@@ -674,8 +694,9 @@ func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point
 			return m.inUseError(c, v, device, point)
 		}
 		m.killUsers(ctx, c, v, nil, try)
+		const announce = true
 		for _, b := range v.leftoverBlockers(c, point) {
-			if o, err := b.remove(ctx, c, true); err == nil && !o.OK() {
+			if o, err := b.remove(ctx, c, announce); err == nil && !o.OK() {
 				c.Debugf("%s", o.LastLine())
 			}
 		}
@@ -771,6 +792,7 @@ func (m mounter) failStop(ctx context.Context, c *agents.Call) error {
 // selfFence reboots this node immediately, because nothing else can release its resources.
 func selfFence(ctx context.Context, m agents.Machine, c *agents.Call, why string) {
 	c.Alertf("%s", why)
+	// The node must reboot even if the sync fails.
 	_, _ = c.Exec(ctx, syncLimit, "sync")
 	if err := m.Reboot(); err != nil {
 		c.Alertf("reboot: %v", err)
@@ -794,7 +816,7 @@ func (m mounter) status(ctx context.Context, c *agents.Call) error {
 	}
 	depth := c.Depth
 	if here.ReadOnly {
-		depth = min(depth, 19) // as it is configured
+		depth = min(depth, writeDepth-1) // checkWritable has seen that read-only is what the options ask for.
 	}
 	limit := accessLimit
 	if c.Dialect == agents.OCF || c.Enforced > 0 {
@@ -868,13 +890,13 @@ func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 	if m.isShutDown != nil && m.isShutDown(c.Env.FS.Path(point)) {
 		return agents.Fail(readFailed, "the file system is shut down; see the kernel log")
 	}
-	if c.Depth < 10 {
+	if c.Depth < readDepth {
 		return nil
 	}
 	if _, err := c.Env.FS.ReadDir(point); err != nil {
 		return agents.Fail(readFailed, "%w", err)
 	}
-	if c.Depth < 20 {
+	if c.Depth < writeDepth {
 		return nil
 	}
 	host, err := c.Env.Hostname()
@@ -911,8 +933,8 @@ func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 	return nil
 }
 
-// parallel reports whether the mount point in cluster.conf is all that a file system
-// can share with another one.
+// parallel reports whether the file system may start and stop at the same time as its siblings. That requires that it
+// can depend on them only through its mount point, as cluster.conf states it.
 func (m mounter) parallel(c *agents.Call) bool {
 	options := c.Param("options")
 	switch {

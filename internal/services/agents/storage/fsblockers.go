@@ -1,3 +1,7 @@
+// This file finds the blockers of a file system: everything but processes that keeps the kernel from releasing it.
+// These are its own mounts, the mounts below them, and the overlays, loop devices, swap files and NFS exports that use
+// its files. Each blocker comes with the command that removes it.
+
 package storage
 
 import (
@@ -10,8 +14,6 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )
-
-// This file finds what keeps a file system on this node, other than processes.
 
 // blocker is something that has to go before the kernel lets go of a file system.
 type blocker struct {
@@ -97,8 +99,9 @@ func (s *blockerScan) addMount(x *agents.Mount, what string, users *userFinder) 
 }
 
 func (s *blockerScan) addMountsBelow(x *agents.Mount) {
-	// An unmount below a shared mount happens below its peers, too. In a chroot with
-	// "mount --rbind /dev", it would take /dev/pts from the node.
+	// An unmount below a shared mount propagates to the peers of that mount (mount_namespaces(7)). Suppose that a
+	// chroot on the file system has "mount --rbind /dev". Unmounting its dev/pts would also unmount /dev/pts of the
+	// node. So a shared mount that lies on another blocker is made a slave first.
 	shared := x.Peers != "" &&
 		slices.ContainsFunc(s.table, func(o agents.Mount) bool { return o.Peers == x.Peers && o.ID != x.ID })
 	parent := slices.IndexFunc(s.table, func(o agents.Mount) bool { return o.ID == x.Parent })

@@ -201,7 +201,7 @@ func (m mounter) chooseDisk(c *agents.Call, found []disk) (string, error) {
 	}
 	var names []string
 	for i, d := range distinct {
-		// A further disk of a btrfs has its UUID, and a part that no other disk has.
+		// The disks of one btrfs have the same UUID, but each has its own UUID_SUB. A copy repeats both.
 		further := i > 0 && d.uuid == distinct[0].uuid && d.subUUID != "" &&
 			!slices.ContainsFunc(distinct[:i], func(o disk) bool { return o.subUUID == d.subUUID })
 		if !further {
@@ -390,7 +390,9 @@ func (m mounter) currentMount(ctx context.Context, c *agents.Call) (here *agents
 	return here, device, err
 }
 
-// mountsToStop lists what a stop has to take off.
+// mountsToStop lists what a stop has to unmount: the recorded mounts of the resource, and a mount of the configured
+// device that somebody else has made on the mount point. It writes a record for such a mount, so that a stop that is
+// repeated after the unmount still checks the device.
 func (m mounter) mountsToStop(ctx context.Context, c *agents.Call) ([]mountRecord, error) {
 	mounts, err := agents.Mounts(c)
 	if err != nil {
@@ -406,7 +408,8 @@ func (m mounter) mountsToStop(ctx context.Context, c *agents.Call) ([]mountRecor
 	if platform.Unknown(err) {
 		return nil, err
 	}
-	// The name may be gone with its disk.
+	// If the configured name was not found, its disk may have vanished while it was mounted. A mount whose device no
+	// longer exists is then taken to be that of the resource.
 	source := c.RealPath(x.Source)
 	fromDisk := m.onDisk(c) && path.IsAbs(source)
 	if device == "" && fromDisk {

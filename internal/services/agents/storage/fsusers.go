@@ -1,3 +1,7 @@
+// This file finds the processes that keep a file system busy, as "fuser -m" does, but in all mount namespaces. They
+// are called its users. A process may end at any time, so a file in /proc that cannot be read counts as no use. The
+// result only decides whom to kill and to name in the log. For a block device, the kernel proves the stop.
+
 package storage
 
 import (

@@ -42,7 +42,8 @@ func (f FileSystem) call(env platform.Env) *agents.Call {
 // Source returns the device or the export, as the configuration names it.
 func (f FileSystem) Source() string { return mounter{kind: f.Type}.source(f.call(platform.Env{})) }
 
-// IsGroupActive reports whether a volume group has active volumes on this node.
+// IsGroupActive reports whether a volume group has active volumes on this node. It reports false if sysfs cannot be
+// read.
 func IsGroupActive(env platform.Env, group string) bool {
 	return lvmAgent{}.mappedVolumes(groupCall(env, group)) != nil
 }

@@ -59,7 +59,7 @@ type volumeGroup struct {
 	systemID string
 	// tags are those of the group, or of the logical volume if one is given.
 	tags []string
-	// pairs are the tags of the group that begin with pairPrefix.
+	// pairs are the tags "haobox:ID=NODE" of the group. Each says which node has a system ID.
 	pairs []string
 	// volumes are those of the resource.
 	volumes []volume
@@ -386,8 +386,12 @@ func (l lvmAgent) stopTarget(c *agents.Call) (program, what string) {
 	return l.changeProgram(c), l.name(c)
 }
 
-// mappedVolumes lists the active volumes of the resource by the kernel's own names. In
-// those a hyphen of a group or volume is doubled.
+// mappedVolumes lists the active volumes of the resource by their device-mapper names. In those names, a hyphen of a
+// group or volume is doubled.
+//
+// The list is also empty if sysfs cannot be read. Callers therefore ask LVM as well, and call checkKernelReadable if
+// LVM does not find the group. If a read fails for lack of memory or descriptors, package agents records that, and the
+// stop or the failed check then has an unknown result.
 func (l lvmAgent) mappedVolumes(c *agents.Call) []string {
 	entries, err := c.Env.FS.ReadDir("/sys/class/block")
 	if err != nil {
@@ -468,7 +472,8 @@ func (l lvmAgent) failStop(ctx context.Context, c *agents.Call, active []string,
 
 // deactivate lets LVM deactivate the resource, if anything of it is active.
 func (l lvmAgent) deactivate(ctx context.Context, c *agents.Call, g *volumeGroup) (err error) {
-	seen := len(l.mappedVolumes(c)) > 0 // if so, the kernel will also tell when they are gone
+	// If the kernel lists the volumes now, unmap can verify that they are gone, and LVM need not be asked again.
+	seen := len(l.mappedVolumes(c)) > 0
 	if !seen {
 		err := l.readVolumes(ctx, c, g)
 		if err != nil || !slices.ContainsFunc(g.volumes, volume.active) {
@@ -509,6 +514,9 @@ func (l lvmAgent) deactivate(ctx context.Context, c *agents.Call, g *volumeGroup
 	return l.failStop(ctx, c, active, last.LastLine())
 }
 
+// stop succeeds only if no volume of the resource is active on this node. It asks LVM to deactivate the volumes,
+// removes those that the kernel still has, and then removes this node's mark. A mark that cannot be removed does not
+// fail the stop: the next owner asks this node whether the group is inactive, and then replaces the mark.
 func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 	err := l.validate(ctx, c)
 	if err == nil && c.Param("vg_name") == "" {
@@ -519,12 +527,15 @@ func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 	}
 	g, err := l.readGroup(ctx, c)
 	if err == nil {
-		c.Warn(l.recordClaim(c, g)) // a person or the boot may have activated it
+		// An administrator or the boot may have activated the group, in which case no start has recorded the claim.
+		c.Warn(l.recordClaim(c, g))
 		err = l.deactivate(ctx, c, g)
 	}
 	why := "LVM did not deactivate them"
+	// notFound is set if LVM is missing or does not find the resource. The kernel may still have its volumes.
+	var notFound error
 	if agents.Code(err) == agents.NotInstalled {
-		why = err.Error()
+		notFound, why = err, err.Error()
 		if err := checkKernelReadable(c); err != nil {
 			return err
 		}
@@ -537,8 +548,8 @@ func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 	if err := c.Env.FS.Remove(claimedFile(c)); !errors.Is(err, fs.ErrNotExist) {
 		c.Warn(err)
 	}
-	if err != nil {
-		c.Infof("%v; none of its volumes is active", err)
+	if notFound != nil {
+		c.Infof("%v; none of its volumes is active", notFound)
 		c.SetStoppedAttribute(ctx)
 	} else if err := l.release(ctx, c, g); err != nil {
 		c.Warnf("%v; %s is still marked as owned by this node", err, l.name(c))
@@ -568,6 +579,8 @@ func (l lvmAgent) status(ctx context.Context, c *agents.Call) error {
 		return agents.Fail(agents.NotRunning, "%w", errors.Unwrap(err))
 	case err != nil:
 		return err
+	// A group that clvmd guards is not examined any further, and counts as running even if none of its volumes is
+	// active. No node takes such a group over by this answer, because clvmd grants the exclusive activation.
 	case g.clustered && !g.shared:
 		return nil
 	}

@@ -217,12 +217,12 @@ func (g *volumeGroup) changeOrRepair(ctx context.Context, c *agents.Call, progra
 	return g.change(ctx, c, program, args...)
 }
 
-// repair takes back the disks that have returned, and removes those that are gone from the mirrors. A removal cannot
-// be undone, so the disks first get time to appear, and nothing is removed while any of them is in doubt.
+// repair restores the disks that have returned, and removes those that are gone from the mirrors. A removal cannot be
+// undone, so the disks first get time to appear. Nothing is removed while any disk is excluded or in an unknown state.
 func (g *volumeGroup) repair(ctx context.Context, c *agents.Call) error {
 	var missing []missingDisk
 	var err error
-	gone := c.Await(ctx, min(deviceWait, c.Budget(2*deviceWait)/2), func() error {
+	stillGone := c.Await(ctx, min(deviceWait, c.Budget(2*deviceWait)/2), func() error {
 		missing, err = g.missingDisks(ctx, c)
 		return firstFault(c, missing, diskGone)
 	})
@@ -232,7 +232,7 @@ func (g *volumeGroup) repair(ctx context.Context, c *agents.Call) error {
 	if err == nil {
 		err = g.restoreDisks(ctx, c, missing)
 	}
-	if err != nil || gone == nil {
+	if err != nil || stillGone == nil {
 		return err
 	}
 	if err := g.checkData(ctx, c); err != nil { // More disks may have gone meanwhile.

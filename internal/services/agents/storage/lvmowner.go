@@ -12,10 +12,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A group that no lock manager guards bears a mark, which says which node may activate it.
-// A start sets the mark, and a stop removes it. The mark of another node goes only with a proof
-// that the group is not active there (agents.Machine.ProveInactive), because two nodes that write to one file system
-// destroy it.
+// A volume group that no lock manager guards has a mark, which says which node may activate it. The mark is either
+// LVM's system ID of that node, or a tag with the node's name. The nodes that the marks name are the holders of the
+// group. A start sets the mark, and a stop removes it.
+//
+// Two nodes that write to one file system destroy it. So a start replaces the mark of another node only with a proof
+// that the group is not active there (agents.Machine.ProveInactive).
 
 const (
 	// stoppedSystemID is the system ID of a stopped group. Without any ID, every node could activate it.
@@ -187,7 +189,8 @@ func (l lvmAgent) claimByID(ctx context.Context, c *agents.Call, g *volumeGroup,
 			changes = append(changes, "--deltag", t)
 		}
 	}
-	if !slices.Contains(g.pairs, pair) || len(changes) > 2 {
+	hasStalePairs := slices.Contains(changes, "--deltag")
+	if !slices.Contains(g.pairs, pair) || hasStalePairs {
 		if err := l.tagGroup(ctx, c, g, append(changes, vg)); err != nil {
 			return err
 		}
@@ -206,11 +209,13 @@ func (l lvmAgent) tagGroup(ctx context.Context, c *agents.Call, g *volumeGroup, 
 	if err != nil || o.OK() {
 		return err
 	}
-	// See findings/lvm-drops-the-tag-if-autoactivation-is-off.sh. For a partial group LVM refuses
-	// the option, but a pair tells that another node has used it.
+	// vgchange fails and sets no tag if autoactivation is already off; see
+	// findings/lvm-drops-the-tag-if-autoactivation-is-off.sh. For a partial group, LVM refuses the option altogether.
+	// If the group has a tag "haobox:ID=NODE", though, an earlier start has already run this function.
 	setByOtherNode := g.partial && len(g.pairs) > 0
 	alreadyOff := strings.Contains(o.Text, "already no") || setByOtherNode
 	if !alreadyOff { // LVM has the option since 2.03.12
+		// After an error, set is false, so the start fails.
 		entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list")
 		if !set || l.isListed(c, entries) {
 			return agents.Fail(agents.Generic, "HA LVM:  vgchange %s: %s; "+
@@ -253,7 +258,8 @@ func (l lvmAgent) release(ctx context.Context, c *agents.Call, g *volumeGroup) e
 	return g.change(ctx, c, l.changeProgram(c), "--deltag", node, l.name(c))
 }
 
-// checkOwnership fails unless the group bears this node's mark alone. It deactivates the volumes then.
+// checkOwnership fails unless this node is the only holder of the group. If the check fails while volumes are active
+// here, it also deactivates them, because another node may be using the group.
 func (l lvmAgent) checkOwnership(ctx context.Context, c *agents.Call, g *volumeGroup, active bool) error {
 	node, holders, err := l.nodeAndHolders(ctx, c, g)
 	switch {

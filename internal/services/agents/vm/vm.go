@@ -297,6 +297,7 @@ func (v vm) start(ctx context.Context, c *agents.Call) error {
 	}
 	words, err := agents.OptionWords(c, "status_program")
 	hasProgram := len(words) > 0 && words[0] != "0"
+	// A status_program that cannot be parsed does not fail the start. The next check at depth 10 reports it.
 	if err != nil || !hasProgram {
 		return nil
 	}
@@ -366,7 +367,8 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 		c.Warnf("Save virtual machine %s: %v; shutting it down instead", c.Name, err)
 	}
 	wait := g.shutdownWait()
-	if s == vmRunning { // no other guest can be asked
+	// A guest that is paused or faulty cannot react to a request to shut down.
+	if s == vmRunning {
 		if g.shutDown(ctx, wait) {
 			return nil
 		}
@@ -385,7 +387,8 @@ func (g *guest) shutdownWait() time.Duration {
 	case g.c.Timeout <= 0:
 		return max(vmWait, g.c.Enforced/2)
 	case g.c.Dialect == agents.OCF:
-		return g.c.Timeout / 2 // Pacemaker insists: half is for destroy
+		// Pacemaker enforces its timeout, so half of it is left for destroy.
+		return g.c.Timeout / 2
 	}
 	return g.c.Timeout
 }
@@ -465,7 +468,8 @@ func (v vm) migrate(ctx context.Context, c *agents.Call) error {
 	if !o.OK() {
 		return g.migrateError(ctx, target, o.Summary())
 	}
-	// The target would boot a second instance of a guest that has stayed, as it does with --offline.
+	// virsh can report success and leave the guest running here, as it does with --offline. The target node would then
+	// boot a second instance of the guest.
 	left := func() bool {
 		s, _ := g.state(ctx)
 		return slices.Contains([]vmState{vmOff, vmGone, vmUnknown}, s)

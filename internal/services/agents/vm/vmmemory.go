@@ -171,8 +171,11 @@ func (g *guest) restore(ctx context.Context) (restored bool, err error) {
 	return why == "", nil
 }
 
-// discardManagedSave removes the memory that "virsh managedsave" or libvirt-guests.service has saved. "virsh start"
-// would resume it, however long the guest has run on other nodes since.
+// discardManagedSave removes the memory that "virsh managedsave" or libvirt-guests.service has saved. A plain "virsh
+// start" would resume it, however long the guest has run on other nodes since.
+//
+// This only protects against a start by hand, so a failure is not an error. The agent itself never resumes that
+// memory: boot runs "virsh start --force-boot", or "virsh create" with an XML file.
 func (g *guest) discardManagedSave(ctx context.Context) {
 	name := g.c.Param("name")
 	o, err := g.virsh(ctx, agents.QueryLimit, "dominfo", "--domain", name)
