@@ -12,7 +12,7 @@ type GroupChange struct {
 // Assembler turns the events of a corosync group into views. corosync reports a
 // change of the ring as one or two changes of the group, first those that are
 // gone and then those that came back, and then the id of the new ring; a
-// process that joins gets the view first and the ring after it. It is a core.
+// process that joins gets the view first and the ring after it. It does no I/O.
 type Assembler struct {
 	// Group is the name of the group.
 	Group string
@@ -52,7 +52,8 @@ func (a *Assembler) Message(from Member, payload []byte) []Event {
 	return []Event{m}
 }
 
-// Ring takes the id of a new ring, and returns the events that have waited for it.
+// Ring takes the id of a new ring, and returns the events that have waited for it. All views among them but the last
+// are Transitional.
 func (a *Assembler) Ring(id RingID) []Event {
 	a.ring = id
 	out := a.held

@@ -13,7 +13,7 @@ const (
 
 // Clock is one member's reading of the cluster time, in which a group keeps all times that decide something.
 // A step of a node's time of day must not end a timeout early or late.
-// It is a core: its owner passes in the readings of the node's clock.
+// It does no I/O: its owner passes in the readings of the node's clock.
 //
 //   - It advances by the node's monotonic clock, so setting the time of day does not move it.
 //   - It moves forward to the stamp of each message, so all members keep up with the fastest one.
@@ -94,7 +94,7 @@ func (c *Clock) Follow(stamp time.Time) {
 	}
 }
 
-// Adopt takes the stamp of a snapshot.
+// Adopt takes the stamp of a snapshot. The clock goes back only if it is ahead by clockTolerance or more.
 func (c *Clock) Adopt(stamp time.Time) {
 	if ahead := c.now.Sub(stamp); ahead < 0 || ahead >= clockTolerance {
 		c.set(stamp)
@@ -119,6 +119,7 @@ func (c *Clock) Resume(saved SavedClock) {
 	}
 }
 
+// set sets the cluster time, and updates offset if that has changed by more than clockTolerance.
 func (c *Clock) set(now time.Time) {
 	c.now = now.In(c.local.Location())
 	offset := c.local.Round(0).Sub(now)

@@ -1,3 +1,14 @@
+// This file keeps a state machine the same on all members of a group, through joins, failures and network splits.
+//
+// Normally, each member applies the same commands in the engine's order. When a member joins, an "agreement" follows:
+//
+//  1. Each member sends a "hello", which names the history of its state. A history is a chain of "eras", and each
+//     failure or agreement begins a new era. So the two sides of a split have different histories.
+//  2. When all hellos are there, each member picks the same winning history.
+//  3. The lowest member with that history, the "donor", sends a snapshot if anybody needs one.
+//  4. The others restore the snapshot, and then apply the commands that have arrived meanwhile. Their old state is
+//     "void", and so are the commands that they sent from it.
+
 package cluster
 
 import (
@@ -42,27 +53,20 @@ type Fresh interface {
 	Fresh() bool
 }
 
-// Committed is implemented by machines that may have done something to the other part of a
-// split that cannot be taken back. Such a state counts before one that was quorate later, so this
-// is only for parts that can have quorum at the same time.
+// Committed is implemented by machines that may have done something irreversible to the other side of a split, such as
+// fencing it. Such a state wins even against one that had quorum later. So this is only for clusters in which both
+// sides can have quorum at the same time.
 type Committed interface {
-	// Committed also returns how long ago the machine has last done so. Of two such states, the one
-	// that has acted later counts.
+	// Committed also returns how long ago the machine has last done so. Of two such states, the one that has acted
+	// later wins.
 	Committed(against View) (ago time.Duration, committed bool)
 }
 
-// Replica keeps a Machine the same on all members of a group. It is a core:
-// events go in, messages to send come out, and nothing else happens.
+// Replica keeps a Machine the same on all members of a group. It does no I/O: events go in, and messages to send come
+// out. It is not safe for concurrent use.
 //
-// When members come, all members of the view say which history their state has
-// (hello). The histories of a part that stayed together are equal; after a
-// partition they differ, and one is chosen: the one that was last known to be
-// quorate, then the one of more members, then that of the lowest member. Its
-// lowest member sends its state as of that point in the order, and those with
-// another history, or none, take it over. Commands carry the history they were
-// sent from; those of a void one are dropped everywhere.
-//
-// It is not safe for concurrent use.
+// Of several histories, the one that last had quorum wins, then the one with more members, then that of the lowest
+// member. Each command carries the era in which it was sent, so all members drop those of a history that has lost.
 type Replica struct {
 	m    Machine
 	self Member
@@ -136,6 +140,11 @@ const (
 	frameHello    = 'h'
 	frameSnapshot = 's'
 
+	// eraSize is the length of an encoded era. sinceSize is that of an entry of Replica.since in a snapshot: uint32
+	// node, uint32 instance, uint64 era number.
+	eraSize   = 16
+	sinceSize = 16
+
 	// maxEras bounds the history that is kept. A command from before it is
 	// dropped, by all alike.
 	maxEras = 32
@@ -163,7 +172,7 @@ func (r *Replica) Command(command []byte) []byte { return r.commandFrom(r.last()
 
 // commandFrom is Command for the history that ends with an era.
 func (r *Replica) commandFrom(last era, command []byte) []byte {
-	b := make([]byte, 1, 1+noteSize+1+16+len(command))
+	b := make([]byte, 1, 1+noteSize+1+eraSize+len(command))
 	b[0] = frameCommand
 	if r.agreed.Version > 1 {
 		b = append(b[:0], note(noteCommand, r.agreed.Version)...)
@@ -199,8 +208,14 @@ func (r *Replica) last() era {
 	return r.chain[len(r.chain)-1]
 }
 
-// beginEra starts a new era, with an agreement or, for each part on its own,
-// after a failure.
+// These are the arguments of beginEra.
+const (
+	afterFailure   = true
+	afterAgreement = false
+)
+
+// beginEra starts a new era. After a failure, each side of a split does so by itself. The sum covers the lowest
+// member, so the two sides get different eras.
 func (r *Replica) beginEra(failure bool) {
 	last, e := r.last(), era{seq: r.view.Ring.Seq, sum: fnvStart}
 	for _, x := range []uint64{last.seq, last.sum, e.seq, uint64(r.view.Members[0].Node),
@@ -245,14 +260,14 @@ func (r *Replica) viewChange(v View) {
 	}
 	if failed && r.rank == rankCurrent {
 		// The parts of a partition have different histories from here on.
-		r.beginEra(true)
+		r.beginEra(afterFailure)
 	}
 	merged := slices.ContainsFunc(v.Joined, func(c Change) bool { return c.Reason == Merged })
 	if merged && r.isFresh() {
 		r.rank = rankNone
 	}
-	// While others are brought up to it the state stays current, but not when
-	// a part of the cluster came back: its state may be the one that counts.
+	// The state stays current while a new member is given a snapshot. It does not when the other side of a split comes
+	// back, because that side's state may win.
 	if r.rank != rankCurrent || merged {
 		r.current = false
 	}
@@ -346,9 +361,10 @@ func (r *Replica) snapshotFrame(from Member, body []byte) error {
 	return nil
 }
 
-// commandFrame takes a note or a command. Commands wait while a snapshot is expected.
+// commandFrame takes a command, or a note about versions (see versions.go). Commands wait while a snapshot is
+// expected.
 func (r *Replica) commandFrame(ev Message) error {
-	if body := ev.Payload[1:]; len(body) < 16 {
+	if body := ev.Payload[1:]; len(body) < eraSize {
 		return fmt.Errorf("command of %d bytes from node %d: %w", len(body), ev.From.Node, ErrBadFrame)
 	}
 	if noted, err := r.handleNote(ev); noted || err != nil {
@@ -368,7 +384,7 @@ func (r *Replica) command(ev Message) {
 	if isNote(rest) {
 		version, rest = rest[noteSize], rest[noteSize+1:]
 	}
-	e, command := decodeEra(rest), rest[16:]
+	e, command := decodeEra(rest), rest[eraSize:]
 	if version <= r.agreed.Version && r.inHistory(ev.From, e) {
 		r.m.Apply(ev.From, command)
 		return
@@ -398,6 +414,7 @@ func (r *Replica) agree() {
 	r.chooseVersion()
 	best := r.bestHistory()
 	sharesBest := best.rank == rankCurrent && r.rank == rankCurrent && r.last() == best.last && r.knowsVersion(r.self)
+	// mine says that this member's state is the winning one, so that it needs no snapshot.
 	mine := r.self == best.lowest || sharesBest
 	r.round = nil
 	r.donor = best.lowest
@@ -414,7 +431,7 @@ func (r *Replica) agree() {
 		return
 	}
 	r.current, r.rank = true, rankCurrent
-	r.beginEra(false)
+	r.beginEra(afterAgreement)
 	for _, m := range r.view.Members {
 		if _, old := r.since[m]; !old {
 			r.since[m] = r.eraNumber()
@@ -489,14 +506,14 @@ func decodeHistory(b []byte) (first uint64, chain []era, rest []byte, err error)
 	first, n := binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])
 	b = b[12:]
 	countIsValid := n > 0 && n <= maxEras
-	if !countIsValid || len(b) < int(n)*16+4 {
+	if !countIsValid || len(b) < int(n)*eraSize+4 {
 		return 0, nil, nil, fmt.Errorf("snapshot with %d eras: %w", n, ErrBadFrame)
 	}
 	chain = make([]era, n)
 	for i := range chain {
-		chain[i] = decodeEra(b[16*i:])
+		chain[i] = decodeEra(b[eraSize*i:])
 	}
-	return first, chain, b[16*n:], nil
+	return first, chain, b[eraSize*n:], nil
 }
 
 func (r *Replica) restore(b []byte) error {
@@ -506,19 +523,19 @@ func (r *Replica) restore(b []byte) error {
 	}
 	n := binary.BigEndian.Uint32(b)
 	b = b[4:]
-	if uint64(n)*16 > uint64(len(b)) {
+	if uint64(n)*sinceSize > uint64(len(b)) {
 		return fmt.Errorf("snapshot with %d members: %w", n, ErrBadFrame)
 	}
 	since := make(map[Member]uint64, n)
 	for i := range int(n) {
-		e := b[16*i:]
+		e := b[sinceSize*i:]
 		m := Member{NodeID(binary.BigEndian.Uint32(e)), binary.BigEndian.Uint32(e[4:])}
 		since[m] = binary.BigEndian.Uint64(e[8:])
 	}
 	r.first, r.chain, r.since = first, chain, since
 	replaced := r.rank == rankVoid
 	r.waiting, r.current, r.rank = false, true, rankCurrent
-	r.m.Restore(b[16*n:], replaced)
+	r.m.Restore(b[sinceSize*n:], replaced)
 	held := r.held
 	r.held = nil
 	for _, ev := range held {

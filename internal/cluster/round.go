@@ -1,3 +1,6 @@
+// This file lets all members send their routine messages at the same moment, which is called a round. After each
+// message, corosync passes its token around the ring 30 times. Messages that are sent together share that cost.
+
 package cluster
 
 import "time"
@@ -18,17 +21,17 @@ func UntilRound(now time.Time, every time.Duration) time.Duration {
 	return RoundGrace + every - soon.Sub(soon.Truncate(every))
 }
 
-// Round says when a member repeats a routine message. corosync passes its token round the ring 30 times after the last
-// message, so all members should send theirs together. It is a core, and its zero value is due.
+// Round says when a member repeats a routine message. It does no I/O, and with its zero value a message is due.
 //
 //   - The member whose time comes first leads. The others follow as soon as they get its message, so their clocks need
 //     not agree. If that message does not come, they send RoundGrace later.
 //   - The leader keeps to the multiples of the period on its time of day, so that the rounds of different groups
-//     coincide. Only that saving depends on the time of day.
-//   - Two messages of a member are at most the period and RoundGrace apart.
+//     coincide. A wrong time of day costs only that saving.
+//   - Two messages of a member are at most the period plus RoundGrace apart.
 type Round struct {
 	sentAt time.Time
-	// followed says that the last message answered that of a leader, and called that the next one will.
+	// called says that another member's message has made ours due at once. followed says that our last message was
+	// sent for that reason, so that this member is not the leader.
 	followed, called bool
 }
 
@@ -40,12 +43,13 @@ func (r *Round) Next(every time.Duration) time.Time {
 	case r.followed:
 		return r.sentAt.Add(every + RoundGrace)
 	}
-	// The others would not follow after a shorter pause, so a new leader needs up to three rounds to reach a multiple.
+	// This member leads. The others ignore a message that comes less than half a period after their last one, so it
+	// never sends sooner. A new leader therefore needs up to three rounds to reach a multiple.
 	return r.sentAt.Add(max(UntilRound(r.sentAt, every), every/2+RoundGrace))
 }
 
-// Hear takes the routine message of another member. It calls for one of this member, unless that has sent one in the
-// last half of a period. So messages that arrive late cannot keep calling for each other.
+// Hear takes the routine message of another member. That makes this member's message due, unless it has sent one in
+// the last half of a period. Without that limit, late messages would trigger each other forever.
 func (r *Round) Hear(now time.Time, every time.Duration) {
 	r.called = r.called || now.Sub(r.sentAt) >= every/2
 }

@@ -1,3 +1,12 @@
+// This file is the part of a Replica that lets different releases work together, and that finds states which have
+// drifted apart. Both use "notes", which are messages between replicas that the machine never sees.
+//
+// Before each agreement on the state, every member announces the protocol versions that it knows, and all choose the
+// same one. A member that does not know that version is "outside": it gets no state and decides nothing.
+//
+// Now and then, one member asks all for a checksum of their state. Those that differ from the most common checksum get
+// a snapshot.
+
 package cluster
 
 import (
@@ -59,7 +68,7 @@ type versionRange struct{ oldest, newest, used uint8 }
 
 func (s versionRange) has(version uint8) bool { return s.oldest <= version && version <= s.newest }
 
-// support counts the members that know a version, and those of them that have been at work until now.
+// support counts the members that know a version. working counts only those that have had a valid state until now.
 type support struct{ working, all int }
 
 func (s support) exceeds(o support) bool {
@@ -105,13 +114,15 @@ func (r *Replica) announce() {
 	}
 }
 
-// handleNote takes a message if it is a note. A command is left to others.
+// handleNote processes a message if it is a note. done is false if the message carries a command, which the caller
+// must still apply.
 func (r *Replica) handleNote(ev Message) (done bool, err error) {
 	if !isNote(ev.Payload[1:]) {
 		return false, nil
 	}
 	kind, body := ev.Payload[noteSize], ev.Payload[noteSize+1:]
-	sizes := [256]uint8{noteVersions: 3, noteCommand: 17, noteQuestion: 8, noteAnswer: 16}
+	// These are the least lengths of the bodies. An unknown kind has 0.
+	sizes := [256]uint8{noteVersions: 3, noteCommand: 1 + eraSize, noteQuestion: 8, noteAnswer: 16}
 	size := int(sizes[kind])
 	if size == 0 || r.vm == nil {
 		return true, nil // It is for a later version.
@@ -243,7 +254,7 @@ func (r *Replica) Compare() []byte {
 		return nil
 	}
 	r.asked++
-	// Answers to another member's question may still be under way.
+	// The number has this node's id in its upper half, because answers to another member's question may still arrive.
 	return note(noteQuestion, binary.BigEndian.AppendUint64(nil, uint64(r.self.Node)<<32|r.asked&(1<<32-1))...)
 }
 

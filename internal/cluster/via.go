@@ -1,7 +1,7 @@
 package cluster
 
-// Via is an engine whose events go through Pass, which hands them to deliver: now,
-// later or not at all.
+// Via wraps an Engine, and lets its owner intercept the events. Each event goes to Pass, which may call deliver at
+// once, later or never.
 type Via struct {
 	Engine
 	Pass func(ev Event, deliver func(Event))

@@ -1,6 +1,9 @@
 //go:build linux
 
-// This file takes all members through the steps of a new configuration.
+// This file takes all members through the steps of a new configuration. The node that does so is the leader. It sends
+// an "order" for each step, and waits for the answers of all members before the next one. The steps up to writing
+// corosync.conf can be undone, so a failure there refuses the change. After that the leader goes on despite failures,
+// so that as many members as possible use the same file.
 
 package configapply
 
@@ -113,13 +116,14 @@ type activation struct {
 	plan confchange.Plan
 	// old is the running configuration at the beginning. It is nil if no daemon has run yet.
 	old *config.Config
-	// before is the cluster at the beginning.
+	// before is the state of the cluster at the beginning.
 	before cluster.Status
 	origin confchange.Origin
 	// from is the config_version of the file from which conf was made, or 0.
 	from int
-	// terms is nil if the activation belongs to a change that is pending already.
-	terms    *confchange.Terms
+	// terms say how the change is verified. It is nil if the activation belongs to a change that is pending already.
+	terms *confchange.Terms
+	// rollback says that conf is the old content, which comes back after a failed change.
 	rollback bool
 	// proposed says that the members have checked and kept the file before the first order.
 	proposed bool
@@ -258,7 +262,8 @@ func (a *activation) lead(ctx context.Context) error {
 	}
 	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
 	isNewProposal := a.proposed && a.terms != nil
-	// Otherwise, the commands of RHEL 6 let a person activate a stored file on one node after the other.
+	// A stored file that needs no special steps may be activated although some members have no daemon. The commands of
+	// RHEL 6 allow that, and an administrator then activates it on one node after the other.
 	needsAllMembers := isNewProposal || slices.ContainsFunc(a.plan.Differences, needsSteps)
 	if silent != nil && needsAllMembers {
 		return a.refuse(fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: "+
@@ -323,7 +328,8 @@ func (a *activation) undoAll(ctx context.Context) {
 // commit does the remaining steps. It goes on after a failure, so that as many members as possible agree.
 func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err error) {
 	for _, step := range steps {
-		// A member that has missed a step may go back to its old quorum device, so the others get no other votes.
+		// After a failed step, a member may go back to its old quorum device. The other members must then keep their
+		// votes too, so the steps that change votes are skipped.
 		votesMustStay := err != nil && a.plan.ChangesQdevice()
 		leavesVotesAlone := step == confchange.Take || step == confchange.Settle
 		if votesMustStay && !leavesVotesAlone {
@@ -359,7 +365,8 @@ func (a *activation) do(ctx context.Context, step confchange.Step, nodes ...clus
 	return a.failures(step, a.ask(ctx, a.order(step), nodes...))
 }
 
-// broadcast gives all members an order that they can do without. One that misses it finds out in Supervise.
+// broadcast gives all members an order whose failure does no harm, and ignores the answers. A member that misses it
+// still has its Pending record, and finishes the change in Supervise.
 func (a *activation) broadcast(ctx context.Context, order Order) {
 	ctx = context.WithoutCancel(ctx)
 	order.Limit = callLimit

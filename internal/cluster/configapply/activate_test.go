@@ -17,7 +17,7 @@ func TestActivate_WaitsForTheLead(t *testing.T) {
 	leading <- struct{}{}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, waited := new(Node).begin(Options{}).takeTurn(ended, true)
+	_, waited := new(Node).begin(Options{}).takeTurn(ended, waitForTurn)
 	for _, err := range []error{waited, AwaitActivation(ended)} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("during another activation: %v", err)

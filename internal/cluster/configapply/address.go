@@ -41,8 +41,8 @@ func (op *operation) findMoves(
 	}
 	op.resolveEach(ctx, names) // That asks for all at the same time.
 	for _, n := range next.Nodes {
-		// A new node has no rings, and cannot move. It is absent like any other: to a member that has taken the file
-		// already, it is not new, and the two must agree.
+		// A new node has no rings in old, so it cannot move. It still counts as absent, like any node that is not a
+		// member. A member that already runs with next does not see it as new, and all members must get the same list.
 		rings := len(corosyncconf.RingNames(old.NodeByID(n.ID)))
 		used, err := c.Addresses(ctx, uint32(n.ID))
 		if err != nil && !errors.Is(err, corosync.ErrNotExist) { // It lacks a node that is new or was left detached.

@@ -1,6 +1,9 @@
 //go:build linux
 
-// This file brings a configuration into force that is no node's cluster.conf yet.
+// This file activates a configuration that is not yet the cluster.conf of any node. The leader first "proposes" it: it
+// sends the file to each member, which checks it against the running cluster. With the step Try, that is all. With
+// Keep, the member also keeps the file in /run for the later steps. A member replaces its cluster.conf only when its
+// daemons get the new file.
 
 package configapply
 
@@ -128,7 +131,7 @@ func withVersion(doc *xmldoc.Document, version int) *config.Config {
 	return config.Decode(doc)
 }
 
-// inPlainWords replaces the errors that have the words of cman.
+// inPlainWords rewords the two errors whose texts imitate the old cman_tool, for the callers of Apply.
 func inPlainWords(err error) error {
 	refusal, refused := errors.AsType[*RefusedError](err)
 	incomplete, begun := errors.AsType[*IncompleteError](err)
@@ -195,14 +198,16 @@ func (n *Node) firstFault(ctx context.Context, doc *xmldoc.Document) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, text)
 }
 
-// propose has all members try or keep the file, this one included. It returns this node's plan, or one that has more
-// steps, or differences where this one has none.
+// propose has all members try or keep the file, this one included, and sets a.agreed. The members' plans may differ if
+// an earlier activation was cut off. So it returns this node's plan, unless another one has more steps, or has
+// differences where this one has none.
 func (a *activation) propose(ctx context.Context, step confchange.Step) (plan confchange.Plan, err error) {
 	order := a.order(step)
 	order.Limit = callLimit
 	a.agreed = map[cluster.NodeID]Answer{}
-	// A rollback or a completion must not depend on the node API: the change may have replaced the passwords from
-	// which its key is derived. Most members still have that file.
+	// Without terms, this is a rollback or the completion of a change. That must not depend on the node API, because
+	// the change may have replaced the passwords from which the API's key is derived. Most members still have the
+	// file, so they first get only its checksum, through the engine. handOver sends the file to the rest.
 	if a.terms == nil && a.callMembers(ctx) == nil {
 		order.Sum = a.sum(a.conf)
 		a.agreed = a.ask(ctx, order, a.nodes...)
@@ -298,7 +303,8 @@ func (n *Node) checkProposal(ctx context.Context, p StepRequest) (plan confchang
 	if p.Step == confchange.Try && confchange.Same(running.Doc, doc) {
 		return plan, nil
 	}
-	if !p.Rollback { // The cluster has run with the faults of that file.
+	// A rollback must not be refused for faults with which the cluster has already run.
+	if !p.Rollback {
 		if err := n.firstFault(ctx, doc); err != nil {
 			return plan, err
 		}
@@ -331,7 +337,7 @@ func (n *Node) checkProposal(ctx context.Context, p StepRequest) (plan confchang
 	if err != nil {
 		return plan, err
 	}
-	return plan, n.agree(ctx, next, plan.Steps, p.Origin, p.Terms)
+	return plan, n.recordPending(ctx, next, plan.Steps, p.Origin, p.Terms)
 }
 
 // hasPendingEdit reports whether next would replace something in cluster.conf that was never in force.

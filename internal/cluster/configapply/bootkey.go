@@ -1,7 +1,11 @@
 //go:build linux
 
-// This file makes sure that a node starts with its cluster's key, or not at all.
-// With another key, corosync would not hear the other nodes, and could form a second cluster.
+// This file makes sure that a node starts with its cluster's key, or not at all. With another key, corosync would not
+// hear the other nodes, and could form a second cluster.
+//
+// A node has the key twice: in corosync's key file, and in its "record" of keys and secrets (package keystore). A
+// damaged file is repaired from the record. But a file with a wholly different key may have been copied there by an
+// administrator, because the node has missed a change of the key. The node then asks the others with both keys.
 
 package configapply
 
@@ -27,7 +31,7 @@ import (
 // keyRound is how long one question about a key waits for the nodes that are off. Our choice: many round trips.
 const keyRound = 200 * time.Millisecond
 
-// backing is the best that the other nodes say for a key.
+// backing is the best answer that a question with a key has got from the other nodes. A higher value is better.
 type backing int
 
 const (
@@ -54,7 +58,8 @@ type keyFacts struct {
 	single bool
 }
 
-// choose prefers the key that the other nodes back better. A retired key needs a quorum to come back.
+// choose prefers the key that has got the better answer. A retired key is used again only if a node with quorum
+// answers to it. If nobody answers, the record wins only where the file is known to be old, or nobody can be asked.
 func (f keyFacts) choose() keyChoice {
 	fileIsEligible := !f.retired || f.file == answeredWithQuorum
 	switch {
@@ -88,6 +93,7 @@ func (p *preparation) checkKey(ctx context.Context, conf *config.Config) error {
 	if err := store.Repair(ctx); err != nil {
 		p.infof("%v", err)
 	}
+	// Repair has reported a record that cannot be read.
 	record, _ = secrets.Load(p.Env.FS)
 	damage := record.Get(secrets.KeyID).Damage(p.Env.FS)
 	if damage == "" {
@@ -157,13 +163,15 @@ func (p *preparation) askAboutKeys(
 	facts := keyFacts{retired: key.Replaces(other), single: len(conf.Nodes) == 1}
 	local, _ := p.localName(ctx, conf) // The steps that follow deal with a machine that has another name.
 	recorded := NewPeerState(p.Env, local, conf)
-	copied := describe(local, conf, NewKeys(other, true, conf), lineage.Record{})
-	copied.File = nil // It is not known yet who has that key.
+	copied := describe(local, conf, NewKeys(other, keyIsSecret, conf), lineage.Record{})
+	copied.File = nil // Do not hand out cluster.conf: it is not known yet who has that key.
 	if e := recorded.record.Evidence; e != nil && e.Mark.Key == copied.Own.Mark.Key {
-		facts.file = answered // The cluster has named that key, and this node's file may lack all who have it.
+		// The cluster has told this node earlier that it uses this key. Asking again could fail, because this node's
+		// cluster.conf may be too old to list any node that has the key.
+		facts.file = answered
 		return facts, nil
 	}
-	withRecord, err := OpenPeers(0, func() PeerState { return recorded }, nil)
+	withRecord, err := OpenPeers(anyPort, func() PeerState { return recorded }, nil)
 	if err != nil {
 		return facts, err
 	}

@@ -1,6 +1,12 @@
 //go:build linux
 
-// This file is the part of the preparation in which a node catches up with its cluster, or learns that it cannot.
+// This file is the part of a node's start, before corosync, in which the node looks for its cluster:
+//
+//  1. It asks the other nodes over UDP which cluster.conf they use, and fetches theirs if that one counts.
+//  2. If no running cluster has settled the matter, it also reads the quorum disk, which may know a newer file.
+//  3. If it is outdated and cannot catch up, it stays out of the cluster, and saves the reason as "evidence".
+//
+// A "mark" is the summary of a node's files and keys; see package lineage. verdict.go has the rules.
 
 package configapply
 
@@ -22,8 +28,9 @@ import (
 )
 
 const (
-	// listenTogether is how long a node listens for a cluster that calls it, although all nodes of its file agree.
-	// listenAlone is that for the only node of a file. It allows for ARP, which asks for a machine once a second.
+	// A running cluster sends packets to its missing nodes, including those whose old file no longer leads to it.
+	// listenTogether is how long a node waits for such a packet, even if all nodes of its file agree with it.
+	// listenAlone replaces it for the only node of a file. It allows for ARP, which asks for a machine once a second.
 	listenTogether = callEvery + askEvery
 	listenAlone    = 2 * time.Second
 	// inheritLimit bounds the transfer of a lineage.Record, which has a few packets. Our choice.
@@ -41,6 +48,7 @@ func (n *Node) Choose(c Choice) error {
 	return n.write(choicePath, text, 0o600)
 }
 
+// choice returns what Choose has recorded, or the zero value.
 func choice(env platform.Env) (c Choice) {
 	text, _ := env.FS.ReadFile(choicePath) // Mostly there is none.
 	if json.Unmarshal(text, &c) != nil {
@@ -54,14 +62,15 @@ type catchUp struct {
 	*preparation
 	// fromFile is true if the node began with cluster.conf, and false if with the configuration that it used last.
 	fromFile bool
-	// others is how many other nodes that has.
+	// others is the number of other nodes in that configuration.
 	others int
 	state  atomic.Pointer[PeerState]
 	survey *survey
 }
 
-// agree finds out which configuration and which ciphers the cluster uses. Both win over this node's.
-func (p *preparation) agree(
+// findClusterConfig returns the configuration and the ciphers that the cluster uses. Both win over this node's. It may
+// replace this node's cluster.conf. The error is a *stayout.Reason if the node must not join.
+func (p *preparation) findClusterConfig(
 	ctx context.Context, conf *config.Config, local string, fromFile bool,
 ) (*config.Config, corosyncconf.Crypto, error) {
 	c := &catchUp{preparation: p, fromFile: fromFile, others: max(len(conf.Nodes)-1, 0)}
@@ -73,14 +82,14 @@ func (p *preparation) agree(
 	port := PeerPort(conf)
 	listen, patience := listenTogether, p.patience
 	if p.reloading {
-		port = 0 // The usual one is for the daemons.
+		port = anyPort // A daemon of this node has the usual one.
 		listen, patience = 0, joinPatience
 	} else if c.others == 0 {
 		listen = listenAlone
 	}
 	peers, err := OpenPeers(port, c.current, nil)
 	if err != nil { // Another process answers on that port already.
-		peers, err = OpenPeers(0, c.current, nil)
+		peers, err = OpenPeers(anyPort, c.current, nil)
 	}
 	if err != nil {
 		return nil, crypto, err
@@ -131,9 +140,10 @@ func (c *catchUp) agreesWith(r reply) bool {
 
 // decide asks the network, and then the quorum disk if no cluster answers. It returns nil if the node may join.
 func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) error {
-	v, err := c.survey.agree(ctx, listen, patience, func() verdict { return c.situation().decide() }, c.adopt)
+	v, err := c.survey.awaitVerdict(ctx, listen, patience, func() verdict { return c.situation().decide() }, c.adopt)
 	s := c.situation()
 	switch {
+	// Another node's file counts, but this node could not fetch it.
 	case v.take != nil && ctx.Err() == nil:
 		v.refusal = s.superseded(v.take.name, v.take.Mark)
 		if err != nil {
@@ -147,7 +157,7 @@ func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) er
 	if v.refusal == nil {
 		return nil
 	}
-	return c.refuse(c.current(), v.refusal)
+	return c.recordRefusal(c.current(), v.refusal)
 }
 
 // askDisk returns the evidence that the quorum disk has against this node, or nil.
@@ -186,19 +196,22 @@ func (n *Node) diskMark(conf *config.Config) lineage.Mark {
 	if conf.Quorumd == nil || n.QuorumDisk == nil {
 		return lineage.Mark{}
 	}
-	mark, _ := lineage.Decode(n.QuorumDisk.ReadMark(conf.Quorumd)) // qdiskd looks again when it has the disk.
+	// A disk that cannot be read keeps no node out here, because qdiskd checks the mark again when it has the disk.
+	mark, _ := lineage.Decode(n.QuorumDisk.ReadMark(conf.Quorumd))
 	return mark
 }
 
-// refuse returns the reason of a refusal, and remembers it if it is evidence against this node.
-func (op *operation) refuse(state PeerState, e *lineage.Evidence) error {
+// recordRefusal returns the reason of a refusal. If the refusal proves this node outdated, it saves it as evidence, so
+// that the node also stays out when the source no longer answers.
+func (op *operation) recordRefusal(state PeerState, e *lineage.Evidence) error {
 	if e.Mark.Supersedes(state.Own.Mark) {
 		op.updateLineage(state.conf, func(r *lineage.Record) { r.Evidence = e })
 	}
 	return &e.Reason
 }
 
-// updateLineage only warns if it fails: a full disk must not keep a healthy node out.
+// updateLineage changes this node's history on disk, and returns the result. It only warns if the write fails, because
+// a full disk must not keep a healthy node out.
 func (op *operation) updateLineage(conf *config.Config, change func(*lineage.Record)) lineage.Record {
 	record, err := lineage.Update(op.Env.FS, conf.Name, change)
 	if err != nil {
@@ -207,7 +220,8 @@ func (op *operation) updateLineage(conf *config.Config, change func(*lineage.Rec
 	return record
 }
 
-// inherit learns the cluster's past from the nodes that agree, and forgets the evidence against this one.
+// inherit copies the cluster's history from the nodes that have the same file, and deletes the evidence against this
+// node. It is called once the node may join.
 func (c *catchUp) inherit(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, inheritLimit)
 	defer cancel()
@@ -218,7 +232,7 @@ func (c *catchUp) inherit(ctx context.Context) {
 			continue
 		}
 		if r.State != Starting && records == nil {
-			text, _ := c.survey.peers.fetch(ctx, c.Env.Clock, r.from, true) // The next start tries again.
+			text, _ := c.survey.peers.fetchLineage(ctx, c.Env.Clock, r.from) // The next start tries again.
 			records = append(records, lineage.Parse(text, state.conf.Name))
 		}
 		records = append(records, lineage.Record{History: r.Mark.History})
@@ -252,8 +266,9 @@ func (c *catchUp) adopt(file []byte, from reply) error {
 	return nil
 }
 
-// store makes the file of another node this one's cluster.conf, unless that has an edit which a person may still want
-// to activate. It keeps a copy of a configuration that the cluster has never had.
+// store makes the file of another node this node's cluster.conf. It leaves cluster.conf alone if that has an edit
+// which an administrator may still want to activate. If the other node's file does not descend from ours, and ours has
+// been active or is given up by an administrator's choice, store first saves a copy of ours.
 func (c *catchUp) store(file []byte, from reply) error {
 	state := c.current()
 	own, version := state.Own.Mark, state.Own.Version

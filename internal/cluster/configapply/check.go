@@ -161,8 +161,8 @@ func (n *Node) keyChanges(old, next *config.Config) bool {
 	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))
 }
 
-// hasLostMembers reports whether this node has worked in the fence domain, and nodes have failed since.
-// A node that waits for its first quorum has victims too, or its fenced does not answer.
+// hasLostMembers reports whether this node has been a working member of the fence domain, and other nodes have failed
+// since. Having victims is not enough, because a node that waits for its first quorum has them too.
 func (n *Node) hasLostMembers(ctx context.Context) bool {
 	victims, joined, err := n.Daemons.Victims(ctx)
 	return err == nil && joined && len(victims) > 0
@@ -211,7 +211,8 @@ func (n *Node) checkAddresses(ctx context.Context, plan *confchange.Plan, old, n
 	}
 }
 
-// checkDisk refuses a new quorum disk that this machine does not have.
+// checkDisk refuses a new quorum disk that this machine does not have. n.QuorumDisk is not nil here: without it,
+// liveCluster reports a fault for any file with a quorum disk, and Plan does not get this far.
 func (n *Node) checkDisk(plan *confchange.Plan, old, next *config.Config) {
 	if next.Quorumd == nil || old.Quorumd != nil {
 		return
@@ -288,7 +289,8 @@ func (n *Node) checkCorosync(ctx context.Context, plan *confchange.Plan, old, ne
 		Path: "corosync", Args: []string{"corosync", "-t", "-c", n.Env.FS.Path(file)},
 		Stdout: &out, Stderr: &out, Limit: testLimit,
 	})
-	if err == nil && !res.OK() { // If corosync cannot be run, the reload has the last word.
+	// If corosync cannot be run at all, the file is not refused here. The reload will show whether it works.
+	if err == nil && !res.OK() {
 		plan.Refuse(what, parseError(out.String()))
 	}
 }

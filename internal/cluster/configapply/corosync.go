@@ -186,7 +186,8 @@ func (op *operation) installCorosync(ctx context.Context, text []byte) error {
 			return fmt.Errorf("back up %s: %w", corosyncconf.Path, err)
 		}
 	}
-	// Neither an interruption nor a full /var may leave an old copy, beside which the new file would look edited.
+	// GeneratedPath is our copy of corosync.conf, by which edits are detected. An old copy would make the new file
+	// look edited, so it goes first. If the new copy then cannot be written, edits only go unnoticed.
 	_ = op.Env.FS.Remove(corosyncconf.GeneratedPath)
 	err = op.write(corosyncconf.Path, text, 0o644)
 	if err != nil {

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file has requests and answers in a group of the engine.
+// This file has requests and answers in a process group of the engine. Daemons stay in the group and serve. A caller
+// joins it, sends a request to all, and collects the answers. All members see messages, joins and leaves in the same
+// order, so the caller knows exactly who has got its request, and who has left without answering.
 
 package configapply
 

@@ -28,8 +28,9 @@ func (n *Node) checkMachine(ctx context.Context, plan *confchange.Plan, old, nex
 	}
 }
 
-// explainMisfit returns misfit, which may be nil, or else the reason to stay out that lies behind it. A clone with its
-// original's host name lacks that node's address, and must not be told to take it.
+// explainMisfit returns the better explanation of why this machine is not found in conf. misfit is the error of that
+// search, or nil. A cloned guest has its original's host name, but not its address. It must be told that it is the
+// wrong machine, and not that it should take that address.
 func (n *Node) explainMisfit(ctx context.Context, conf *config.Config, misfit error) error {
 	if misfit == nil {
 		return nil

@@ -1,5 +1,6 @@
-// This file has the packets with which a node that starts finds out which cluster.conf the cluster uses.
-// All packets have one size, and are encrypted with a key made from corosync's.
+// This file has the UDP packets with which a starting node finds out which cluster.conf the cluster uses, and fetches
+// it. All packets have one size, and are encrypted with a key made from corosync's. Without a key file, anybody can
+// make that key from the cluster's name. So the parts of a file are encrypted once more, with Keys.Files.
 
 package configapply
 
@@ -65,7 +66,7 @@ type Packet struct {
 	NodeID int `json:"i,omitempty"`
 	// Mark has the history of its configuration. An answer with a part of the file has none.
 	Mark lineage.Mark `json:"m,omitzero"`
-	// Outdated says that the sender knows that the cluster has gone on without it.
+	// Outdated says that the sender has evidence that the cluster uses a newer file or key than its own.
 	Outdated bool `json:"x,omitempty"`
 	// Machine is what the sender of a question runs on. It is set only if that is not the machine of its node.
 	Machine config.Machine `json:"g,omitzero"`
@@ -78,7 +79,7 @@ type Packet struct {
 
 	// Lineage asks for the lineage.Record in place of cluster.conf.
 	Lineage bool `json:"r,omitempty"`
-	// Proof asks for the file from Offset on; see Keys.
+	// Proof asks for the part of the file at Offset. It shows that the asker has one of Keys.Files.
 	Proof  []byte `json:"p,omitempty"`
 	Offset int    `json:"o,omitempty"`
 	// Size is that of the whole file, Data a part of it, encrypted.
@@ -124,7 +125,13 @@ var unknownKey = sync.OnceValue(func() []byte { return []byte(rand.Text()) })
 // isLost reports whether k was made from unknownKey. It is then not the key that corosync is running with.
 func (k Key) isLost() bool { return k == localnode.DeriveKey(unknownKey()) }
 
-// NewKeys makes the keys of a node. secret says that corosync's key is one.
+// These are the values for the parameter secret of NewKeys.
+const (
+	keyIsSecret = true
+	keyIsPublic = false
+)
+
+// NewKeys makes the keys of a node. secret is false if corosync's key is only made from the cluster's name.
 func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
 	k := Keys{Packet: localnode.DeriveKey(corosync)}
 	if !secret {
@@ -219,7 +226,8 @@ func (k Keys) Ask(m Packet, i, offset int) Packet {
 	return m
 }
 
-// Reply makes the answer to q of own, what the node says of itself, and file.
+// Reply makes the answer to q. own describes this node. If q has a valid proof, the answer has the wanted part of
+// file. If q has no proof, it has the checksum of file.
 func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	own.Answer, own.ID = true, q.ID
 	if q.Proof == nil {
@@ -241,7 +249,7 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	return own
 }
 
-// Part decrypts what an answer has of the file.
+// Part decrypts the part of the file in an answer, with the i-th key for files.
 func (k Keys) Part(m Packet, i int) (part []byte, ok bool) {
 	part, err := k.Files[i].aead().Open(nil, nil, m.Data, nil)
 	if err != nil || k.noTransfer {

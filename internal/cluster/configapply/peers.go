@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file asks and answers nodes whose corosync is not running yet, over UDP.
+// This file has the UDP socket on which nodes ask each other for their cluster.conf. It works without corosync, so a
+// node can ask before it joins. Lost packets are not reported: the asker repeats each question until its time is up.
 
 package configapply
 
@@ -26,8 +27,11 @@ const (
 	askEvery = 200 * time.Millisecond
 	// fetchLimit bounds the transfer of one file.
 	fetchLimit = 10 * time.Second
-	// strangerPause bounds how often packets of strangers make a daemon look for a new key. It is below askEvery.
+	// strangerPause is the shortest time between two checks for a new key that packets with an unknown key can cause.
+	// It is below askEvery, so a repeated question finds the new key.
 	strangerPause = 100 * time.Millisecond
+	// anyPort makes OpenPeers use a free port. That is enough for a process that only asks.
+	anyPort = 0
 	// corosyncPort is the one of cman(5) and corosync.conf(5).
 	corosyncPort = 5405
 )
@@ -47,6 +51,8 @@ func KeysOf(env platform.Env, cfg *config.Config) Keys {
 	return NewKeys(key, secret, cfg)
 }
 
+// corosyncKeyOf returns corosync's key, and whether it is secret. Without a readable key file, that is the public key
+// which is made from the cluster's name. A node that has lost its key gets a random one instead.
 func corosyncKeyOf(env platform.Env, cfg *config.Config) (key []byte, secret bool) {
 	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{})
 	key, err := secrets.ReadFile(env.FS, name)
@@ -65,7 +71,7 @@ type Peers struct {
 	state      func() PeerState
 	onQuestion func(Packet)
 	answers    chan Packet
-	// callers has the senders of questions with Packet.Call.
+	// callers has the addresses of the nodes that have invited this one to ask them in turn; see Packet.Call.
 	callers  chan netip.AddrPort
 	receiver sync.WaitGroup
 }
@@ -160,15 +166,26 @@ var (
 		"fence device password: copy it by hand")
 )
 
-// fetch gets the cluster.conf of a node, or its lineage.Record, part by part.
-func (p *Peers) fetch(ctx context.Context, clock platform.Clock, from netip.AddrPort, record bool) ([]byte, error) {
+// fetchConf gets the cluster.conf of a node.
+func (p *Peers) fetchConf(ctx context.Context, clock platform.Clock, from netip.AddrPort) ([]byte, error) {
+	return p.fetch(ctx, clock, from, Packet{})
+}
+
+// fetchLineage gets the encoded lineage.Record of a node.
+func (p *Peers) fetchLineage(ctx context.Context, clock platform.Clock, from netip.AddrPort) ([]byte, error) {
+	return p.fetch(ctx, clock, from, Packet{Lineage: true})
+}
+
+// fetch gets a file part by part. Of wanted, only the field Lineage counts. The other node sends a part only to an
+// asker who proves one of its keys for files, so fetch tries each of ours, and begins again with the next.
+func (p *Peers) fetch(ctx context.Context, clock platform.Clock, from netip.AddrPort, wanted Packet) ([]byte, error) {
 	k := p.state()
 	deadline, stop := clock.After(fetchLimit)
 	defer stop()
 	var file []byte
 	for i := 0; i < len(k.Keys.Files); {
 		q := k.Own
-		q.ID, q.Lineage = rand.Uint64(), record
+		q.ID, q.Lineage = rand.Uint64(), wanted.Lineage
 		q = k.Keys.Ask(q, i, len(file))
 		_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(q), from) // One that is lost is repeated.
 		var m Packet

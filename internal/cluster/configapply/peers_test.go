@@ -78,7 +78,7 @@ func TestAgree(t *testing.T) {
 					judge := func() verdict {
 						return situation{own: n.known().Own, peers: len(others), replies: s.all()}.decide()
 					}
-					_, err := s.agree(t.Context(), 0, time.Minute, judge,
+					_, err := s.awaitVerdict(t.Context(), 0, time.Minute, judge,
 						func(file []byte, from reply) error {
 							n.mu.Lock()
 							defer n.mu.Unlock()

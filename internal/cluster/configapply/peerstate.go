@@ -1,7 +1,11 @@
 //go:build linux
 
-// This file decides what a node tells whom. A machine with another key only learns that this node is running, whether
-// it has quorum, and whether that machine is still one of the nodes. With a former key, it also learns the version.
+// This file decides what a node answers to a UDP question about its cluster.conf. That depends on the asker's key:
+//
+//   - With the cluster's key, the asker learns everything, and may fetch the file if it is still one of the nodes.
+//   - With a "retired" key, which the cluster has replaced, it learns that, and the version of the file.
+//   - With the "public" key, which is made from the cluster's name, it only learns that this node is running, whether
+//     it has quorum, and whether the asker is still one of the nodes.
 
 package configapply
 
@@ -73,7 +77,8 @@ func (s PeerState) publicKey() Key {
 // questions returns the packets that ask one machine: one with this node's key, and one for a machine that lacks it.
 func (s PeerState) questions(id uint64, call bool) [][]byte {
 	q, public := s.Own, Keys{Packet: s.publicKey()}
-	call = call && q.Version > 0 // Nobody needs to ask an observer.
+	// Without a version, this process only observes, and has no file that others could ask for.
+	call = call && q.Version > 0
 	q.ID, q.Machine = id, s.wrongMachine
 	if public.Packet == s.Keys.Packet {
 		q.Call = call
@@ -114,15 +119,16 @@ func (s PeerState) answer(q Packet, key lineage.Key) []byte {
 	}
 	mark := lineage.Mark{Key: s.Keys.recorded().ID()}
 	if q.Mark.Key == mark.Key {
-		return nil // It has asked with this node's key too.
+		return nil // The asker has sent the same question with this node's key, and that one gets the answer.
 	}
 	if s.Keys.Packet.isLost() && !q.retiredKey {
-		return nil // It may have the key that this node has lost.
+		return nil // The asker may have the key that this node has lost, so it must not hear of another one.
 	}
 	if q.retiredKey {
 		mark.Retired = []lineage.KeyID{key.ID()}
 	}
-	if file := s.Own.Mark.File; q.retiredKey && s.Own.Mark.Had(file) { // The new key alone may not be enough.
+	// The asker may need a newer file as well as the new key.
+	if file := s.Own.Mark.File; q.retiredKey && s.Own.Mark.Had(file) {
 		mark.File, mark.History = file, []lineage.File{file}
 	}
 	return Keys{Packet: key.Packet}.Seal(Packet{
@@ -144,8 +150,10 @@ func (s PeerState) lacks(q Packet) bool {
 	return s.conf.NodeByID(q.NodeID) == nil || idIsTaken
 }
 
-// noteQuorum adds to a record what this node has quorum with. verified says that the key comes from the record of keys
-// and secrets. Any other may have been damaged since corosync read it, so it never retires that of the healthy nodes.
+// noteQuorum adds to a record the configuration and the key with which this node has quorum. A new key marks the
+// previous one as retired, which locks out the nodes that still have it. So a key that may be damaged must not be
+// added. verified says that the key comes from the record of keys and secrets. Any other key file may have been
+// damaged since corosync read it.
 func noteQuorum(record *lineage.Record, conf *config.Config, key lineage.Key, verified bool) {
 	known := record.Keys
 	retires := len(known) > 0 && known[len(known)-1].Packet != key.Packet

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file has the record with which each member can finish a change whose leader is gone.
+// This file lets each member finish a change of cluster.conf whose leader is gone. A member writes a Pending record
+// when it agrees to the change, and removes it when the change has a result. As long as the record exists, the
+// member's daemons try every few seconds to take the lock that a leader holds. Whoever gets it finishes the change.
 
 package configapply
 
@@ -63,8 +65,9 @@ func ReadPending(env platform.Env) (p Pending, found bool) {
 	return p, true
 }
 
-// agree records a change that this node has checked. terms is nil if the change is pending already.
-func (n *Node) agree(
+// recordPending writes the Pending record for a change that this node has checked. It refuses while the previous
+// change is still being verified. terms is nil if the change is pending already.
+func (n *Node) recordPending(
 	ctx context.Context, next *config.Config, steps []confchange.Step, by confchange.Origin, terms *confchange.Terms,
 ) error {
 	if terms == nil {
@@ -84,14 +87,15 @@ func (n *Node) agree(
 		services, err := n.Safeguards.Expect(ctx, n.Env, old, next)
 		p.Services, p.Incomplete = services, err != nil // The leader names the others: see expectServices.
 	}
-	// This comes second, so a service that is frozen in between is either refused here or expected above.
+	// The check must follow Expect. If an administrator freezes a service between the two, the check refuses the
+	// change. In the other order, that service would be neither refused nor verified.
 	if err := n.checkServices(ctx, old, next, by.Forced); err != nil {
 		return err
 	}
 	if err := n.savePending(p); err != nil {
 		return err
 	}
-	// The daemons supervise the change from now on. One that misses this begins with the first order.
+	// Wake the daemons, so that they call Supervise. A daemon that misses this begins with the leader's first order.
 	for _, name := range []string{"fenced", "rgmanager"} {
 		go func() { _, _ = n.Daemons.Refresh(context.WithoutCancel(ctx), name) }()
 	}
@@ -123,9 +127,9 @@ func (n *Node) savePending(p Pending) error {
 	return n.write(pendingPath, text, 0o600)
 }
 
-// settled notes that this node has done all steps of a version. That ends the change unless services are to be
+// noteSettled notes that this node has done all steps of a version. That ends the change unless services are to be
 // verified.
-func (n *Node) settled(version int) {
+func (n *Node) noteSettled(version int) {
 	p, found := ReadPending(n.Env)
 	switch {
 	case !found || p.Version != version:
@@ -134,7 +138,7 @@ func (n *Node) settled(version int) {
 		n.endPending(version)
 	default:
 		p.Steps = nil
-		_ = n.savePending(p) // The steps are then repeated, which does no harm.
+		_ = n.savePending(p) // If this fails, the steps may be repeated, which does no harm.
 	}
 }
 
@@ -142,7 +146,7 @@ func (n *Node) settled(version int) {
 func (n *Node) endPending(version int) {
 	p, found := ReadPending(n.Env)
 	if found && p.Version == version {
-		_ = n.Env.FS.Remove(pendingPath) // What stays is verified once more.
+		_ = n.Env.FS.Remove(pendingPath) // If this fails, the change is verified once more.
 	}
 }
 

@@ -1,7 +1,10 @@
 //go:build linux
 
-// This file gives a node the cluster's configuration before its corosync joins.
-// A node that was down during a change would otherwise come back with old nodes, fence devices and services.
+// This file gives a node the cluster's configuration before its corosync joins. A node that was down during a change
+// would otherwise come back with old nodes, fence devices and services.
+//
+// If a check finds that the node must not join, the node "stays out" until a later preparation passes; see package
+// stayout. The "sample" is the one-node cluster that corosync's package starts after its installation.
 
 package configapply
 
@@ -36,9 +39,10 @@ const (
 // preparation is one call of PrepareBoot or PrepareJoin.
 type preparation struct {
 	*operation
-	// unattended is true for PrepareBoot: nobody is there to mend a file, so the node goes on with its last one.
+	// unattended is true for PrepareBoot. Nobody is there to fix a broken file, so the node goes on with its last one.
 	unattended bool
-	patience   time.Duration
+	// patience is how long to wait for the other nodes.
+	patience time.Duration
 	// reloading is true if corosync is running, and will load the new corosync.conf.
 	reloading bool
 	// keepsCorosync is true if somebody else has written corosync.conf.
@@ -178,8 +182,11 @@ func (p *preparation) stayOut(ctx context.Context, err error) error {
 	}
 	wasIn := stayout.Current(p.Env.FS) == nil
 	failed := stayout.Begin(p.Env.FS, reason)
-	if p.reloading && wasIn { // The restart stops the daemons in order, and gets no further than the preparation.
-		failed = errors.Join(failed, localnode.EndCorosync(ctx, p.Env, true))
+	// corosync is running, and has to end. A restart stops the daemons in order. The start then repeats the
+	// preparation, which keeps the node out unless it can catch up.
+	if p.reloading && wasIn {
+		const restart = true
+		failed = errors.Join(failed, localnode.EndCorosync(ctx, p.Env, restart))
 	}
 	if failed != nil {
 		p.infof("warning: keep this node out of the cluster: %v", failed)
@@ -196,9 +203,10 @@ func (p *preparation) configure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A machine that has got another name or address is only in the file of the others.
+	// misfit says that this machine is not in its own file. That is no failure yet: if the node has got another name
+	// or address while it was off, the file of the other nodes lists it.
 	local, misfit := p.localName(ctx, own)
-	conf, crypto, err := p.agree(ctx, own, local, fromFile)
+	conf, crypto, err := p.findClusterConfig(ctx, own, local, fromFile)
 	listedNowhere := conf == own && misfit != nil
 	if err != nil || listedNowhere {
 		return cmp.Or(p.explainMisfit(ctx, own, misfit), err)
@@ -211,7 +219,8 @@ func (p *preparation) configure(ctx context.Context) error {
 	}
 	err = machineid.Check(p.Env.FS, conf, local).Err()
 	if err != nil {
-		// A copy that gets new addresses must not call the original's nodes as its own former ones.
+		// This machine is a clone, or has moved. If it later gets a cluster of its own, it must not send packets to
+		// the original's nodes as if they were its former ones, so it forgets their addresses.
 		p.updateLineage(conf, func(r *lineage.Record) { r.Endpoints = nil })
 		return err
 	}
@@ -234,7 +243,9 @@ func (p *preparation) configure(ctx context.Context) error {
 			return fmt.Errorf("create corosync's log directory: %w", err)
 		}
 	}
-	if p.diskOverruled { // qdiskd reads the disk again, and the other nodes may be silent at that moment.
+	// qdiskd will read the newer mark on the disk again, possibly while the other nodes are silent. Record the
+	// decision, so that it does not keep the node out then.
+	if p.diskOverruled {
 		err = p.Choose(Choice{From: local, Overrule: true})
 	}
 	saveErr := p.saveRunning(nil, conf) // corosync.conf is written, so the daemons need the same configuration.
@@ -298,8 +309,9 @@ func (p *preparation) initialConfig(ctx context.Context) (conf *config.Config, f
 	return conf, true, nil
 }
 
-// neverActivated reports whether file was edited since this node used last, and the cluster runs without that
-// edit. With another port, key or name, the file would not find the cluster.
+// neverActivated reports whether file is an edit that the running cluster has not activated. last is the configuration
+// that this node used last. The question goes out with last, because an edited port, key or cluster name would not
+// reach the cluster.
 func (p *preparation) neverActivated(ctx context.Context, file, last *config.Config) bool {
 	if file.Version < last.Version || confchange.Same(file.Doc, last.Doc) {
 		return false
@@ -316,7 +328,7 @@ func (p *preparation) neverActivated(ctx context.Context, file, last *config.Con
 // quoratePeers returns the answers of the other nodes of conf that have quorum, sorted by name. It needs no corosync.
 func (op *operation) quoratePeers(ctx context.Context, conf *config.Config, local string) (quorate []Packet) {
 	state := PeerState{Keys: KeysOf(op.Env, conf), Own: Packet{Node: local}}
-	peers, err := OpenPeers(0, func() PeerState { return state }, nil)
+	peers, err := OpenPeers(anyPort, func() PeerState { return state }, nil)
 	if err != nil {
 		return nil // That is as if no node answered.
 	}

@@ -58,7 +58,8 @@ func (n *Node) qdeviceStep(ctx context.Context, step confchange.Step, conf *conf
 		defer n.systemctl(ctx, "reset-failed") // It may have ended by itself when the reload took its votes.
 		return systemd.Manager{}.Stop(ctx, qnetd.Unit)
 	case confchange.InstallCertificate:
-		// fenced's unit starts it. Enabled, it would start corosync at each boot, and fail without a quorum device.
+		// fenced's unit starts corosync-qdevice. If its unit were enabled, it would start corosync at each boot, and
+		// would fail in a cluster without a quorum device.
 		n.systemctl(ctx, "disable")
 		return qnetd.Install(ctx, n.Env, conf)
 	}
@@ -73,7 +74,7 @@ func (n *Node) qdeviceStep(ctx context.Context, step confchange.Step, conf *conf
 	return nil
 }
 
-// systemctl does something to the unit of corosync-qdevice that the unit also works without.
+// systemctl applies a verb to the unit of corosync-qdevice. It ignores a failure, so it is only for tidying up.
 func (n *Node) systemctl(ctx context.Context, verb string) {
 	_ = systemd.Ctl{Runner: n.Env.Runner, Limit: systemctlLimit}.Run(ctx, verb, qnetd.Unit)
 }
@@ -158,6 +159,7 @@ func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 	}
 	hadWanted := had == qnetd.CertificateOf(conf)
 	madeByHand := had == "" && complete
+	// Install has replaced a store that somebody had altered or made by hand, so keep a copy of it.
 	if hadWanted || madeByHand {
 		kept := keystore.Copy{Of: qnetd.Database, Undone: hadWanted && complete}
 		// The quorum device needs the store, whether or not there is room for a copy.
@@ -167,7 +169,7 @@ func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 		return nil
 	}
 	if n.dependsOnQdevice(ctx) {
-		return nil // The restart would cost quorum. It has its vote, and reads the new files at its next start.
+		return nil // A restart could cost quorum. corosync-qdevice reads the new files at its next start.
 	}
 	return n.restartQdevice(ctx)
 }

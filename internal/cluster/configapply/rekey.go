@@ -14,7 +14,7 @@ import (
 // TakeTurn waits until no change of the configuration is under way, and keeps new ones waiting until
 // release is called.
 func (n *Node) TakeTurn(ctx context.Context) (release func(), err error) {
-	return n.begin(Options{}).takeTurn(ctx, true)
+	return n.begin(Options{}).takeTurn(ctx, waitForTurn)
 }
 
 // UseKey writes a corosync.conf that matches the running configuration and the key file. It also adds the key to the

@@ -1,6 +1,12 @@
 //go:build linux
 
-// This file is the part of a running node: it answers nodes that start, and calls those that are missing.
+// This file is the part that a running node plays in the UDP protocol with which starting nodes find their cluster.
+// Its aim is that a machine with an old disk never runs a second cluster. The Responder has three jobs:
+//
+//  1. It answers the questions of nodes that are starting.
+//  2. While this node has quorum, it adds the present cluster.conf and key to the node's history (lineage.Record).
+//  3. It "calls" the nodes that are missing: it asks them, and invites them to ask back. If their answers show that
+//     this node is the outdated one, this node catches up, or "stays out": it leaves until its checks pass.
 
 package configapply
 
@@ -26,9 +32,10 @@ import (
 const (
 	// callEvery is the pause between two calls of a missing node.
 	callEvery = 2 * askEvery
-	// restPause is the longest pause between two looks for a new key. Our choice.
+	// restPause is the longest time between two checks whether corosync's key has changed. Our choice.
 	restPause = 10 * time.Second
-	// memoryLimit is how long an address is cached, and an Outsider is reported. Our choice: that asks every 20 s.
+	// memoryLimit is how long an address is cached, and how long an Outsider is reported after its last question. Our
+	// choice: an Outsider tries again about every 20 s.
 	memoryLimit = time.Minute
 	// reactLimit bounds taking the file of another node, and reactPause is the pause after an attempt. Our choice.
 	reactLimit = 30 * time.Second
@@ -44,15 +51,14 @@ type Outsider struct {
 	Quorate bool
 }
 
-// Responder speaks for a node whose corosync is running. While the node has quorum, it keeps its lineage.Record. If
-// it hears that the cluster has gone on without the node, it has the node catch up or stay out.
+// Responder speaks for a node whose corosync is running. It is safe for concurrent use.
 type Responder struct {
 	node    *Node
 	options Options
 	local   string
 	conf    func() *config.Config
 	peers   *Peers
-	// recordDue and callDue wake the two goroutines.
+	// recordDue wakes keepRecord, and callDue wakes keepCalling.
 	recordDue, callDue chan struct{}
 	stop               func()
 
@@ -63,7 +69,7 @@ type Responder struct {
 	// met has all nodes that have been members since this daemon started.
 	met       map[cluster.NodeID]bool
 	outsiders map[Outsider]time.Time
-	// wrongMachine may be nil.
+	// wrongMachine is the callback of OnWrongMachine, or nil.
 	wrongMachine func(node string, m config.Machine)
 
 	cache struct {
@@ -73,7 +79,8 @@ type Responder struct {
 	}
 }
 
-// responderInputs is what a PeerState is made from. Making one costs time on purpose.
+// responderInputs is what a PeerState is made from. The state is made again only when these change, because deriving
+// keys from passwords is deliberately slow.
 type responderInputs struct {
 	conf                 *config.Config
 	keySize, keyModified int64
@@ -91,7 +98,7 @@ func (n *Node) Respond(e cluster.Engine, conf func() *config.Config, o Options) 
 	if err != nil {
 		return nil, err
 	}
-	r.peers, err = OpenPeers(PeerPort(conf()), r.state, r.onQuestion)
+	r.peers, err = OpenPeers(PeerPort(conf()), r.refreshState, r.onQuestion)
 	if err != nil {
 		stopWatching()
 		return nil, err
@@ -105,7 +112,7 @@ func (n *Node) Respond(e cluster.Engine, conf func() *config.Config, o Options) 
 
 // Close ends the Responder.
 func (r *Responder) Close() {
-	r.state() // The key may have changed a moment ago.
+	r.refreshState() // A key that has changed a moment ago must still get into the history.
 	r.stop()
 	r.peers.Close()
 }
@@ -127,7 +134,7 @@ func (r *Responder) OnWrongMachine(f func(node string, m config.Machine)) {
 func wake(due chan<- struct{}) {
 	select {
 	case due <- struct{}{}:
-	default: // One look is due already.
+	default: // A wake-up is already pending.
 	}
 }
 
@@ -151,7 +158,7 @@ func (r *Responder) onQuestion(q Packet) {
 	if q.Call {
 		wake(r.callDue)
 	}
-	state := r.state()
+	state := r.refreshState()
 	outsider, is := state.outsider(q)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -189,8 +196,9 @@ func (r *Responder) Outsiders() []Outsider {
 	return slices.SortedFunc(maps.Keys(r.outsiders), func(a, b Outsider) int { return cmp.Compare(a.Node, b.Node) })
 }
 
-// state says what this node is running with. With quorum, it adds that to the record.
-func (r *Responder) state() PeerState {
+// refreshState checks whether the configuration, the key or the quorum has changed, and records that on disk if so. It
+// returns what this node tells its peers.
+func (r *Responder) refreshState() PeerState {
 	r.cache.Lock()
 	defer r.cache.Unlock()
 	env, conf := r.node.Env, r.conf()
@@ -213,7 +221,7 @@ func (r *Responder) state() PeerState {
 		})
 		if inputs.quorate {
 			progress = Quorate
-			_ = r.node.Choose(Choice{}) // It ends with the next boot anyway.
+			r.clearChoice()
 		}
 		r.cache.inputs, r.cache.state = inputs, describe(r.local, conf, keys, record)
 		r.cache.state.Own.State, r.cache.state.Own.Crypto = progress, localnode.Crypto(env)
@@ -222,9 +230,14 @@ func (r *Responder) state() PeerState {
 	return r.cache.state
 }
 
+// clearChoice withdraws an administrator's decision about whose cluster.conf counts. That decision was only needed to
+// reach quorum. If the write fails, the next boot removes it, because it is kept in /run.
+func (r *Responder) clearChoice() { _ = r.node.Choose(Choice{}) }
+
+// keepRecord keeps the node's history up to date even if no packet arrives.
 func (r *Responder) keepRecord(ctx context.Context) {
 	for ctx.Err() == nil {
-		r.state()
+		r.refreshState()
 		later, stop := r.node.Env.Clock.After(restPause)
 		select {
 		case <-ctx.Done():
@@ -244,7 +257,7 @@ func (r *Responder) keepCalling(ctx context.Context) {
 		if clock.Now().Sub(resolvedAt) > memoryLimit {
 			op, resolvedAt = r.node.begin(r.options), clock.Now()
 		}
-		nodes, stranded, complete := op.missingPeers(ctx, r.state())
+		nodes, stranded, complete := op.missingPeers(ctx, r.refreshState())
 		if complete && len(r.peers.callers) == 0 {
 			select {
 			case <-ctx.Done():
@@ -263,8 +276,9 @@ func (r *Responder) keepCalling(ctx context.Context) {
 	}
 }
 
-// missingPeers returns the addresses of the nodes that are no members, and those where an old one may be listening.
-// complete says that there is nobody to call.
+// missingPeers returns whom to call. nodes are the nodes of cluster.conf that are not members. stranded are former
+// addresses of nodes, at which a machine from an old snapshot could be listening without knowing where the cluster is
+// now. complete says that there is nobody to call.
 func (op *operation) missingPeers(
 	ctx context.Context, state PeerState,
 ) (nodes map[string]netip.AddrPort, stranded []netip.AddrPort, complete bool) {
@@ -292,10 +306,16 @@ func (s PeerState) hasMember(name string) bool {
 	return node != nil && slices.Contains(s.members, cluster.NodeID(node.ID))
 }
 
-// react has this node catch up or stay out, if the answers call for that. corosync can only reload a newer file of a
-// node that it knows. For any other, it is restarted, and the preparation takes the file.
+// react acts on the answers of missing nodes, if they show that this node's cluster.conf or key is outdated. There are
+// three outcomes:
+//
+//   - A node that our file lists has a newer file, and uses the same port. PrepareBoot fetches that file, and makes
+//     the running corosync reload.
+//   - A reload is not enough, but a change is pending on this node. Nothing happens now, and a later call decides.
+//   - Otherwise this node stays out. stayOut has systemd restart corosync, and the preparation that runs before that
+//     start fetches the newer file if it can.
 func (r *Responder) react(ctx context.Context, replies []reply) {
-	env, state := r.node.Env, r.state()
+	env, state := r.node.Env, r.refreshState()
 	staged, _ := env.FS.ReadFile(localnode.StagedKeyPath) // It exists only during a change of the key.
 	s := state.situation(choice(env))
 	r.mu.Lock()
@@ -320,7 +340,7 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 		if v.take != nil {
 			v.refusal = s.superseded(v.take.name, v.take.Mark)
 		}
-		err = p.stayOut(ctx, p.refuse(state, v.refusal))
+		err = p.stayOut(ctx, p.recordRefusal(state, v.refusal))
 	}
 	if err != nil {
 		p.infof("catch up with the cluster: %v", err)
@@ -328,23 +348,28 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 	_ = env.Clock.Sleep(ctx, reactPause) // The caller looks at ctx.
 }
 
-// heeds reports whether an answer can make a running node change its mind. met are the nodes that have been members,
-// and staged is the key that this node is about to install.
-//
-// A partition with quorum heeds nobody if all its peers are there, and never a former member: that is left to fencing.
+// heeds reports whether an answer may make this running node give up its cluster.conf or leave. met are the nodes that
+// have been members since this daemon started, and staged is the key that this node is about to install.
 func (s PeerState) heeds(r reply, met map[cluster.NodeID]bool, staged lineage.KeyID) bool {
 	hadKey := slices.ContainsFunc(s.record.Keys, func(k lineage.Key) bool { return k.ID() == r.Mark.Key })
+	// A sender that our file does not list, and that has proved no secret, could be anybody. A present member gets its
+	// changes through corosync, together with this node.
 	stranger := !r.trusted && !r.listed
 	if stranger || s.hasMember(r.name) {
 		return false
 	}
 	hasKnownKey := r.Mark.Key == staged || hadKey
 	if r.foreign && hasKnownKey {
-		return false // Its key is an earlier one of this node, or the next one.
+		// The sender has another key than ours, but it is one that we had earlier or will have next. So the sender
+		// is behind, or the cluster is in the middle of changing its key.
+		return false
 	}
 	if s.Own.State != Quorate {
-		return true
+		return true // Without quorum, this node runs nothing that it could lose.
 	}
+	// This node has quorum, so leaving would stop services. It does not leave if all its nodes are members, because
+	// the sender is then a copy or a removed machine. Nor does it leave for a former member: that is a split of the
+	// network, which fencing settles.
 	node := s.conf.Node(r.name)
 	whole := len(s.members) > 1 && len(s.members) >= len(s.conf.Nodes)
 	wasMember := node != nil && met[cluster.NodeID(node.ID)]

@@ -1,7 +1,10 @@
 //go:build linux
 
-// This file looks for a cluster from a node that has stopped or lost its files.
-// A restore asks first, because a backup must not start a second cluster beside one that is running.
+// This file looks for a running cluster from a node that has stopped or lost its files. A restore does that first,
+// because a backup must not start a second cluster beside one that is running.
+//
+// The node asks all nodes that its old configurations list. It also listens on corosync's ports, because a running
+// corosync keeps sending to each of its nodes. The senders that it hears there are the "callers".
 
 package configapply
 
@@ -40,9 +43,9 @@ type KnownConfig struct {
 func (w KnownConfig) keys() Keys {
 	public := []byte(corosyncconf.PublicKey(w.Conf.Name))
 	if w.Key == nil || slices.Equal(w.Key, public) {
-		return NewKeys(public, false, w.Conf)
+		return NewKeys(public, keyIsPublic, w.Conf)
 	}
-	return NewKeys(w.Key, true, w.Conf)
+	return NewKeys(w.Key, keyIsSecret, w.Conf)
 }
 
 // Found is the result of Search. It is zero if no node was heard, which does not prove that none runs.
@@ -110,7 +113,7 @@ func (op *operation) search(
 	defer enough()
 	for _, tried := range configs {
 		state := PeerState{Keys: tried.keys(), conf: tried.Conf}
-		peers, err := OpenPeers(0, func() PeerState { return state }, nil)
+		peers, err := OpenPeers(anyPort, func() PeerState { return state }, nil)
 		if err != nil {
 			enough()
 			asking.Wait()
@@ -150,7 +153,8 @@ func (r reply) staysOut() bool {
 	return r.Outdated || slices.Contains(host.Local(), r.from.Addr())
 }
 
-// conclude fetches the configuration of the best answer: one with quorum, or else the newest.
+// conclude fetches the configuration of the best answer: one with quorum, or else the newest. It fails if a caller has
+// not answered and no answer has quorum, because a cluster with an unknown key is then running there.
 func (op *operation) conclude(
 	ctx context.Context, answers []searchAnswer, callers []netip.Addr,
 ) (found Found, err error) {
@@ -169,7 +173,7 @@ func (op *operation) conclude(
 	if answers == nil {
 		return found, nil
 	}
-	file, err := best.peers.fetch(ctx, op.Env.Clock, best.from, false)
+	file, err := best.peers.fetchConf(ctx, op.Env.Clock, best.from)
 	hasStarted := func(s searchAnswer) bool { return s.State != Starting }
 	fetchFailed := err != nil && ctx.Err() == nil
 	corosyncRuns := len(callers) > 0 || slices.ContainsFunc(answers, hasStarted)

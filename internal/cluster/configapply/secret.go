@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file has the transaction for the record of keys and secrets.
+// This file changes the record of keys and secrets, of which each node has a copy (package keystore). Such a change
+// takes the "turn", which is the cluster-wide lock that changes of cluster.conf take too. To "commit" is to write the
+// change into this node's copy. An exchange then merges the copies of all members.
 
 package configapply
 
@@ -24,8 +26,9 @@ type RecordChange struct {
 	// By, Command and Forced go into the history. Without Command, Commit writes the lines itself.
 	By, Command string
 	Forced      bool
-	// Urgent commits before it asks anybody, and has no preflight. It is for trust: a revoked client may hold the
-	// turn, and the order of such changes does not matter. fenced passes the change on to members that miss it.
+	// Urgent commits before it asks anybody, without the turn and without a preflight. It is for changes of trust: the
+	// client that is being revoked may hold the turn, and the order of such changes does not matter. fenced passes the
+	// change on to members that miss it.
 	Urgent bool
 	// Preflight may refuse the change. It gets the running configuration, and may be nil.
 	Preflight func(running *config.Config) error
@@ -45,10 +48,10 @@ func (n *Node) ChangeRecord(ctx context.Context, c RecordChange) (keystore.Surve
 		return nil, err
 	}
 	if running == nil {
-		return nil, n.commitRecord(ctx, c, false)
+		return nil, n.commitRecord(ctx, c, withoutQuorum)
 	}
 	op, store := n.begin(Options{}), keystore.Store{Env: n.Env}
-	endTurn, err := op.takeTurn(ctx, true)
+	endTurn, err := op.takeTurn(ctx, waitForTurn)
 	if err != nil {
 		return nil, err
 	}
@@ -76,9 +79,10 @@ func (n *Node) ChangeRecord(ctx context.Context, c RecordChange) (keystore.Surve
 	return survey, nil
 }
 
-// changeAtOnce fails only if this node does not have the change.
+// changeAtOnce makes an Urgent change. It fails only if this node could not commit it. A failed exchange is no error,
+// because fenced repeats it.
 func (n *Node) changeAtOnce(ctx context.Context, c RecordChange) (survey keystore.Survey, err error) {
-	if err := n.commitRecord(ctx, c, false); err != nil {
+	if err := n.commitRecord(ctx, c, withoutQuorum); err != nil {
 		return nil, err
 	}
 	if running, _ := n.MemberConfig(ctx); running != nil {
@@ -87,6 +91,10 @@ func (n *Node) changeAtOnce(ctx context.Context, c RecordChange) (survey keystor
 	return survey, nil
 }
 
+// withoutQuorum is the argument of commitRecord if this node has no quorum, or has not asked.
+const withoutQuorum = false
+
+// commitRecord makes the change on this node. quorate is recorded with it, to break a tie with another node's change.
 func (n *Node) commitRecord(ctx context.Context, c RecordChange, quorate bool) error {
 	store := keystore.Store{Env: n.Env}
 	if conf, err := localnode.RunningConfig(n.Env); err == nil { // Secrets may come before cluster.conf.

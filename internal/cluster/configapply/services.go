@@ -1,7 +1,8 @@
 //go:build linux
 
-// This file keeps a change from escaping its verification. If its effect on a service had to wait, the
-// service would fail later, when nothing rolls the change back any more.
+// This file keeps a change from escaping its verification. A service that is frozen, for example, would get its new
+// settings only when it is thawed. If they were wrong, it would fail then, when nothing rolls the change back. So such
+// a change is refused.
 
 package configapply
 
@@ -18,8 +19,8 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// checkServices refuses a change whose effect on a service would have to wait. Each member does that, so one whose
-// rgmanager cannot say leaves it to the others.
+// checkServices refuses a change whose effect on a service would have to wait. Every member makes this check, so a
+// member whose rgmanager does not answer can leave it to the others.
 func (n *Node) checkServices(ctx context.Context, old, next *config.Config, forced bool) error {
 	if confchange.SameElement(old, next, "rm") {
 		return nil
@@ -74,7 +75,8 @@ func (n *Node) checkAlone(ctx context.Context, old, next *config.Config, member 
 	case version >= next.Version:
 		return nil // Another node has made the change, and this one has to follow.
 	case version == 0:
-		for _, top := range old.Outline().Tree { // Services outlive rgmanager.
+		// rgmanager is not working here, but services keep running without it. So any of them may be active.
+		for _, top := range old.Outline().Tree {
 			active = append(active, confchange.Service{ID: top.ID()})
 		}
 	}
@@ -97,7 +99,7 @@ func (t *transaction) stopDonors(ctx context.Context, a *activation) error {
 	if confchange.SameElement(a.old, a.conf, "rm") {
 		return nil
 	}
-	v := t.verification(false)
+	v := t.verification(withNewConfig)
 	v.Services, v.Limit = nil, cmp.Or(v.Limit, DefaultWait)
 	for _, id := range confchange.Donors(a.old.Set(resource.Builtin()), a.conf.Set(resource.Builtin())) {
 		v.Services = append(v.Services, Expectation{Service: id, Impact: Impact{NeedsStop: true}})

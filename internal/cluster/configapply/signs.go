@@ -54,7 +54,7 @@ func (op *operation) signsOnNetwork(
 		}
 	}
 	state := PeerState{Keys: KeysOf(op.Env, conf), conf: conf}
-	peers, err := OpenPeers(0, func() PeerState { return state }, nil)
+	peers, err := OpenPeers(anyPort, func() PeerState { return state }, nil)
 	if err != nil {
 		return nil // That is as if no node answered.
 	}
@@ -63,7 +63,8 @@ func (op *operation) signsOnNetwork(
 	s.run(ctx, signPatience, nil, s.complete)
 	for _, r := range s.all() {
 		sign := Sign{Node: r.name, Text: r.name + " answers on the network", Quorate: r.State == Quorate}
-		if r.foreign && state.Keys.private { // Only root can read the key.
+		// For a user who cannot read the key, every node seems to have a different one.
+		if r.foreign && state.Keys.private {
 			sign.Text += ", with a different key"
 		}
 		signs = append(signs, sign)

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file is a member's part in an activation.
+// This file is a member's part in the activation of a new cluster.conf. The leading node sends one order for each
+// step, and the member answers when that step is done. The first step checks the file and keeps it in NextPath. The
+// later steps use that copy, so an edit of cluster.conf in between changes nothing.
 
 package configapply
 
@@ -102,7 +104,7 @@ func (n *Node) keepStored(ctx context.Context, conf *config.Config, plan confcha
 	if err != nil {
 		return err
 	}
-	return n.agree(ctx, conf, plan.Steps, o.Origin, o.Terms)
+	return n.recordPending(ctx, conf, plan.Steps, o.Origin, o.Terms)
 }
 
 // check returns what the running cluster makes of a file. invalid is the error for a file with faults.
@@ -135,6 +137,7 @@ func (op *operation) advance(ctx context.Context, order Order, local string) err
 	running, _ := op.loadRunning() // It is nil if no daemon has run yet.
 	conf, err := op.load(NextPath, "checked configuration")
 	isChecked := err == nil && conf.Version == order.Version
+	// The step Take makes the checked file the running configuration, and removes it. Later steps use the running one.
 	if !isChecked || order.Step == confchange.Settle {
 		conf = running
 	}
@@ -194,7 +197,7 @@ func (n *Node) handToDaemons(ctx context.Context, old, next *config.Config) erro
 	if old == nil || !confchange.MasterWinsEnds(old.Quorumd, next.Quorumd) {
 		return storeErr
 	}
-	// This node needs the disk's votes before corosync raises the quorum.
+	// Until now only the disk's master had its votes. This node needs them too before corosync raises the quorum.
 	err = await(ctx, n.Env.Clock, func() string {
 		disk, err := n.Daemons.Disk(ctx)
 		if !errors.Is(err, ErrDaemonNotRunning) && !disk.Voting {
@@ -230,6 +233,7 @@ func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.
 }
 
 // GuaranteeMissing names a member that the fence_qdisk of conf could not fence from this node, or returns "".
+// fence_qdisk relies on the "guarantee" with which each member's qdiskd announces its watchdog.
 func (n *Node) GuaranteeMissing(ctx context.Context, conf *config.Config, s cluster.Status) string {
 	if conf.Quorumd == nil || !conf.Quorumd.Fencing {
 		return ""
@@ -272,7 +276,7 @@ func (n *Node) DiskMissing(ctx context.Context, conf *config.Config, s cluster.S
 func (n *Node) awaitSettled(ctx context.Context, conf *config.Config) error {
 	err := await(ctx, n.Env.Clock, func() string { return n.unsettled(ctx, conf) })
 	if err == nil {
-		n.settled(conf.Version)
+		n.noteSettled(conf.Version)
 	}
 	return err
 }

@@ -1,7 +1,9 @@
 //go:build linux
 
-// This file is the one way to look for a living cluster on the network. A boot, a restore, the daemons and
-// "haobox status" all use it.
+// This file is the one way to look for a running cluster on the network. A boot, a restore, the daemons and "haobox
+// status" all use it. A survey repeats a question to the nodes of a cluster.conf, and keeps the last reply of each. A
+// question may also be a "call", which invites its receiver to ask back. That is how a node with an outdated file
+// hears of nodes that its file does not list.
 
 package configapply
 
@@ -25,9 +27,10 @@ type reply struct {
 	from netip.AddrPort
 	// name is the sender's name, or else its address.
 	name string
-	// listed says that this node's file has the sender. trusted says that it is listed, or has proved a secret.
+	// listed says that this node's cluster.conf has the sender. trusted says that the sender has proved a secret, or
+	// has answered from a listed address with this node's key.
 	listed, trusted bool
-	// foreign says that it has another key. Its packet then has neither a name nor a file.
+	// foreign says that the sender has another key than this node. Its packet then has no name.
 	foreign bool
 }
 
@@ -59,7 +62,9 @@ func (s *survey) all() []reply { return slices.SortedFunc(maps.Values(s.replies)
 func (s *survey) ask(more ...netip.AddrPort) {
 	state := s.peers.state()
 	targets := slices.AppendSeq(slices.Clone(more), maps.Values(s.nodes))
-	called := len(targets) // A call is not returned by a call, or two machines would never stop.
+	// Only the targets so far get a call. The callers get a plain question, or two machines would call each other
+	// forever.
+	called := len(targets)
 	for range len(s.peers.callers) {
 		if from := <-s.peers.callers; !slices.Contains(targets, from) {
 			targets = append(targets, from)
@@ -85,6 +90,7 @@ func (s *survey) collect(ctx context.Context, deadline <-chan time.Time, enough 
 	})
 }
 
+// add judges the sender of an answer, and keeps the answer unless a more reliable one of that node is there.
 func (s *survey) add(from netip.AddrPort, m Packet) {
 	keys := s.peers.state().Keys
 	r := reply{Packet: m, from: from, name: from.Addr().String(), trusted: keys.vouchFor(m)}
@@ -122,10 +128,11 @@ func (s *survey) run(ctx context.Context, patience time.Duration, more func() []
 	}
 }
 
-// agree asks until the verdict is final, or is unanimous after the time listen, or patience is over. It calls onFile
-// with each better configuration, which must change this node's state. If a file cannot be had, the verdict says whose
-// it is. A node of another byte order is an error: corosync would not join it.
-func (s *survey) agree(
+// awaitVerdict asks until one of these holds: the verdict is final, it is unanimous and the time listen has passed, or
+// patience is over. Whenever the verdict says to take another node's file, it fetches that file and calls onFile,
+// which must update this node's state. If that fails, verdict.take names the node. A node with another byte order is
+// an error, because corosync would not join it.
+func (s *survey) awaitVerdict(
 	ctx context.Context, listen, patience time.Duration, decide func() verdict, onFile func([]byte, reply) error,
 ) (verdict, error) {
 	deadline, stop := s.clock.After(patience)
@@ -165,10 +172,11 @@ func (s *survey) agree(
 	}
 }
 
-// fetchFile hands the file of a node to onFile. A node that starts as well may go away meanwhile, and is back soon.
+// fetchFile hands the file of a node to onFile. If the node stops answering, and its file has never had quorum, its
+// reply is just dropped: it is starting too, and closes its port until its daemons run.
 func (s *survey) fetchFile(ctx context.Context, r reply, onFile func([]byte, reply) error) error {
 	version := s.peers.state().Own.Version
-	file, err := s.peers.fetch(ctx, s.clock, r.from, false)
+	file, err := s.peers.fetchConf(ctx, s.clock, r.from)
 	if err == nil {
 		err = onFile(file, r)
 	}

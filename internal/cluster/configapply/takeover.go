@@ -1,6 +1,9 @@
 //go:build linux
 
-// This file takes the units of new resources over, and gives them back if the change does not stay.
+// This file hands existing applications over to the cluster. When a change adds a service for an application that
+// systemd already runs, a "takeover" stops and disables its units, so that only the cluster starts them. If the
+// service gets a new disk, the application's files are copied first. If the change is rolled back, the units are given
+// back: they get the state that they had before.
 
 package configapply
 
@@ -31,7 +34,8 @@ func (t *transaction) takeOver(ctx context.Context, a *activation, c Candidate) 
 func (t *transaction) announceTakeover(ctx context.Context, a *activation) {
 	order := a.order(confchange.TakeOver)
 	order.Services = t.added
-	a.broadcast(ctx, order) // A member that misses this only cannot finish that part in place of this node.
+	// A member that misses this cannot give the units back if this node fails. Nothing else is lost.
+	a.broadcast(ctx, order)
 	t.pending.Version = a.conf.Version
 	t.pending.addTakeover(t.added)
 }
@@ -66,7 +70,8 @@ func (t *transaction) copyData(caller context.Context, a *activation, old *confi
 	copying, stop := context.WithCancel(ctx)
 	var renewal sync.WaitGroup
 	renewal.Go(func() {
-		for t.Env.Clock.Sleep(copying, pendingLimit/3) == nil { // The members forget a change that gets too old.
+		// The members forget a pending change that gets too old, so a long copy has to renew it.
+		for t.Env.Clock.Sleep(copying, pendingLimit/3) == nil {
 			t.announceTakeover(ctx, a)
 		}
 	})
@@ -104,7 +109,7 @@ func (t *transaction) giveBack(ctx context.Context) error {
 // stay stopped while a service that has replaced them may still be running. incomplete is the error of the rollback's
 // activation, or nil.
 func (t *transaction) verifyRollback(ctx context.Context, incomplete error) (Verdict, error) {
-	v := t.verify(ctx, true)
+	v := t.verify(ctx, withOldConfig)
 	err := cmp.Or(v.err(), incomplete)
 	newServicesMayRun := v.Unknown != nil || incomplete != nil
 	if t.pending.TakesOver && newServicesMayRun {

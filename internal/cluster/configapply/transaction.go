@@ -1,7 +1,14 @@
 //go:build linux
 
-// This file has the one way in which the configuration of a running cluster changes: plan, preflight, activate,
-// verify, and roll back if that fails.
+// This file has the one way in which the configuration of a running cluster changes:
+//
+//  1. The process takes the "turn", which is the cluster-wide lock for changes, and so becomes the leader.
+//  2. All members check the file and agree. Each keeps a Pending record, from which it can finish the change.
+//  3. The preflight tries what the file adds or alters. For a file that the nodes have stored, this precedes 2.
+//  4. An activation takes all members through the steps. Just before that, the leader "takes over" the systemd units
+//     that new services replace: it stops and disables them.
+//  5. The leader verifies that the services run. If one does not, it activates the old file as the next version, and
+//     gives the units back.
 
 package configapply
 
@@ -25,14 +32,22 @@ type transaction struct {
 	outcome confchange.Outcome
 	// pending is this node's record of the change, from the moment at which all members have agreed.
 	pending Pending
-	// steps are the units to take over.
+	// steps describe the units to stop or disable. It is nil if there are none.
 	steps []string
 	// added are the new services that get such units.
 	added []Expectation
-	// handover may be nil.
+	// handover copies the data of applications to their new disks. It may be nil.
 	handover Handover
 }
 
+// These say with which configuration verify and verification expect the services to run; see Verification.Restore.
+const (
+	withNewConfig = false
+	withOldConfig = true
+)
+
+// transact carries out a request in this process. Unless that only checks, it first finishes an earlier change whose
+// leader is gone. A request with Resume does nothing else, and does not wait for the turn.
 func (op *operation) transact(ctx context.Context, r confchange.Request) (confchange.Outcome, error) {
 	p, _ := ReadPending(op.Env)
 	needsSafeguards := p.Services != nil || p.TakesOver
@@ -64,7 +79,7 @@ func (op *operation) transact(ctx context.Context, r confchange.Request) (confch
 // newActivation begins an activation in the cluster as it is now.
 func (t *transaction) newActivation(ctx context.Context) (a *activation, err error) {
 	a = &activation{operation: t.operation}
-	a.old, _ = t.loadRunning()
+	a.old, _ = t.loadRunning() // It is nil if no daemon has run yet.
 	a.before, err = t.status(ctx)
 	local, _ := a.before.Node(a.before.Local)
 	a.origin = t.request.Origin
@@ -115,8 +130,8 @@ func (t *transaction) note(prefix string, lines ...string) {
 	}
 }
 
-// carryOut activates a file that has passed the preflight, and verifies the result. The end of caller interrupts
-// nothing but a copy of data.
+// carryOut activates a file that has passed the preflight, and verifies the result. If the context caller ends, that
+// interrupts only a copy of data: a change that stopped halfway would leave the members with different files.
 func (t *transaction) carryOut(caller context.Context, a *activation, old *config.Config) error {
 	ctx := context.WithoutCancel(caller)
 	if t.handover != nil {
@@ -135,7 +150,8 @@ func (t *transaction) carryOut(caller context.Context, a *activation, old *confi
 	return t.conclude(ctx, a, err)
 }
 
-// prepare is the last thing before a file that all members have agreed to comes into force.
+// prepare runs when all members have agreed to the file, and before the first step. It notes which services must run
+// afterwards, copies data, and stops what must not run during the change.
 func (t *transaction) prepare(caller context.Context, a *activation, old *config.Config) error {
 	ctx := context.WithoutCancel(caller)
 	p, found := ReadPending(t.Env)
@@ -156,7 +172,7 @@ func (t *transaction) prepare(caller context.Context, a *activation, old *config
 	return t.stopApplications(ctx, a, Candidate{Old: old})
 }
 
-// stopApplications takes the units over, and stops the services whose storage changes. It completes c itself.
+// stopApplications takes the units over, and stops the services whose storage changes. It sets c.New and c.Force.
 func (t *transaction) stopApplications(ctx context.Context, a *activation, c Candidate) error {
 	if t.steps != nil {
 		c.New, c.Force = a.conf, t.request.Origin.Forced
@@ -166,7 +182,7 @@ func (t *transaction) stopApplications(ctx context.Context, a *activation, c Can
 		}
 	}
 	if t.pending.Services != nil {
-		err := t.Safeguards.Stop(ctx, t.Env, t.verification(false))
+		err := t.Safeguards.Stop(ctx, t.Env, t.verification(withNewConfig))
 		if err != nil {
 			return err
 		}
@@ -217,7 +233,7 @@ func (t *transaction) restore(ctx context.Context) error {
 	if len(t.pending.Services) == 0 {
 		return nil
 	}
-	return t.verify(ctx, true).err()
+	return t.verify(ctx, withOldConfig).err()
 }
 
 func (v Verdict) err() error {
@@ -236,11 +252,13 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 	if qdeviceFailed && mayRollBack {
 		return t.rollBackQdevice(ctx, incomplete)
 	}
-	if t.pending.Services == nil { // A member that knows of services still verifies them.
+	// This node has nothing to verify, so it ends only its own record. A member that knows of services still has its
+	// record, and verifies them.
+	if t.pending.Services == nil {
 		t.endPending(t.pending.Version)
 		return incomplete
 	}
-	v, result := t.verify(ctx, false), ""
+	v, result := t.verify(ctx, withNewConfig), ""
 	switch {
 	case errors.Is(v.Unknown, ErrDaemonNotRunning):
 		t.endPending(t.pending.Version)
@@ -253,7 +271,9 @@ func (t *transaction) conclude(ctx context.Context, a *activation, incomplete er
 		err, result = incomplete, v.Down+" is not running: "+v.Reason
 	case v.Down != "":
 		result, err = t.rollBack(ctx, v)
-	case !a.slow || a.settle(ctx) != nil: // The services may take longer than a step.
+	// The services run. If the activation only timed out waiting for them, and all members have settled by now, its
+	// error no longer applies. Otherwise it stands.
+	case !a.slow || a.settle(ctx) != nil:
 		err = incomplete
 	}
 	t.end(ctx, result)
@@ -295,7 +315,8 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 			cause, cmp.Or(back.Nodes[v.Down], "its node"))
 }
 
-// activateOld activates the file from before the change. The service down is being stopped already.
+// activateOld activates the file from before the change, as the next version. down names the service that has failed,
+// or is "". That service needs no stop here, because it is being stopped already.
 func (t *transaction) activateOld(ctx context.Context, down string) error {
 	doc, err := config.Parse("the last configuration", t.pending.Old)
 	if err != nil {
@@ -309,7 +330,7 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (rolled back)")
 	a.prepare = func() error {
 		for _, e := range t.pending.Services {
-			v := t.verification(true)
+			v := t.verification(withOldConfig)
 			v.Services = []Expectation{e}
 			if strings.TrimPrefix(e.Service, "service:") != down {
 				_ = t.Safeguards.Stop(ctx, t.Env, v) // The others need the rollback all the same.
@@ -320,7 +341,7 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 	return a.keepAndThen(ctx, func() error { return a.lead(ctx) })
 }
 
-// end tells all members that the change is over. One that misses this verifies the change once more.
+// end tells all members that the change is over. A member that misses this verifies the change once more.
 func (t *transaction) end(ctx context.Context, result string) {
 	a, _ := t.newActivation(ctx) // Without the engine, only this node is told.
 	a.broadcast(ctx, Order{
@@ -328,7 +349,13 @@ func (t *transaction) end(ctx context.Context, result string) {
 	})
 }
 
-// resume finishes a change that has no result although nobody leads it. The caller has the turn.
+// resume finishes a pending change whose leader is gone. The caller has the turn. The running version shows how far
+// the change had come on this node:
+//
+//   - It is older than the change. The change is undone here.
+//   - It is that of the change. The remaining steps and the verification follow.
+//   - It is the next one, with the old content. The rollback is finished.
+//   - It is any other. A later change has replaced this one, so its record is dropped.
 func (op *operation) resume(ctx context.Context) {
 	p, found := ReadPending(op.Env)
 	running, _ := op.loadRunning()
@@ -347,7 +374,7 @@ func (op *operation) resume(ctx context.Context) {
 	isRollback := running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc)
 	switch {
 	case running.Version < p.Version:
-		// A member that has taken the file after all proposes it again.
+		// If another member has already activated the file, that member will propose it again.
 		op.infof("version %d from %s was never activated here; discarding it", p.Version, p.Origin.Node)
 		next, _ := op.load(NextPath, "checked configuration")
 		err = op.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
@@ -377,7 +404,8 @@ func (t *transaction) finish(ctx context.Context, a *activation, running *config
 		hasWaited = err == nil || a.slow
 	}
 	if !hasWaited {
-		// Only its owner sees that a service is still changing over. Until then it looks healthy from here.
+		// Only the owner of a service sees that it is still changing over, while it looks healthy from here. So wait
+		// for all members before the verification.
 		waiting := &activation{operation: t.operation, conf: running, before: a.before, origin: a.origin}
 		waiting.plan.Steps = []confchange.Step{confchange.Settle}
 		if slow := waiting.lead(ctx); slow != nil {
@@ -399,9 +427,10 @@ func (n *Node) Preflight(ctx context.Context, next *config.Config) Findings {
 		_, _, err = n.Daemons.Changeover(ctx)
 	}
 	if errors.Is(err, ErrDaemonNotRunning) {
-		return Findings{} // The running copy outlives a cluster.
+		return Findings{} // The running configuration is only left over from a stopped cluster.
 	}
-	err = n.checkServices(ctx, old, next, false)
+	const forced = false
+	err = n.checkServices(ctx, old, next, forced)
 	if err != nil {
 		return Findings{Problems: []string{err.Error()}}
 	}

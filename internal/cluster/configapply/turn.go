@@ -1,7 +1,10 @@
 //go:build linux
 
-// This file lets one activation at a time run in the whole cluster. Two at once would give the same version
-// to different files.
+// This file lets one change of the configuration at a time run in the whole cluster. Two at once would give the same
+// version to different files.
+//
+// The "turn" is a lock with two parts. A channel excludes the other goroutines of this process. Being the only member
+// of a corosync group excludes all other processes, and ends by itself if the process or its node dies.
 
 package configapply
 
@@ -19,6 +22,9 @@ import (
 
 // turnGroup is the group of the engine in which a process is alone while it has the turn.
 const turnGroup = "haobox:turn"
+
+// waitForTurn is the argument of takeTurn for a caller that waits.
+const waitForTurn = true
 
 // errTurnTaken is the answer to somebody who does not wait for the turn.
 var errTurnTaken = errors.New("another change is in progress")
@@ -39,7 +45,8 @@ func AwaitActivation(ctx context.Context) error {
 }
 
 // takeTurn keeps all others in the cluster from changing the configuration until release is called or this process
-// ends. If it is somebody else's turn, it waits, or without wait returns errTurnTaken.
+// ends. If somebody else has the turn, it waits, or without wait returns errTurnTaken. On success, op.Node is a copy
+// that reuses the connection to the engine.
 func (op *operation) takeTurn(ctx context.Context, wait bool) (release func(), err error) {
 	select {
 	case leading <- struct{}{}:
@@ -79,6 +86,7 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 			e.Close()
 			return nil, fmt.Errorf("check whether another configuration change is in progress: %w", err)
 		}
+		// When our own message comes back, caller.Members has everybody who was in the group at that point.
 		err = caller.Exchange(ctx, callLimit, []byte("turn"),
 			func(m cluster.Message) bool { return m.From == caller.Self() }, func() bool { return true })
 		other := slices.IndexFunc(caller.Members, func(m cluster.Member) bool { return m != caller.Self() })

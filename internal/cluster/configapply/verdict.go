@@ -1,7 +1,11 @@
 //go:build linux
 
-// This file decides whether a node's cluster is still the one that its disk describes.
-// A machine that was restored from a snapshot, or removed while it was off, must not start a second cluster.
+// This file decides whether a node may join with the cluster.conf and the key on its disk. A machine that was restored
+// from a snapshot, or removed while it was off, must not start a second cluster.
+//
+// The node compares its lineage.Mark, which is a summary of its files and keys, with the marks in the replies of other
+// nodes. It then keeps its file, takes that of another node, or stays out of the cluster. "Evidence" is a newer mark
+// that the node has seen and saved. It keeps the node out even after its source has gone silent.
 
 package configapply
 
@@ -25,7 +29,7 @@ type situation struct {
 	nodes uint32
 	// replies has the last answer of each node.
 	replies []reply
-	// evidence is what this node has seen earlier, or on the quorum disk. It may be nil.
+	// evidence is what this node has saved from an earlier reply or from the quorum disk. It may be nil.
 	evidence *lineage.Evidence
 	choice   Choice
 }
@@ -34,23 +38,28 @@ type situation struct {
 type Choice struct {
 	// From is the node that has it. That settles diverged histories.
 	From string `json:"from,omitempty"`
-	// Overrule says that no node with a newer configuration will ever run again. For each node that agrees with From,
-	// that overrules the quorum disk and what the node has seen earlier, but no node of the cluster that answers.
+	// Overrule says that no node with a newer configuration will ever run again. A node that has the same file as From
+	// then ignores the quorum disk and its saved evidence. It still respects a node of the cluster that answers.
 	Overrule bool `json:"overrule,omitempty"`
 }
 
 // verdict says what a node does next. With neither take nor refusal, it goes on with its own file.
 type verdict struct {
-	// take is the node whose file it needs.
+	// take is the node whose file this node must fetch, or nil.
 	take *reply
-	// refusal keeps it out. It is remembered if its Mark supersedes the node.
+	// refusal is why this node stays out, or nil. It is saved as evidence if its Mark supersedes this node's.
 	refusal *lineage.Evidence
-	// final says that further answers do not matter, and unanimous that all nodes of the file agree with it.
+	// final says that further answers cannot change the verdict. unanimous says that all other nodes of the file have
+	// answered, and have the same file and key.
 	final, unanimous bool
 }
 
-// decide returns the verdict. The running cluster has the last word, also against a newer file. Without one, the
-// newest file counts.
+// decide returns the verdict. The first of these rules that applies wins:
+//
+//  1. If the cluster has replaced this node's key, the node stays out.
+//  2. If there is a node to follow, that node's file counts. A node with quorum comes first, even if our file is
+//     newer. Without one, the newest file comes first.
+//  3. Otherwise see withoutLeader.
 func (s situation) decide() verdict {
 	s.replies = slices.SortedFunc(slices.Values(s.replies), compareReplies)
 	for _, r := range s.replies {
@@ -76,10 +85,12 @@ func (s situation) decide() verdict {
 
 // compareReplies puts nodes with quorum first, and then those with the newest file.
 func compareReplies(a, b reply) int {
+	// Quorate is the highest state, so the division gives 1 for a node with quorum and 0 for the others.
 	return cmp.Or(cmp.Compare(b.State/Quorate, a.State/Quorate), cmp.Compare(b.Version, a.Version),
 		cmp.Compare(a.name, b.name))
 }
 
+// relation says whether this node's file is the same as the sender's, behind it, ahead of it, or diverged from it.
 func (s situation) relation(r reply) lineage.Relation { return s.own.Mark.Compare(r.Mark) }
 
 // overruled reports whether a person has said that this node's configuration is the cluster's.
@@ -96,9 +107,10 @@ func (s situation) agrees(r reply) bool {
 	return r.isPeer() && s.relation(r) == lineage.Same
 }
 
-// rolledBack reports whether all nodes have gone back from a newer configuration together, so that no machine is left
-// that could run it. That configuration must have the same nodes, and also the same key: a machine that has replaced
-// one of them got a new key.
+// rolledBack reports whether all nodes have gone back from a newer configuration together, as after a restore of all
+// disks. No machine is then left that could run the newer one. That holds only if the newer configuration had the same
+// nodes and the same key. Another key may mean that a node was replaced by another machine, which still has the newer
+// file.
 func (s situation) rolledBack(newer lineage.Mark) bool {
 	agree := len(slices.DeleteFunc(slices.Clone(s.replies), func(r reply) bool { return !s.agrees(r) }))
 	allAgree := agree > 0 && agree >= s.peers
@@ -106,8 +118,8 @@ func (s situation) rolledBack(newer lineage.Mark) bool {
 	return allAgree && sameMachines
 }
 
-// accountsFor reports whether the nodes that write to the quorum disk are all known to use this node's file. Otherwise
-// these machines may be copies, whose originals are running.
+// accountsFor reports whether each node that writes to the quorum disk has answered that it is running with this
+// node's file. If one has not, the nodes that answer may be copies, while their originals are running on that disk.
 func (s situation) accountsFor(writers []int) bool {
 	return !slices.ContainsFunc(writers, func(id int) bool {
 		isWriter := func(r reply) bool { return r.NodeID == id && r.State != Starting && s.agrees(r) }
@@ -120,7 +132,9 @@ func (s situation) follows(r reply) bool {
 	switch relation := s.relation(r); {
 	case !r.credible():
 		return false
-	case r.State == Quorate: // An older cluster that has other nodes is a restored or a removed one.
+	// A node with quorum decides even if its file is older than ours. But if one of the two files lacks the other
+	// node, the older cluster is a restored or a removed one, and must not be followed.
+	case r.State == Quorate:
 		listEachOther := r.listed && !r.Unlisted
 		return relation != lineage.Ahead || listEachOther
 	case s.choice.From == r.name:
@@ -132,14 +146,19 @@ func (s situation) follows(r reply) bool {
 	}
 }
 
-// withoutLeader decides when there is no node to follow. A node that knows itself to be out of date keeps no other
-// out, and nobody without evidence keeps out a majority.
+// withoutLeader decides when there is no node whose file this one must follow:
+//
+//  1. Saved evidence keeps this node out, unless it is only about a tie that a majority of the nodes now settles.
+//  2. If a majority of the nodes has this node's file, the node goes on, whatever the others answer.
+//  3. Another cluster with quorum keeps it out. So does a peer with a diverged file, unless that peer knows itself to
+//     be outdated.
+//  4. Otherwise it goes on.
 func (s situation) withoutLeader() verdict {
 	agree, doubted := 0, false
 	for _, r := range s.replies {
 		if s.agrees(r) {
 			agree++
-			doubted = doubted || r.Outdated // What it has seen on the quorum disk applies to this node too.
+			doubted = doubted || r.Outdated // It has our file, so its evidence may apply to this node too.
 		}
 	}
 	majority := agree > 0 && 2*(agree+1) > s.peers+1
@@ -157,7 +176,7 @@ func (s situation) withoutLeader() verdict {
 		upToDatePeer := r.isPeer() && !r.Outdated
 		switch {
 		case r.State == Quorate && !dismissed:
-			return verdict{refusal: s.rival(r)}
+			return verdict{refusal: s.otherCluster(r)}
 		case upToDatePeer && s.relation(r) == lineage.Diverged:
 			return verdict{refusal: s.diverged(r)}
 		}
@@ -173,8 +192,9 @@ func (s situation) outdated() bool {
 	return !s.overruled() && !s.rolledBack(s.evidence.Mark)
 }
 
-// yields reports whether a node with quorum has to give it up. That is so only if the other node descends from it,
-// and corosync can never bring the two together.
+// yields reports whether this node has to leave although it has quorum. That is so if the sender's cluster has
+// replaced our key. It is also so if the sender has had quorum with a successor of our file, and one of the two files
+// lacks the other node. In both cases corosync can never join the two, so both would run the services.
 func (s situation) yields(r reply) bool {
 	if !r.trusted || r.Outdated {
 		return false
@@ -200,7 +220,8 @@ func (s situation) removed(r reply) *lineage.Evidence {
 	return refusal(r.Mark, text, wipeRemedy)
 }
 
-// copyKeyCommand fetches the key of another machine. The nodes cannot do that: an old key must open nothing.
+// copyKeyCommand returns the command with which an administrator fetches the key of another machine. The nodes never
+// send the key themselves, or whoever has an old key could get the new one.
 func copyKeyCommand(host string) string {
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
@@ -242,9 +263,9 @@ func (s situation) superseded(source string, mark lineage.Mark) *lineage.Evidenc
 		chooseCommand(s.own.Node)+", which starts all nodes that stay out")
 }
 
-// rival is for a cluster of this name that has quorum, and that this node can neither join nor believe. It counts only
-// for as long as it answers.
-func (s situation) rival(r reply) *lineage.Evidence {
+// otherCluster is the refusal for a cluster of this name that has quorum, and whose file this node must not take. Its
+// mark is empty, so it is not saved as evidence, and keeps this node out only while that cluster answers.
+func (s situation) otherCluster(r reply) *lineage.Evidence {
 	what, remedy := "a different cluster.conf", "copy its cluster.conf to this node"
 	if r.foreign {
 		what, remedy = "a different key", s.keyRemedy(r)

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file implements cluster.Engine on corosync. One connection follows membership and quorum, and each joined group
+// has a CPG connection with a goroutine for each direction. When one of these ends, its users get cluster.Lost. The
+// connections that only carry questions are opened again when needed.
+
 package engine
 
 import (
@@ -29,8 +33,7 @@ type corosyncEngine struct {
 	cmap       *redialer[*corosync.CMap]
 	ctl        *redialer[*corosync.Cfg]
 	votes      *redialer[*corosync.VoteQuorum]
-	// device is the quorum device's own line: its vote waits for no question
-	// about votes.
+	// device is a separate connection for the quorum device, so that its vote never waits behind a question on votes.
 	device *redialer[*corosync.VoteQuorum]
 	// sharedName is another node's path of the quorum disk; see RegisterDevice.
 	sharedName atomic.Pointer[string]
@@ -166,7 +169,7 @@ func (e *corosyncEngine) watchQuorum() {
 		if m, is := ev.(cluster.Membership); is {
 			select {
 			case e.seen <- m:
-			default:
+			default: // Only the time of a join is lost, which cman_tool shows.
 			}
 		}
 	}
@@ -228,8 +231,9 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 	if err != nil {
 		return nil, fmt.Errorf("join group %s: %w", name, translate(err))
 	}
-	// 22 bits are the most a process id has (PID_MAX_LIMIT of the kernel).
-	// A daemon often has the same one after a reboot; the ring tells those processes apart.
+	// corosync names a group's member by a "process id", which may be any number. Ours must differ for each join. Its
+	// lower 22 bits are the real process id, which has no more (PID_MAX_LIMIT of the kernel). The upper bits count the
+	// joins. They include the ring's number, because a daemon often gets the same process id after a reboot.
 	members, _, _ := e.watches.state() // if the engine is gone, the join fails
 	pid := (instances.Add(1)+uint32(members.Ring.Seq))<<22 | uint32(os.Getpid())
 	g := &cpgGroup{name: name, self: cluster.Member{Node: e.local.ID, Instance: pid}, conn: conn, deliver: deliver,
@@ -323,14 +327,15 @@ func (g *cpgGroup) transmit() {
 	}
 }
 
-// retry repeats a call that the daemon does not take because the membership
-// changes: however long that takes, it ends or the connection does.
+// retry repeats a call for as long as corosync refuses it because the membership is changing. After any other error it
+// closes the connection. A message has then been lost, and a member must not stay in the group with a gap in its
+// messages.
 func (g *cpgGroup) retry(f func(context.Context) error) error {
 	for {
 		err := f(context.Background())
 		if !errors.Is(err, corosync.ErrTryAgain) {
 			if err != nil && g.conn.Err() == nil {
-				g.conn.Close() // a message is lost: so is the membership
+				g.conn.Close()
 			}
 			return err
 		}
@@ -366,7 +371,7 @@ func (g *cpgGroup) receive() {
 			v, is := ev.(cluster.View)
 			over := is && !v.Has(g.self) && !v.Transitional
 			if over {
-				// Before it is told: it may join again at once.
+				// This must precede the delivery, because the receiver may join the group again at once.
 				g.finish(cluster.ErrNotJoined)
 			}
 			if !g.quiet.Load() {
@@ -420,7 +425,7 @@ func changes(all []corosync.Moved) (out []cluster.Change) {
 		case corosync.ReasonProcDown:
 			c.Reason = cluster.Died
 		default:
-			c.Reason = cluster.Failed // unknown is not in order
+			c.Reason = cluster.Failed // An unknown reason must not count as an orderly leave.
 		}
 		out = append(out, c)
 	}

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file keeps the list of the fence domain's nodes in corosync's memory (cmap). A fenced that is restarted finds
+// it there, and so still knows which nodes it may have to fence. It also has the query for corosync's links.
+
 package engine
 
 import (

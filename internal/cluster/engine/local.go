@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file implements cluster.Engine without corosync, for several nodes on one machine: the demo and the tests.
+// Their processes meet at a unix socket (package localbus). One of them, the "hub", puts all messages into one order,
+// and another takes over if it ends. Each process counts the votes itself.
+
 package engine
 
 import (

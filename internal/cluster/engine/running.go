@@ -127,20 +127,21 @@ type LinkState struct {
 
 // State returns the state of a link to another node.
 func (l Links) State(ctx context.Context, node, link int) (LinkState, error) {
-	var values [4]uint64
+	var connected, retries, attempts, pongs uint64
+	values := []*uint64{&connected, &retries, &attempts, &pongs}
 	err := l.stats.do(ctx, func(c *corosync.CMap) (err error) {
 		for i, key := range []string{"connected", "tx_ping_retries", "tx_ping_packets", "rx_pong_packets"} {
-			values[i], err = c.Uint(ctx, fmt.Sprintf("stats.knet.node%d.link%d.%s", node, link, key))
+			*values[i], err = c.Uint(ctx, fmt.Sprintf("stats.knet.node%d.link%d.%s", node, link, key))
 			if err != nil && !errors.Is(err, corosync.ErrNotExist) {
 				return err
 			}
 		}
 		return nil
 	})
-	// knet counts each attempt to send one, and needs many while another node has stopped its corosync:
+	// knet counts each attempt to send a ping, and needs many while another node has stopped its corosync:
 	// findings/knet-counts-a-retried-ping-twice.sh.
-	pings := values[2] - min(values[1], values[2])
-	return LinkState{Connected: values[0] != 0, Pings: pings, Pongs: values[3]}, err
+	pings := attempts - min(retries, attempts)
+	return LinkState{Connected: connected != 0, Pings: pings, Pongs: pongs}, err
 }
 
 // Addresses returns the addresses of a node, one for each link.

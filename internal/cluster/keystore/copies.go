@@ -17,14 +17,15 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 )
 
-// mentionFor is how long Copies returns one whose loss needs no decision. Our choice: it outlasts a weekend.
+// mentionFor is how long Copies returns a copy that is not a person's change. Our choice: it outlasts a weekend.
 const mentionFor = 72 * time.Hour
 
 // Copy is what a file had before haobox overwrote it. It is empty if the file was missing or had the wrong mode.
 type Copy struct {
 	// Of is the path of the file.
 	Of string
-	// Undone says that a person's change was put back. Otherwise the file was damaged, or a command has replaced it.
+	// Undone says that haobox has reverted a person's change. Otherwise the file was damaged, or a command has
+	// replaced it.
 	Undone bool
 }
 
@@ -81,7 +82,7 @@ func (s Store) Keep(ctx context.Context, c Copy, content []byte, what string) er
 	return nil
 }
 
-// keep writes a copy. An empty one takes nothing away from an earlier one.
+// keep writes a copy. With empty content, it only renews the time of an earlier copy, or makes an empty one.
 func (s Store) keep(c Copy, content []byte) error {
 	if len(content) == 0 {
 		content, _ = s.Env.FS.ReadFile(c.Path()) // There is usually none.

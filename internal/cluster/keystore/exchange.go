@@ -1,4 +1,6 @@
-// This file keeps the record the same on all members.
+// This file keeps the record of keys and secrets the same on all members. A node sends its record to each member,
+// which merges it and answers with its own State. Files that people have placed or edited by hand are "adopted" into
+// the record only by a node that has the answers of all members.
 
 package keystore
 
@@ -72,7 +74,8 @@ func (s Store) Share(ctx context.Context, theirs secrets.Record) (State, error) 
 	if err != nil {
 		return State{}, err
 	}
-	return s.merge(ctx, conf, []State{{Record: theirs}}, false)
+	const adopt = false // This node has heard only one member.
+	return s.merge(ctx, conf, []State{{Record: theirs}}, adopt)
 }
 
 // merge takes what other nodes have. With adopt, they are all that have answered, and have listed their files.
@@ -128,8 +131,9 @@ func (s Store) Exchange(ctx context.Context, conf *config.Config) (Survey, error
 	for range 2 { // The second round passes on what one member had and another lacks.
 		sent := own.Record.Encode(secrets.RecordPath)
 		replies = peer.CallMembers(ctx, members, members.Others(ctx), Share, own.Record)
-		// A member that has not answered may have the record.
-		own, err = s.merge(ctx, conf, replies.answers(), replies.Inventory(nil).Faults() == nil)
+		// Adopt no files after a fault, because a member that has not answered may have a recorded value for them.
+		adopt := replies.Inventory(nil).Faults() == nil
+		own, err = s.merge(ctx, conf, replies.answers(), adopt)
 		if err != nil {
 			return nil, err
 		}

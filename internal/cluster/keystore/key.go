@@ -51,7 +51,9 @@ func (s Store) OtherKey(e secrets.Entry) []byte {
 			same++
 		}
 	}
-	if 4*same > len(e.Value) { // Two random keys agree in one byte of 256, or in one of 16 if they are hexadecimal.
+	// If more than a quarter of the bytes agree, this is a damaged copy. Two random keys agree in one byte of 256, or
+	// in one of 16 if they are hexadecimal.
+	if 4*same > len(e.Value) {
 		return nil
 	}
 	return key

@@ -1,5 +1,9 @@
 // Package keystore writes the record of a node's keys and secrets, repairs their files, and exchanges the record with
 // the other members. Package secrets has the rules of the record; see also docs/rules/security.md.
+//
+// The record has an entry with the value of each key and secret, and each entry has a file from which programs read
+// it. Each new value is a new "generation". A file that differs from its entry is either an "edit", which a person has
+// made and which stays, or damage, which is repaired. What a repair overwrites is kept as a Copy.
 package keystore
 
 import (
@@ -32,15 +36,19 @@ var copies = []string{secrets.RecordPath, secrets.IndexPath}
 // Store is the record of this node. Any process of root may use it at any time, and it needs no daemon.
 type Store struct {
 	Env platform.Env
-	// KeyConfirmed says that the cluster is known to use the recorded key. Only then does a repair replace OtherKey.
+	// KeyConfirmed says that the cluster is known to use the recorded key. Only then may a repair overwrite a key file
+	// that has a wholly different key; see OtherKey.
 	KeyConfirmed bool
 }
 
-// Update changes the record of this node, and makes the files match it, except those that a person has edited. It
-// fails for a file only if that belongs to the change; Faults has the others.
+// Update changes the record of this node, and makes the files match it, except those that a person has edited. A file
+// that cannot be written is an error only if the change has given it a new value. Faults reports the others.
 //
-// The key is written after the record, so the next call finishes one that was interrupted. The other files come first,
-// or an interruption would leave their old values behind as edits.
+// The order of the writes matters if the process is interrupted:
+//
+//  1. The files of the secrets come first. After the record, their old values would look like edits, and would stay.
+//  2. The record follows.
+//  3. The key file comes last. If it is not written, a later repair takes the new key from the record.
 func (s Store) Update(ctx context.Context, change func(*secrets.Record) error) error {
 	unlock, err := s.lock(ctx)
 	if err != nil {
@@ -96,9 +104,9 @@ func (s Store) Reset(ctx context.Context) error {
 	})
 }
 
-// Enter makes sure that the record is not that of another cluster, whose generations would win over this one's. The
-// cluster may only have been renamed, so the files stay, as if a person had placed them. So does the entry of the key,
-// which each boot checks.
+// Enter prepares the record for use in a cluster. If the record belongs to another cluster, Enter drops its entries,
+// because their generations could win over this cluster's. The cluster may only have been renamed, so the files stay,
+// as if a person had placed them. The entry of the key stays too, because each boot checks it.
 func (s Store) Enter(ctx context.Context, cluster string) error {
 	old, err := secrets.Load(s.Env.FS)
 	if !old.Foreign(cluster) {
@@ -263,11 +271,13 @@ func (s Store) writeFiles(before, r secrets.Record, kinds ...secrets.Kind) (line
 		predatesRecord := old.Generation == 0 && found != nil && e.Exists()
 		switch {
 		case predatesRecord && e.Kind != secrets.Key:
-			line = s.repair(e, found, false)
+			const writtenByPerson = false
+			line = s.repair(e, found, writtenByPerson)
 		case old.Sum != e.Sum:
 			line, err = s.replace(old, e, found)
 		case s.mayRepair(e):
-			line = s.repair(e, found, !bytes.HasPrefix(e.Value, found))
+			truncated := bytes.HasPrefix(e.Value, found)
+			line = s.repair(e, found, !truncated)
 		}
 		if line != "" {
 			lines = append(lines, line)
@@ -286,8 +296,9 @@ func (s Store) mayRepair(e secrets.Entry) bool {
 	return s.KeyConfirmed || s.OtherKey(e) == nil
 }
 
-// replace writes the file of a new generation. found is what it has now. An edit gives way only to a command, and is
-// then kept as a copy.
+// replace writes the file of a new generation, and returns a line for the history or "". found is what the file has
+// now. If a person has edited the file, a value that was set by a command overwrites the edit, which is kept as a
+// copy. A value that was only adopted from other nodes' files leaves the edit alone.
 func (s Store) replace(old, e secrets.Entry, found []byte) (line string, err error) {
 	err = s.dropCopies(e.Path())
 	edited := old.Generation > 0 && len(found) > 0 && !bytes.Equal(found, old.Value) && !bytes.Equal(found, e.Value)
@@ -309,8 +320,9 @@ func (s Store) replace(old, e secrets.Entry, found []byte) (line string, err err
 	return line, cmp.Or(writeErr, err)
 }
 
-// repair puts the recorded value back if the file needs that, and keeps what it has found there. written says that
-// somebody has written that, so it is not just what is left of the value. Faults reports a repair that fails.
+// repair puts the recorded value back if the file is damaged, and returns a line for the history or "". found is what
+// the file has now, and is kept as a copy. written says that a person wrote found, so that it must not be overwritten
+// unless the copy succeeds. repair returns no error, because Faults reports a file that stays damaged.
 func (s Store) repair(e secrets.Entry, found []byte, written bool) (line string) {
 	damage := e.Damage(s.Env.FS)
 	if damage == "" {

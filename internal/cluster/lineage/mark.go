@@ -106,7 +106,7 @@ func (m Mark) ReplacedKeyOf(other Mark) bool {
 	return slices.Contains(m.Retired, other.Key) && !slices.Contains(other.Retired, m.Key)
 }
 
-// Supersedes reports whether m shows that the cluster has gone on without a node that is at old.
+// Supersedes reports whether m shows that the cluster has gone on without the node whose mark is old.
 func (m Mark) Supersedes(old Mark) bool {
 	if m.ReplacedKeyOf(old) {
 		return true
@@ -118,9 +118,12 @@ func (m Mark) Supersedes(old Mark) bool {
 	return relation == Diverged
 }
 
-// Concerns reports whether a mark on the quorum disk applies to a node. One without a history may have lost it, or may
-// belong to a new cluster on the disk of an old one, so the mark must know its key. All clusters of one name have the
-// key public, so with that, the mark must know its file too.
+// Concerns reports whether m, which is the mark on the quorum disk, applies to a node. public is the ID of the key
+// that a cluster without a key file makes from its name.
+//
+// It always applies to a node with a history. A node without one may have lost it, or may belong to a new cluster that
+// reuses the disk of an old one. So m applies only if it knows the node's key. All clusters of one name share the
+// public key, so with that key, m must know the node's file too.
 func (m Mark) Concerns(node Mark, public KeyID) bool {
 	if len(node.History) > 0 {
 		return true

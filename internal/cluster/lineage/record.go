@@ -41,7 +41,7 @@ type Key struct {
 	Proof  [sha256.Size]byte `json:"proof"`
 }
 
-// ID identifies the key.
+// ID identifies the key. Its lowest bit is set, because 0 means unknown.
 func (k Key) ID() KeyID {
 	sum := sha256.Sum256(k.Packet[:])
 	return KeyID(binary.BigEndian.Uint32(sum[:]) | 1)
@@ -51,11 +51,12 @@ func (k Key) ID() KeyID {
 type Endpoint struct {
 	Host string `json:"host"`
 	Port int    `json:"port"`
-	// Knows are the hosts in the oldest file that it had there.
+	// Knows are the hosts in the oldest cluster.conf that the node had at that endpoint. It would ask those.
 	Knows []string `json:"knows"`
 }
 
-// Evidence keeps a node out for as long as Mark supersedes it, also when its source has gone.
+// Evidence is a mark that has shown this node to be outdated. It keeps the node out of the cluster for as long as Mark
+// supersedes the node's own, even if its source no longer answers.
 type Evidence struct {
 	Mark   Mark           `json:"mark"`
 	Reason stayout.Reason `json:"reason"`
@@ -63,7 +64,7 @@ type Evidence struct {
 	Tie bool `json:"tie,omitempty"`
 }
 
-// FileOf identifies a configuration. Comments and layout do not count.
+// FileOf identifies a configuration. Comments and layout do not count. The sum is never 0, which means unknown.
 func FileOf(conf *config.Config) File {
 	return File{uint32(conf.Version), crc32.ChecksumIEEE([]byte(confchange.Sum(conf))) | 1}
 }
@@ -103,7 +104,8 @@ func (r *Record) Add(conf *config.Config, key Key, port int) {
 	r.Inherit(file, news)
 }
 
-// Inherit adds what a node knows that uses the same file.
+// Inherit merges the record of another node into r. file is the cluster.conf that both use. Files with a higher
+// version are dropped from the history.
 func (r *Record) Inherit(file File, other Record) {
 	history := slices.DeleteFunc(slices.Clone(r.History), Mark{History: other.History}.Had)
 	history = slices.DeleteFunc(append(history, other.History...), func(f File) bool {

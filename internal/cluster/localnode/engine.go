@@ -41,12 +41,14 @@ type engineAccess interface {
 func OpenEngine(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (cluster.Engine, error) {
-	return StackOf(env).open(ctx, conf, config, false)
+	const observe = false
+	return StackOf(env).open(ctx, conf, config, observe)
 }
 
 // Observe opens the engine without joining it. It fails if no engine is running.
 func Observe(
 	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
 ) (cluster.Engine, error) {
-	return StackOf(env).open(ctx, conf, config, true)
+	const observe = true
+	return StackOf(env).open(ctx, conf, config, observe)
 }

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file checks that the running corosync and cluster.conf describe the same cluster. If they gave one node id to
+// different machines, the wrong machine would be fenced. A corosync is "accepted" once a daemon has found that the two
+// match. The "sample" is the cluster that corosync's package starts after its installation.
+
 package localnode
 
 import (

@@ -1,3 +1,7 @@
+// This file finds the secret with which the members of a cluster prove themselves to each other. It is made from
+// corosync's key. A cluster without a key uses the passwords in cluster.conf instead. While the key is being changed,
+// the next key is "staged": it lies beside the present one, and both are accepted.
+
 package localnode
 
 import (

@@ -26,7 +26,10 @@ func (s corosyncStack) ConnectAsMember(ctx context.Context) (cluster.Engine, err
 	return Connect(ctx, s.env)
 }
 
-func (s corosyncStack) End(ctx context.Context) error { return EndCorosync(ctx, s.env, false) }
+func (s corosyncStack) End(ctx context.Context) error {
+	const restart = false
+	return EndCorosync(ctx, s.env, restart)
+}
 
 func (corosyncStack) Linked(ctx context.Context, limit time.Duration) ([]cluster.NodeID, error) {
 	return engine.Linked(ctx, corosync.Config{Limit: limit})
@@ -63,6 +66,7 @@ func (s corosyncStack) match(
 		m.Differences = Compare(ctx, s.env, id, conf)
 	}
 	fits := conf != nil && len(m.Differences) == 0
+	// The sample cluster of corosync's package may be replaced, unless Pacemaker has resources on it.
 	if id.Sample() && !fits {
 		cib, _ := s.env.FS.ReadFile(cibPath) // missing without Pacemaker
 		m.Sample = !bytes.Contains(cib, []byte("<primitive"))

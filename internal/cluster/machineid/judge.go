@@ -1,3 +1,13 @@
+// This file decides whether this machine is the node that it takes itself for, or a clone of that node. It compares
+// two things with what the node's fence devices would switch off:
+//
+//  1. The name of the guest or partition.
+//  2. The "location", such as the partition in which the z/VM system runs, because a clone on another system may have
+//     the same name. A location must be one at which the node has run before, or be explained by a move.
+//
+// A "target" is the node as one fence device at one address sees it. A "reply" is that hypervisor's answer to the
+// question whether this machine is its guest.
+
 package machineid
 
 import (
@@ -160,9 +170,15 @@ func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, ta
 			v.Unchecked = append(v.Unchecked, "whether it is a cloned guest with the same name on another system")
 		}
 		return
+	// The location is accepted in four cases:
+	//   - The node has run here before.
+	//   - An HMC device lists this partition.
+	//   - A z/VM system on which the node has never run confirms that the guest is active there.
+	//   - The guest was accepted at a known location since it booted, so it came here by a live relocation.
 	case v.Recorded, f.hmcDeclares(conf, n, known), slices.ContainsFunc(active, isNew),
-		f.Machine.Hypervisor == config.ZVM && slices.Contains(known, f.boot.Accepted): // A live relocation.
+		f.Machine.Hypervisor == config.ZVM && slices.Contains(known, f.boot.Accepted):
 		return
+	// A system that could explain the new location has not replied yet.
 	case active == nil && slices.ContainsFunc(silent, isNew):
 		v.Match, v.Pending = config.MatchUnknown, true
 		v.Unchecked = append(v.Unchecked, fmt.Sprintf("whether %v is one of its z/VM systems", here))
@@ -199,7 +215,9 @@ func (f Facts) locations(targets ...Target) (all []Location) {
 	return all
 }
 
-// hmcDeclares reports whether an HMC device of the node lists this machine's partition beside the known ones.
+// hmcDeclares reports whether an HMC device of the node lists this machine's partition in addition to the known
+// locations. The device must list more partitions than are known, and more with this name than are known with it.
+// Otherwise the matching entry may stand for the original, which has the same name on another CPC.
 func (f Facts) hmcDeclares(conf *config.Config, n *config.Node, known []Location) bool {
 	namesakes := slices.DeleteFunc(slices.Clone(known), func(l Location) bool {
 		return l.Partition != f.Machine.Partition
@@ -227,6 +245,8 @@ func (f *Facts) Learn(conf *config.Config, node string) {
 		}
 	}
 	targets := targetsOf(conf, conf.Node(node), f.Machine)
+	// With several z/VM systems, the location first counts for all of them together. It counts for a single one only
+	// when that has confirmed the guest.
 	var anyOf []string
 	for _, t := range f.systems(targets) {
 		anyOf = append(anyOf, t.id)

@@ -1,4 +1,4 @@
-// This file is the side that asks.
+// This file is the side of the node API that calls other nodes. Each call has a TLS connection of its own.
 
 package peer
 

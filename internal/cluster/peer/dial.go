@@ -1,4 +1,6 @@
-// This file finds a node, and makes sure that it is the one that was meant.
+// This file connects to a node's API, and makes sure that the node which answers is the one that was meant. It tries
+// all links of the node and all keys of this one. A "weak" key is made from the passwords in cluster.conf, which other
+// users may know. The server accepts it only from a privileged port at a node's address.
 
 package peer
 
@@ -100,7 +102,9 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 	}
 	n.Status = n.addressBook(ctx)
 	links := n.links(ctx)
-	var sources []string // A corosync that does not know the node may be that of another cluster.
+	// sources are this node's addresses, one for each link. A corosync that does not know the other node may belong to
+	// another cluster, so its addresses are not used.
+	var sources []string
 	if slices.ContainsFunc(n.Status.Nodes, func(s cluster.NodeStatus) bool { return s.Name == n.name }) {
 		self, _ := n.Status.Node(n.Status.Local)
 		sources = self.Addresses
@@ -112,8 +116,8 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 			return nil, fmt.Errorf("look up %s: %w; add it to /etc/hosts", link, err)
 		}
 		return race(ctx, addresses, func(ctx context.Context, a netip.Addr) (net.Conn, error) {
-			// The kernel might choose the address of a service, which can move, and which the other node
-			// does not know.
+			// Send from this node's address on the same link. The kernel might choose the address of a service, which
+			// can move, and which the other node does not know.
 			var from net.Addr
 			if i := slices.Index(links, link); i < len(sources) {
 				from = &net.TCPAddr{IP: net.ParseIP(sources[i])}

@@ -68,7 +68,7 @@ func Keys(env platform.Env, conf *config.Config) (keys []Key) {
 	return keys
 }
 
-// weakKeys returns those of some keys that do not come from a key file of this node. conf may be nil.
+// weakKeys returns those of keys that are made from passwords, and not from a key file of this node. conf may be nil.
 func weakKeys(env platform.Env, conf *config.Config, keys []Key) []Key {
 	if localnode.SecretKey(env, conf) == nil {
 		conf = nil // This leaves its passwords out.

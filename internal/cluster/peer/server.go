@@ -1,4 +1,6 @@
-// This file is the side that answers.
+// This file is the side of the node API that answers other members. ricci's listener accepts the connection, but runs
+// without privileges and cannot read the cluster's secret. So it gets the keys from ricci's worker, which runs as
+// root, and passes each call on to that worker. A client names the key that it wants to use by a TLS server name.
 
 package peer
 
@@ -153,6 +155,8 @@ func (k *Keyring) Lookup(ctx context.Context, serverName string, from net.Addr) 
 	return nil, err
 }
 
+// nextTurn returns when a client with an unknown server name may cause a fetch. That is a rate limit, so that
+// strangers cannot keep the worker busy. All clients that wait share the same turn.
 func (k *Keyring) nextTurn(now time.Time) time.Time {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -102,8 +102,8 @@ func Record(files platform.FS, now time.Time, old, conf *config.Config) error {
 	return errors.Join(err, keep(files, conf, r), prune(files, conf), followSecrets(files, conf))
 }
 
-// followSecrets makes the earlier revisions name a secret where conf does. A person who moves a password out of
-// cluster.conf wants no copy of it left.
+// followSecrets removes passwords from the earlier revisions. Wherever conf refers to a named secret, they get that
+// reference in place of their value. A person who moves a password out of cluster.conf wants no copy of it left.
 func followSecrets(files platform.FS, conf *config.Config) error {
 	place := func(e *xmldoc.Element, attr string) [3]string { return [3]string{e.Name, e.Get("name"), attr} }
 	named := map[[3]string]string{}
@@ -137,7 +137,7 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 		})
 		moved = moved || !bytes.Equal(before, doc.Bytes())
 		if !moved {
-			break // The last change has moved no password, and the earlier ones were followed then.
+			break // The previous revision has no such password, so an earlier call has cleaned the older ones.
 		}
 		err = errors.Join(err, keep(files, config.Decode(doc), Get(files, version)))
 	}

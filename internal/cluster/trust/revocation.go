@@ -32,7 +32,9 @@ func OfNode(node string, addresses []string, keep string) Revocation {
 	return Revocation{ID: ID([]byte("node " + node)), Node: node, Addresses: addresses, Keep: keep}
 }
 
-// Concerns reports whether the revocation is about t.
+// Concerns reports whether the revocation is about t. It never is about the members' key, or about a client that has
+// given the password again since. The revocation of a node covers its invitations, and the clients that have its name
+// or one of its addresses.
 func (e Revocation) Concerns(t Trust) bool {
 	byAuthority := t.Kind == Authority || t.Kind == Signed
 	trustedAgain := !byAuthority && t.Since.After(e.At)

@@ -1,3 +1,7 @@
+// This file keeps the certificates of the clients that ricci trusts, such as luci and ccs. "The original" is the ricci
+// of RHEL 6, whose files stay usable. Beside its certificate, a client has a "note" with its addresses and its last
+// use, because a client that is unused for too long expires. It may also have a revocation.
+
 package truststore
 
 import (

@@ -1,3 +1,7 @@
+// This file keeps the invitations with which a new node joins without a password. "haobox node invite" makes one on a
+// member, and prints a token. The new machine, the Visitor, shows that token together with a random "claim". The first
+// visitor that is let in binds the invitation to its claim, so a token that leaks later is useless.
+
 package truststore
 
 import (
@@ -71,8 +75,9 @@ type invitation struct {
 	Claim string `json:"claim,omitempty"`
 }
 
-// fits reports whether the node has been in cluster.conf ever since. It may have been
-// out in a version that was skipped, or before an old file was put back.
+// fits reports whether the invited node is known to have been in cluster.conf ever since the invitation. written is
+// the time of the file. Only the same file or the very next version shows that. After a skipped version, or when an
+// old file was put back, the node may have been removed in between, which must end its invitation.
 func (i invitation) fits(conf *config.Config, written time.Time) bool {
 	switch {
 	case conf.Name != i.Cluster:

@@ -114,6 +114,8 @@ func (c *Clients) Revoke(conf *config.Config, now time.Time, ends ...trust.Revoc
 	return cmp.Or(faults...)
 }
 
+// revoke carries out one revocation, with those that follow from it. It saves the revocation last, so that an attempt
+// that fails halfway is repeated in full.
 func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation) error {
 	if !trust.IsID(e.ID) {
 		return errors.New("this is not an ID")
@@ -131,7 +133,7 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 	if e.At.IsZero() {
 		e.At = trust.After(now, all, []trust.Revocation{old})
 	}
-	var follow []string // the IDs that end with it
+	var follow []string // These trusts end together with e.
 	for _, t := range all {
 		if e.Node != "" && e.Concerns(t) {
 			follow = append(follow, t.ID)

@@ -1,5 +1,6 @@
-// This file keeps clients and revocations in the cluster's record of keys and secrets. The listener
-// cannot read that record, so each node also has the revocations as files.
+// This file spreads revocations through the cluster's record of keys and secrets, which all members exchange. ricci's
+// listener cannot read that record, so each node also has the revocations as files, and Sync keeps the two in step.
+// The record also says which node holds the private key of which client, so that removing a node revokes its clients.
 
 package truststore
 

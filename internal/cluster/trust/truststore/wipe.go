@@ -1,3 +1,6 @@
+// This file wipes a machine that has left its cluster. It removes each copy of that cluster's configuration, keys and
+// secrets, so that the machine can neither start the cluster again nor use its fence devices.
+
 package truststore
 
 import (
@@ -132,17 +135,20 @@ func Wipe(env platform.Env, cluster, keep, home string, stop func() error) (r tr
 	if conf := confOfFile(env.FS, config.Path); conf != nil && conf.Name != cluster {
 		return r, fmt.Errorf("this machine belongs to cluster %s, not to %.40q", conf.Name, cluster)
 	}
-	return wipe(env, cluster, keep, home, stop, false)
+	const sure = false
+	return wipe(env, cluster, keep, home, stop, sure)
 }
 
 // WipeOwn is Wipe for root on this machine, when the daemons have ended. cluster is "" if no configuration can be
 // read. left is what a person still has to do.
 func WipeOwn(env platform.Env, cluster string) (left []string, err error) {
-	r, err := wipe(env, cluster, "", "", func() error { return nil }, true)
+	const keep, home, sure = "", "", true
+	r, err := wipe(env, cluster, keep, home, func() error { return nil }, sure)
 	return r.Left, err
 }
 
-// wipe does the work of Wipe. With sure, it needs no readable configuration as proof of whose the files are.
+// wipe does the work of Wipe. Unless sure is true, it removes nothing if it finds no configuration of the cluster,
+// because the other files could then belong to another cluster.
 func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure bool) (r trust.Report, err error) {
 	homes := slices.Compact([]string{"/root", cmp.Or(home, env.Getenv("HOME"), "/root")})
 	for _, id := range heldCertificates(env.FS, homes...) {
