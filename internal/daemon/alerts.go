@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file sends the events of a daemon to the programs and webhooks that cluster.conf names. A notification first
+// goes to the daemons of all nodes, so that another node can deliver it if this one fails. alert.Outbox decides whose
+// turn it is, and this file does the I/O.
+
 package daemon
 
 import (
@@ -153,9 +157,11 @@ func (a *Alerts) deliver() {
 }
 
 func (a *Alerts) attempt(g cluster.Group, d alert.Delivery) {
-	var err error // an alert that was removed from cluster.conf gets nothing more
+	// If the loop below finds no such alert, this node's cluster.conf may only be behind. So the first attempt fails,
+	// which passes the delivery to the next node. After that the alert counts as removed, and the delivery as done.
+	var err error
 	if d.Failures == 0 {
-		err = errors.New("this node's cluster.conf does not have it") // or not yet
+		err = errors.New("this node's cluster.conf does not have it")
 	}
 	for _, to := range a.d.Conf().Alerts() {
 		if to.Name == d.To {

@@ -50,7 +50,8 @@ func ReadArmed(files platform.FS) (timeout time.Duration, pid int, err error) {
 // ResetDue reports whether the watchdog is about to reset this machine, because the qdiskd that armed it has ended.
 // qdiskd itself must not call it.
 func ResetDue(files platform.FS) (bool, error) {
-	// The process comes first, because one that stops cleanly removes the file before it ends.
+	// Look for the process before the file. A qdiskd that stops cleanly removes the file and then ends. In the other
+	// order, such a stop between the two checks would look like a crash.
 	running, err := proc.LockHolder(files.Path(lockPath(string(api.Qdiskd))))
 	if err != nil {
 		return false, err

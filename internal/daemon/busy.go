@@ -11,9 +11,10 @@ const (
 	busyProcessors = 4
 )
 
-// Busy counts a task that starts programs, until done is called. Many of them suspend
-// Config.OneProcessor until all are done: a thread that starts a program keeps its right to
-// run Go code while it waits for the kernel. Both calls belong to the loop.
+// Busy counts a task that starts programs, until done is called. Both calls must be made in the loop.
+//
+// With Config.OneProcessor, a thread that starts a program blocks all other Go code while it waits for the kernel. So
+// from busyTasks tasks on, the daemon uses more threads, until all tasks are done.
 func (d *Daemon) Busy() (done func()) {
 	if !d.cfg.OneProcessor {
 		return func() {}

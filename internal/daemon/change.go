@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file is a daemon's part in the activation of a new configuration.
+// This file is a daemon's part in the activation of a new configuration. Package configapply has the logic, and needs
+// the daemons for three things: they answer its questions about services and fencing, they receive the orders of the
+// leading node, and they get a change finished whose leader is gone.
 
 package daemon
 
@@ -30,7 +32,8 @@ import (
 // localDaemons asks the daemons of this node what package configapply needs to know.
 type localDaemons struct{ client api.Client }
 
-// NewRollout returns this machine's part in a change, without what that needs from higher subjects.
+// NewRollout returns this machine's part in a change of the configuration. It has neither QuorumDisk nor Safeguards,
+// because their packages are above this one. A caller that needs them sets them.
 func NewRollout(env platform.Env) *configapply.Node {
 	client := api.NewClient(env.FS).WithLimit(configapply.AskLimit)
 	return &configapply.Node{
@@ -49,7 +52,7 @@ func NewRollout(env platform.Env) *configapply.Node {
 func (d *Daemon) superviseChange() {
 	select {
 	case d.changeDue <- struct{}{}:
-	default: // One look is due already.
+	default: // A wake-up is already pending.
 	}
 }
 
@@ -114,6 +117,8 @@ func (c localDaemons) ActiveServices(ctx context.Context) (version int, active [
 // isWorking reports whether rgmanager manages the services, so that its status says where they run.
 func isWorking(st *api.Status) bool { return st.Quorate && st.Error == "" }
 
+// activeServices returns the services that have an owner, or may be running without one. Hold says why a change could
+// not take effect on a service now.
 func activeServices(st *api.Status, staleDisks []string) (active []confchange.Service) {
 	unseen := []api.Obstacle{
 		api.WaitForOwner, api.WaitForNode, api.WaitForLease, api.WaitForRefresh, api.WaitForCleanup,
@@ -269,6 +274,6 @@ func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 func (d *Daemon) TakeNext() {
 	next, err := localnode.ReadConfig(d.Env, configapply.NextPath, localnode.Running)
 	if err == nil && next.Version > d.Conf().Version {
-		_ = d.useConfig(next, false) // It writes nothing, so it cannot fail.
+		_ = d.useConfig(next, forThisDaemon) // It writes nothing, so it cannot fail.
 	}
 }

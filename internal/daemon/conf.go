@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file keeps a daemon's configuration. The "running configuration" is the copy in /run that all daemons of the
+// node use. cluster.conf itself may have edits that are not active yet. A daemon takes a new configuration either from
+// that copy (Refresh), or from cluster.conf (Reload), and then writes the copy for the others.
+
 package daemon
 
 import (
@@ -84,7 +88,7 @@ func (d *Daemon) firstConfig() error {
 	fileIsNewer := err == nil && runErr == nil && file.Version > running.Version
 	switch {
 	case err == nil && runErr != nil, fileIsNewer && localnode.StackOf(d.Env).ReloadsAlone():
-		return d.useConfig(file, true)
+		return d.useConfig(file, forAllDaemons)
 	case runErr == nil:
 		if err != nil {
 			d.Log.Warnf("continuing with the running configuration, version %d: %v", running.Version, err)
@@ -95,13 +99,13 @@ func (d *Daemon) firstConfig() error {
 			d.Log.Warnf("continuing with the running configuration: %s %s",
 				localnode.File(d.Env), confchange.Raise(file.Version, running.Version))
 		}
-		return d.useConfig(running, false)
+		return d.useConfig(running, forThisDaemon)
 	case d.cfg.NoConfig && errors.Is(err, fs.ErrNotExist):
 		return nil
 	}
 	if file, fatal := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Startable); fatal == nil {
 		d.Log.Errorf("starting without the services that are misconfigured: %v", err)
-		return d.useConfig(file, true)
+		return d.useConfig(file, forAllDaemons)
 	}
 	if d.cfg.NoConfig { // ricci is how a broken file gets replaced
 		d.Log.Warnf("starting without a configuration: %v", err)
@@ -110,7 +114,14 @@ func (d *Daemon) firstConfig() error {
 	return err
 }
 
-// useConfig makes c the running configuration. With write, it also stores c for the other daemons.
+// These are the values for the parameter write of useConfig.
+const (
+	forAllDaemons = true
+	forThisDaemon = false
+)
+
+// useConfig makes c this daemon's configuration. With write, it also stores c for the other daemons. Only that can
+// fail.
 func (d *Daemon) useConfig(c *config.Config, write bool) error {
 	unkept := false
 	if write {
@@ -167,7 +178,7 @@ func (d *Daemon) reload() error {
 	if err := d.checkReload(old, c); err != nil {
 		return err
 	}
-	if err := d.useConfig(c, true); err != nil {
+	if err := d.useConfig(c, forAllDaemons); err != nil {
 		return err
 	}
 	d.Log.Infof("new configuration, version %d", c.Version)
@@ -179,6 +190,7 @@ func (d *Daemon) reload() error {
 // depend on the configuration.
 func (d *Daemon) Refresh() {
 	d.keepRunningLate()
+	// This shortcut is for the daemons that must cost little at rest.
 	if d.cfg.OneProcessor && d.hasSeenRunning() {
 		return
 	}
@@ -200,7 +212,7 @@ func (d *Daemon) Refresh() {
 	case err != nil:
 		d.Log.Errorf("keeping the running configuration: %v", err)
 	case old == nil || c.Version > old.Version:
-		if d.useConfig(c, false) == nil {
+		if d.useConfig(c, forThisDaemon) == nil {
 			d.Log.Infof("new configuration, version %d", c.Version)
 		}
 	}

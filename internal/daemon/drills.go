@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file keeps the results of drills the same on all nodes.
+// This file keeps the results of drills the same on all nodes. A drill injects a real fault to test a failover. Each
+// node sends all its results when it records one or a node joins, and the entry with the higher serial number wins.
 
 package daemon
 

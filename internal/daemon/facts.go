@@ -42,8 +42,8 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 func GatherFacts(
 	ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error),
 ) (f statuspage.Facts, err error) {
-	// The members come first. If one has just left, fenced must not be older than they are:
-	// a member of its domain that is offline looks like a failed node.
+	// Ask for the members before asking fenced. In the other order, a node that leaves cleanly in between would still
+	// be in the fence domain but offline, which looks like a failed node.
 	a, err := ask()
 	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
 	f.Now = env.Clock.Now()
@@ -66,7 +66,9 @@ func GatherFacts(
 	if f.Status != nil {
 		f.Operations, _ = api.ReadOperations(env.FS, f.Status.Cluster) // Only root can.
 	}
-	if c := f.Cluster(); c.Obstacle == "" { // Otherwise nothing is promised, and a failover may need the processor.
+	// With an obstacle, the status makes no promise about failures, so it needs no forecast. A failover may also be
+	// under way, which needs rgmanager's time more.
+	if c := f.Cluster(); c.Obstacle == "" {
 		f.Schedule = askSchedule(ctx, client, f.Status, whatif.Departures(c, statuspage.PromisedEvents(c)...))
 	}
 	return f, err

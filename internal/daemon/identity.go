@@ -54,7 +54,8 @@ func (d *Daemon) Admit(
 	}
 }
 
-// accept compares corosync with cluster.conf once, and returns why the daemon must not work with it, or nil.
+// accept compares corosync with cluster.conf once, and returns why the daemon must not work with it, or nil. If they
+// match, it notes that in corosync. If only the file on disk matches, that becomes the running configuration.
 func (d *Daemon) accept(ctx context.Context) error {
 	if !localnode.OnCorosync(d.Env) {
 		return nil
@@ -70,7 +71,7 @@ func (d *Daemon) accept(ctx context.Context) error {
 	if err == nil && conf != running {
 		d.Log.Infof("using %s, version %d: it matches corosync, and the running configuration does not",
 			localnode.File(d.Env), conf.Version)
-		err = d.useConfig(conf, true)
+		err = d.useConfig(conf, forAllDaemons)
 	}
 	switch {
 	case err != nil:

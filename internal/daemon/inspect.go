@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file gathers the facts for a node's report on itself. Package selfcheck judges them.
+// This file gathers the facts for a node's report on itself, which "haobox status" shows on all nodes. Package
+// selfcheck judges them. fenced inspects its node every few seconds, so the costly checks are cached.
 
 package daemon
 
@@ -77,7 +78,9 @@ type costlyCheck struct {
 	found []api.Problem
 }
 
-// problems returns what check has found. If that fails, its last answer stands until the next look.
+// problems returns what check has found, and runs it if that is due. seen is what the check depends on now. After a
+// change of that, the pause between runs is a quarter of the time since the change, up to a limit. If check fails, its
+// last result stands, and the next call tries again.
 func (c *costlyCheck) problems(now time.Time, seen any, check func() ([]api.Problem, error)) []api.Problem {
 	pause := costlyEvery
 	if slices.ContainsFunc(c.found, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
@@ -109,15 +112,20 @@ type inspector struct {
 	// own returns the problems that this daemon has found itself.
 	own func() []api.Problem
 
-	conf               *config.Config
-	sum                string
-	secrets            []string
-	fileStamp          fileStamp
-	file               []api.Problem
+	// conf is the configuration of the last inspection. sum is its checksum, and secrets are the names that it uses.
+	conf    *config.Config
+	sum     string
+	secrets []string
+	// file has the problems of cluster.conf on disk, as of fileStamp.
+	fileStamp fileStamp
+	file      []api.Problem
+	// corosync compares corosync with conf, and programs finds daemons whose program was replaced.
 	corosync, programs costlyCheck
-	waitForAll         bool
-	fenced, rgmanager  loopWatch
-	worker             loopWatch
+	// waitForAll is corosync's option wait_for_all.
+	waitForAll bool
+	// These find out whether a daemon hangs.
+	fenced, rgmanager loopWatch
+	worker            loopWatch
 }
 
 // inspect returns the report on a node that runs with conf, without its times.

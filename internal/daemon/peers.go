@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file serves the nodes that start.
+// This file has a daemon answer the nodes that ask for the cluster's configuration before their corosync starts.
 
 package daemon
 

@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file finds the daemons that still run an old haobox program after an update has replaced its file.
+
 package daemon
 
 import (
@@ -33,7 +35,8 @@ func Replaced(env platform.Env) []string {
 	return replaced(host.NewFS(""), ownProgram(), env.Getenv(host.RootVariable))
 }
 
-// replaced looks at the processes that have this root: several nodes can share a machine.
+// replaced returns the daemons in /proc that run a former version of the file program. It counts only those whose
+// HAOBOX_ROOT is root, because several nodes can share a machine.
 func replaced(files platform.FS, program, root string) (daemons []string) {
 	all, _ := files.ReadDir("/proc")
 	ours, _ := files.Readlink("/proc/self/ns/pid")

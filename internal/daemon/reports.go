@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file has a node report on itself to the others.
+// This file has each node tell the others what is wrong with it, so that "haobox status" on any node shows all of it.
+// fenced inspects its node every few seconds, and sends the report to a group when it has changed. Unchanged reports
+// are repeated now and then, to show that they are still true. selfcheck.Board decides when.
 
 package daemon
 
@@ -41,7 +43,8 @@ type reporter struct {
 	ages      selfcheck.Ages
 	stopTimer func()
 
-	// repeats is the loop of the repetitions. They cannot wait for a look, or they would miss their round.
+	// repeats is a separate loop for the repetitions. All nodes repeat at the same moment, so a repetition must not
+	// wait for an inspection.
 	repeats *Loop
 	// stopRepeat stops its timer, and belongs to it.
 	stopRepeat func()

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file lets a node tell the others that its fenced is being started, while fenced cannot.
+// This file keeps a node from being fenced because its fenced restarts slowly. The other nodes wait only a short time
+// for a new fenced, and a fenced that is not running cannot ask for more. So they ask the node through a group. There,
+// rgmanager or "haobox agents" asks systemd, and answers if fenced is being started.
 
 package daemon
 

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file passes on what rgmanager has found out about "rivals". A rival is anything that would start a resource
+// without the cluster, such as an enabled systemd unit. rgmanager writes them into a file, from which fenced takes
+// them into the node's report.
+
 package daemon
 
 import (

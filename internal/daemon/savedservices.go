@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file has what rgmanager leaves in /run for other processes, and for its own next one: which services may be
+// running on this node, or that none is. Services keep running when rgmanager ends, so its absence proves nothing.
+
 package daemon
 
 import (
@@ -52,7 +55,8 @@ const idleFile = RunDir + "/rgmanager.idle"
 // MarkIdle notes that rgmanager is ending, and has stopped all services.
 func MarkIdle(files platform.FS) error { return files.WriteFile(idleFile, nil, 0o600) }
 
-// UnmarkIdle undoes MarkIdle. rgmanager must not run without it.
+// UnmarkIdle undoes MarkIdle. rgmanager must not go on if this fails, or the node would look idle while it runs
+// services.
 func UnmarkIdle(files platform.FS) error {
 	if err := files.Remove(idleFile); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -1,7 +1,12 @@
 //go:build linux
 
-// A poison pill proves nothing unless its victim runs sbd with a watchdog. rgmanager checks that, for
-// fenced lacks the rights. fenced tells the other nodes, and they keep the last word of each node for fence_sbd.
+// This file tracks which nodes can be fenced with sbd. fence_sbd writes a "poison pill" to a shared disk. That proves
+// nothing unless the victim runs sbd with a watchdog. A node that does not is "unguarded".
+//
+//  1. rgmanager checks its own node, because fenced lacks the rights, and writes any fault into a file.
+//  2. fenced puts that fault into the node's report, which all nodes get.
+//  3. Each node saves on disk which nodes have last reported the fault. fence_sbd reads that when the victim can no
+//     longer be asked.
 
 package daemon
 
@@ -51,7 +56,7 @@ type SBDWatch struct {
 	good string
 }
 
-// Look returns the fault, or nil.
+// Look checks this node, writes or removes the file for the node's report, and returns the fault or nil.
 func (w *SBDWatch) Look(ctx context.Context, env platform.Env, conf *config.Config, node string) (fault error) {
 	seen := "no sbd"
 	if slots := conf.SBDSlots(conf.Node(node)); slots != nil {
@@ -108,7 +113,8 @@ func sbdProblems(files platform.FS, conf *config.Config, node string) []api.Prob
 
 func unguardedFile(node string) string { return path.Join(unguardedDir, "node-"+url.PathEscape(node)) }
 
-// Unguarded reports whether a node's last word was that a poison pill might not end it, or if that is unknown.
+// Unguarded reports whether a node's last report said that a poison pill might not end it. It also returns true if the
+// saved state cannot be read.
 func Unguarded(files platform.FS, node string) bool {
 	_, err := files.Stat(unguardedFile(node))
 	return !errors.Is(err, fs.ErrNotExist)

@@ -32,8 +32,8 @@ type timer struct {
 	run func()
 }
 
-// add has run posted after d. false means that this machine has no timer for
-// us; otherwise stop drops it, unless it is posted already.
+// add has run posted after d. ok is false if the alarm does not work, and the caller must then use another timer. stop
+// drops the timer, unless it is posted already.
 func (t *timers) add(d time.Duration, run func()) (stop func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,8 +78,8 @@ func (t *timers) drop(x *timer) {
 	}
 }
 
-// wait posts what is due, until close. Without it a daemon would not notice its
-// own pauses: should the alarm ever fail, package time takes over.
+// wait posts what is due, until close. If the alarm fails, it hands the remaining timers to package time, because a
+// daemon without its timers would miss its deadlines.
 func (t *timers) wait(a *host.Alarm) {
 	defer close(t.ended)
 	setNext := t.setNext

@@ -76,7 +76,7 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
 	})
 	mux.HandleFunc("GET /v1/goroutines", serveGoroutines)
-	ownProgram()
+	ownProgram() // Remember the program's path now, before an update can rename the file.
 	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
 		unixhttp.Reply(w, Replaced(env))
 	})

@@ -12,12 +12,13 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// progressLife is how long a call of ShowProgress spares a daemon the question whether it hangs. Our choice: rgmanager
+// progressLife is how long after a call of ShowProgress a daemon is not asked whether it hangs. Our choice: rgmanager
 // calls it at least every 1.5 s.
 const progressLife = 2 * time.Second
 
-// hangLimit is how long the loop of a daemon may stand still at least. It is twice the longest pause of a node that
-// the cluster outlasts, plus that of the storage. conf may be nil.
+// hangLimit is how long the loop of a daemon must be allowed to stand still before systemd restarts it. The cluster
+// tolerates a node that freezes for the token timeout, and storage that does for MaxPause. The limit is twice the
+// first, plus the second. conf may be nil.
 func hangLimit(conf *config.Config) time.Duration {
 	if conf == nil {
 		return 0
@@ -34,6 +35,7 @@ func (d *Daemon) feedWatchdog() {
 	d.Loop.progressed = d.Watchdog.Feed
 	d.OnReload(func(c *config.Config) { d.Watchdog.Allow(hangLimit(c)) })
 	d.Watchdog.Allow(hangLimit(d.Conf()))
+	// An idle loop completes nothing, so a timer keeps it feeding the watchdog.
 	var wake func()
 	wake = func() { d.Loop.After(d.Watchdog.Interval(), wake) }
 	wake()

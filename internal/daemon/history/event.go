@@ -55,8 +55,9 @@ func serial(e *api.Event) uint64 {
 	return e.Decision.Serial
 }
 
-// precedence says which of two records of one event is kept; the higher one wins. That is the one with more attempts,
-// the one with milliseconds, or that of the first witness.
+// precedence ranks two records of the same event, and the higher one is kept. Of a fencing, that is the record with
+// more attempts. Of a decision, it is the one whose time has fractions of a second. Of a move, the first record stays.
+// Of all other events, it is the record of the node that saw it first.
 func precedence(e *api.Event) int64 {
 	switch {
 	case e.Op != nil:

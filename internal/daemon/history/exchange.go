@@ -1,3 +1,9 @@
+// This file gives a node the events that it has missed while it was away. That takes one "round":
+//
+//  1. A member joins the group, or asks for a round.
+//  2. Each member sends the checksums of all its events.
+//  3. When all lists are there, each event that somebody lacks is sent by the first member that has it.
+
 package history
 
 import (
@@ -30,8 +36,7 @@ var sumsCodec = sync.OnceValue(func() *codec.Codec { return codec.New(codec.Opti
 // one in which they decide, so that nothing there waits for a disk.
 func Group(daemon string) string { return "haobox:history:" + daemon }
 
-// Exchange gives all members of a group all events. Whenever one joins, each says what it
-// has. An event that somebody lacks is then sent once, by the first member that has it.
+// Exchange is one member's part in the rounds. It does no I/O.
 type Exchange struct {
 	Self cluster.Member
 	Log  *Log

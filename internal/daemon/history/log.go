@@ -21,7 +21,7 @@ const (
 	perSubject = 200
 	// outputsPerService replaces it for the output of applications, which is large and may be confidential.
 	outputsPerService = 10
-	// skew is how far the times of two witnesses of one event may differ.
+	// skew is how far the times may differ at which two nodes have recorded the same event.
 	skew = time.Minute
 )
 
@@ -132,8 +132,8 @@ func (l *Log) insert(e api.Event, size int) bool {
 	return true
 }
 
-// trim takes the oldest events of the largest subjects away if the log is too large. It
-// makes a tenth of room, so that this is seldom.
+// trim drops the oldest events of the largest subjects if the log is too large. It shrinks the log to nine tenths of
+// the limit, so that it seldom has to run.
 func (l *Log) trim() {
 	if l.size <= maxSize {
 		return

@@ -1,3 +1,7 @@
+// This file turns the events of one node into the lines that "haobox why NODE" prints, which are its Story. A
+// "witness" is the node that has recorded an event. A "voter" is a source of reports that a guest has ended, such as
+// its hypervisor.
+
 package history
 
 import (

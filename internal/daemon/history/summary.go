@@ -1,3 +1,6 @@
+// This file makes the first sentence of "haobox why NODE". It splits the node's lines into "stays", each from one join
+// to the next, and looks in the last one or two for the reason why the node went.
+
 package history
 
 import (

@@ -1,3 +1,12 @@
+// This file keeps the reports in which the nodes say what is wrong with them, and finds those that are no longer
+// current. A node sends its report when that changes, and otherwise repeats it every RepeatPause. One node's message
+// makes the others repeat theirs at once (cluster.Round), so it is also a "call" to them.
+//
+// A missing repetition may be the fault of the sender, of corosync's ring, or of this node. So another node's report
+// counts as old only if a message of this node has gone around the ring, and that node has not followed it.
+//
+// A "look" is the inspection of this node from which its next report is made.
+
 package selfcheck
 
 import (
@@ -18,9 +27,8 @@ const (
 	// RepeatPause is the pause before the nodes repeat the reports that have not changed. A repetition only shows that
 	// its sender and the ring work, and no failover needs it. Our choice.
 	RepeatPause = 3 * cluster.RoundEvery
-	// answerLimit is how long a repetition may take. A report is old when its repetition is that late, and this node's
-	// own has been back for that long. So a ring that stands still, or a pause of this node, is not held against the
-	// others. A look that takes longer ends the repetitions. Our choice.
+	// answerLimit is how long a repetition may be late, and how long a node has to follow a call. If a look takes
+	// longer, this node stops repeating its report, which may no longer be true. Our choice.
 	answerLimit = 4 * time.Second
 	oldAfter    = RepeatPause + answerLimit
 	// lastingAfter is when an old report needs a person. Our choice: 27 s after a fault, systemd has restarted a
@@ -38,7 +46,7 @@ type Board struct {
 	own   api.NodeReport
 	sent  []byte
 	round cluster.Round
-	// inFlight says that it has not come back yet.
+	// inFlight says that this node's last message has not come back from the group yet.
 	inFlight bool
 	// lookingSince is when the look began whose report is awaited, or zero.
 	lookingSince time.Time
@@ -55,7 +63,7 @@ type message struct {
 type posting struct {
 	message
 	at time.Time
-	// calledAt is when a report of this node came back that the sender should have followed, or zero.
+	// calledAt is when this node got back a message of its own that the sender should have followed, or zero.
 	calledAt time.Time
 }
 
@@ -66,7 +74,7 @@ func (b *Board) BeginLook(now time.Time) { b.lookingSince = now }
 // repetition is due.
 func (b *Board) Offer(now time.Time, r api.NodeReport) []byte {
 	b.lookingSince = time.Time{}
-	text, _ := json.Marshal(message{r, true}) // strings, numbers and times of day
+	text, _ := json.Marshal(message{NodeReport: r, Rounds: true}) // strings, numbers and times of day
 	if bytes.Equal(text, b.sent) {
 		return b.Repeat(now)
 	}

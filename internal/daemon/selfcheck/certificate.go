@@ -38,12 +38,14 @@ func Certificates(now time.Time, all []Certificate) (out []api.Problem) {
 		endsSoon := !c.Expires.IsZero() && c.worksUntil().Before(now.Add(CertificateNotice))
 		if endsSoon && !told {
 			inUse := func(o Certificate) bool { return o.Device == c.Device && o.Fingerprint == c.LastPinned }
-			out = append(out, c.problem(now, c.LastPinned != "" && !slices.ContainsFunc(all, inUse))...)
+			hasSuccessor := c.LastPinned != "" && !slices.ContainsFunc(all, inUse)
+			out = append(out, c.problem(now, hasSuccessor)...)
 		}
 	}
 	return out
 }
 
+// worksUntil returns the zero time for a certificate that fails already, so that it sorts first.
 func (c Certificate) worksUntil() time.Time {
 	if c.Fault != "" {
 		return time.Time{}
@@ -51,7 +53,8 @@ func (c Certificate) worksUntil() time.Time {
 	return c.Expires
 }
 
-// problem words the problem. hasSuccessor says that no server has the certificate of LastPinned yet.
+// problem describes a certificate that does not work or expires soon. hasSuccessor says that the device already trusts
+// a replacement, which no server shows yet.
 func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
 	what := fmt.Sprintf("the certificate %.80q that fence device %s needs at %s", c.Subject, c.Device, c.Address)
 	end := c.Expires.UTC().Format("2006-01-02 15:04 UTC")

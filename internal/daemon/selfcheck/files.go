@@ -55,7 +55,7 @@ func (e Edit) describe(node string) (text, remedy string) {
 type Restored struct {
 	// Copy is the path of what File had.
 	File, Copy string
-	// Undone says that a person's change was put back.
+	// Undone says that haobox has reverted a person's change.
 	Undone bool
 }
 
