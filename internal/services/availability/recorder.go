@@ -13,6 +13,14 @@ import (
 	"github.com/haobox/haobox/internal/util/fold"
 )
 
+// A Recorder keeps a list of spans for each service. A span is a stretch of time with one condition, such as up or
+// down. A node notices an outage only some time after it has begun, so the beginning is backdated to the first failed
+// health check, or to the last sign of life of the lost node.
+//
+// A node that loses another one cannot tell at first which of the two is cut off, so it records PresumedDown. That
+// becomes SeenDown when it sees the cluster go on. A successor is a node that takes a service over before the others
+// know of it.
+
 // These limits are all ours.
 const (
 	// Days is how far back a Report goes.
@@ -110,7 +118,9 @@ func (r *Recorder) Advance(now time.Time, age time.Duration) {
 	r.changes++
 	for _, t := range r.services {
 		shift(&t.own, step)
-		if age > clockSettling { // An earlier step corrects an error that the processes before did not have.
+		// A step soon after the start corrects the clock after a boot. Earlier processes did not have that error, so
+		// their spans stay.
+		if age > clockSettling {
 			shift(&t.earlier, step)
 		}
 	}
@@ -147,7 +157,8 @@ func (r *Recorder) CheckFailed(service string, ago time.Duration) {
 	}
 }
 
-// ObserveAll takes an observation of each service. With quorum, the others are known to have been removed.
+// ObserveAll takes an observation of each service. With quorum, it also forgets the services that are not in all,
+// because those have been removed from the configuration.
 func (r *Recorder) ObserveAll(all []Observation, quorate bool) {
 	present := make(map[string]bool, len(all))
 	if !quorate {
@@ -170,6 +181,7 @@ func (r *Recorder) Observe(o Observation) {
 	if t == nil {
 		t = new(timeline)
 		r.services[o.Service] = t
+		// The service was not in a complete list a moment ago, so it has just been added.
 		if r.sweptAt >= 0 && r.age-r.sweptAt <= MaxGap.Milliseconds() {
 			t.own.AddedAt = r.now
 		}
@@ -239,7 +251,8 @@ func (r *Recorder) backdate(t *timeline, o Observation) {
 	r.beginOutage(t, latest.since, api.PresumedDown, latest.cause)
 }
 
-// beginOutage ends the last span, in which the service was up, at the age since. It leaves earlier spans alone.
+// beginOutage ends the last span, in which the service was up, at the age since, and adds a span for the outage. It
+// leaves earlier spans alone. There is a last span, because Observe records one before it sets t.last.
 func (r *Recorder) beginOutage(t *timeline, since int64, c api.Condition, cause string) {
 	up := &t.own.Spans[len(t.own.Spans)-1]
 	from := max(r.now-r.age+since, up.From)
@@ -260,7 +273,8 @@ func (t *timeline) open(now int64) *api.Span {
 func (t *timeline) record(o Observation, now int64) (changed bool) {
 	var before api.Condition
 	if open := t.open(now); open != nil {
-		// A node that sees the recovery go on is not the one that was cut off.
+		// If this node sees the cluster recover from the loss, it was not the one that was cut off. The outage that it
+		// has presumed was then real.
 		awaitedFencing := open.Condition == api.PresumedDown && t.last.Awaits != 0
 		if awaitedFencing && o.recoversFrom(t.last.Awaits) {
 			open.Condition, changed = api.SeenDown, true
@@ -281,7 +295,12 @@ func (o Observation) recoversFrom(lost cluster.NodeID) bool {
 	return o.Condition != api.PresumedDown && o.Condition != api.SeenUnchecked && !slices.Contains(o.Nodes, lost)
 }
 
-// resolve returns the condition to record. before is "" if the node was not watching.
+// resolve returns the condition to record for an observation. before is the condition of the open span, or "" if the
+// node was not watching. Only Starting and Rechecking depend on it:
+//
+//   - An outage, a stop, or a takeover by this node continues.
+//   - Otherwise Rechecking is unknown time, and Starting is an outage. That is only presumed if the service was not
+//     seen up before.
 func resolve(before, seen api.Condition) api.Condition {
 	wasUp := stateOf(before) == Up
 	wasUnknown := before == "" || before == api.SeenUnchecked
@@ -298,7 +317,8 @@ func resolve(before, seen api.Condition) api.Condition {
 	return api.PresumedDown
 }
 
-// limit drops the oldest spans. Their time becomes unknown, whether the service was up or down.
+// limit drops the oldest spans, so that at most the given number is left. Their time becomes unknown, whether the
+// service was up or down.
 func (t *timeline) limit(most int) {
 	for _, o := range []*api.Observations{&t.own, &t.earlier} {
 		o.Spans = o.Spans[max(0, len(o.Spans)-most):]
@@ -346,6 +366,7 @@ func (r *Recorder) Save() Saved {
 	for name, t := range r.services {
 		o := t.all()
 		if r.age > clockSettling.Milliseconds() {
+			// The clock can be trusted by now. Drop the spans that are too old, or lie in the future.
 			o.Spans = slices.DeleteFunc(o.Spans, func(s api.Span) bool {
 				return s.To < r.now-window.Milliseconds() || s.From > r.now
 			})

@@ -23,7 +23,8 @@ const (
 	Unknown State = "unknown"
 )
 
-// precedence lists the conditions, the weakest first.
+// precedence lists the conditions, the weakest first. Where nodes have seen different conditions at the same time, the
+// strongest one counts.
 var precedence = []api.Condition{
 	api.PresumedDown, api.SeenUnchecked, api.SeenUp, api.SeenStopped, api.SeenDown,
 	api.UncheckedOnSuccessor, api.UpOnSuccessor,
@@ -77,8 +78,9 @@ type Report struct {
 	Missing []string `json:"missing,omitempty"`
 }
 
-// Combine makes a report from the observations of several nodes, in a fixed order of the nodes. They were asked
-// between two times on this node's clock. Where another clock differs, its times are converted in place.
+// Combine makes a report from the observations of several nodes, which must be in a fixed order. asked and answered
+// are this node's times before and after it has collected them. If another node's time is outside of that interval,
+// its clock differs, and Combine shifts its spans in place.
 func Combine(asked, answered time.Time, nodes []api.Observations) Report {
 	from, to := asked.Add(-window).UnixMilli(), asked.UnixMilli()
 	var spans []api.Span
@@ -109,6 +111,7 @@ func Combine(asked, answered time.Time, nodes []api.Observations) Report {
 	r.UpSeconds, r.DownSeconds = seconds(Up), seconds(Down)
 	r.StoppedSeconds, r.UnknownSeconds = seconds(Stopped), seconds(Unknown)
 	if counted := sum[Up] + sum[Down]; counted > 0 {
+		// The integer division rounds down to thousandths of a percent, so that any outage shows as less than 100%.
 		r.Percent = new(float64(sum[Up]*100_000/counted) / 1000)
 	}
 	return r

@@ -20,6 +20,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A drain takes these steps:
+//
+//  1. It asks rgmanager which services would move, and puts the node on standby. rgmanager then moves them.
+//  2. It polls the status. Each poll is called a look. A service has come through when it serves on its new node.
+//  3. If a service fails there, the drain retreats: it ends the standby, and moves that service back.
+
 // These are our choice.
 const (
 	// lookPause is the least time between two looks at the services.
@@ -49,7 +55,7 @@ func (d Drainer) sayf(format string, args ...any) {
 	}
 }
 
-// poll is the loop of each wait.
+// poll yields the time since the beginning of a wait, once for each look, until Limit or the end of ctx.
 func (d Drainer) poll(ctx context.Context) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
 		var began time.Duration
@@ -78,7 +84,7 @@ func (d Drainer) SetStandby(ctx context.Context, n *api.Node, s api.Standby) (un
 		return "", fmt.Errorf("tell rgmanager: %w", err)
 	case a.Code != api.ResultOK:
 		return "", fmt.Errorf("%s: %s", n.Name, a.Refusal())
-	case s.Temporary: // The history has the stop of the node.
+	case s.Temporary: // It needs no note in the history, which will show the stop of the node.
 		return "", nil
 	}
 	note := api.RequestNote{Action: api.ActionEndStandby, Node: n.Name}
@@ -132,7 +138,7 @@ func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Resu
 // retreat undoes a drain. Each service goes back as soon as it has failed, while the others are still being watched.
 type retreat struct {
 	Drainer
-	// ctx does not end, because clients are waiting.
+	// ctx is never canceled: a failed service is down for its clients, so its move back must not be interrupted.
 	ctx    context.Context //nolint:containedctx // It lives for one call of Drain.
 	node   *api.Node
 	moves  *Moves
@@ -140,11 +146,13 @@ type retreat struct {
 	// stuck says why the standby could not be ended.
 	stuck error
 
+	// ways are the services that go back. outcomes[i] gets the result of ways[i].
 	ways     []wayBack
 	outcomes []chan error
 }
 
-// endStandby reports whether the node is off standby.
+// endStandby ends the standby if this drain has begun it, and reports whether the drain has ended it, now or before.
+// After an error, which it keeps in stuck, it does not try again.
 func (b *retreat) endStandby() bool {
 	r := b.result
 	ownStandby := r.Standby && !b.node.Standby // One that was in force before the drain is somebody else's.
@@ -155,7 +163,9 @@ func (b *retreat) endStandby() bool {
 	return b.result.Canceled
 }
 
-// begin sends the services back that have failed at the last look.
+// begin sends the services back that have failed at the last look. A service that came from the drained node moves at
+// once, in the background. One from another node has failed because it needs the drained services, so finish moves it
+// after those. Nothing goes back to a node that was on standby before the drain.
 func (b *retreat) begin(st *api.Status) {
 	if b.node.Standby {
 		return
@@ -186,7 +196,7 @@ func (b *retreat) finish(others error) error {
 		switch {
 		case b.stuck != nil && way.why.Failed():
 			texts = append(texts, way.why.String())
-		case way.Nodes[0] != b.node.Name: // It can serve only now that the others are back.
+		case way.Nodes[0] != b.node.Name: // This service needs the drained ones, which are back now.
 			texts = append(texts, way.why.String()+"; the services of "+b.node.Name+" were moved back")
 			if err := b.MoveBack(b.ctx, way.Return); err != nil {
 				texts[len(texts)-1] += ", but " + err.Error()
@@ -293,6 +303,8 @@ func (d Drainer) MoveBack(ctx context.Context, r Return) error {
 		upElsewhere := s.Up() && !back
 		upAgain := s.Up() && back
 		switch {
+		// Wait while the cluster is at work, or the service has yet to prove itself. A service that is up on the wrong
+		// node does not have to prove itself before it is moved.
 		case v.State == verify.Busy, v.Pending() && !upElsewhere:
 			continue
 		case upAgain && v.State == verify.Passed:
@@ -327,8 +339,9 @@ func Outcome(err error) string {
 // errBusy is the refusal of a request that may be repeated.
 var errBusy = errors.New("the service is busy with another request")
 
-// requestMove requests the move of a service to a node, or else that of one which it has to run with. It asks for no
-// move that rgmanager predicts to fail.
+// requestMove asks rgmanager to move the service s to a node. If s cannot move by itself, because it has to run with
+// another service, moving that other service takes s along. So requestMove has rgmanager predict the move of s, and
+// then of each other service on the same node. It requests the first move that would start s on the node.
 func (d Drainer) requestMove(
 	ctx context.Context, st *api.Status, s *api.Service, node string, noMigration bool,
 ) error {

@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/services/verify"
 )
 
+// This file judges the services of a node that is being emptied. Package verify says whether each one runs and serves,
+// and checkPlace adds whether it has left the node. A look is one poll of the cluster's status. The zero Verdict is a
+// pass.
+
 // These are our choice.
 const (
 	// downLimit is how long a service may be down while nothing moves. rgmanager tries a start again after 10 s, and
@@ -111,8 +115,10 @@ func (m *Moves) Verdicts() (pending, failed []verify.Verdict) {
 
 func (x *move) terms(now *api.Service) verify.Terms {
 	t := verify.Since(&x.before)
-	t.Steady = !t.Unhealthy     // The standby keeps the recovery from bringing it back.
-	if !now.Failures.Disabled { // Otherwise it waits for a person.
+	// rgmanager cannot bring a failing service back to a node on standby, so repeated failures must end the wait.
+	t.Steady = !t.Unhealthy
+	// A service that its recovery policy has disabled will not start by itself, so it gets no time for that.
+	if !now.Failures.Disabled {
 		t.DownLimit = downLimit
 	}
 	return t
@@ -128,7 +134,8 @@ func (m *Moves) checkPlace(now time.Time, x *move, subject verify.Subject, v ver
 	changed := x.left || !s.ChangedAt().Equal(x.before.ChangedAt())
 	restarted := s.Up() && changed
 	newHere := restarted || x.before.OwnerName != m.from
-	broughtBack := restarted && subject.HasFailed(s) && s.LastOwner != s.Owner // This is rgmanager's recovery.
+	// broughtBack says that the service has failed on another node, and that rgmanager has recovered it on this one.
+	broughtBack := restarted && subject.HasFailed(s) && s.LastOwner != s.Owner
 	switch {
 	case x.stops && !here:
 		return verify.Verdict{}
@@ -168,8 +175,9 @@ func (x *move) movable(st *api.Status) bool {
 	return x.verdict.State != verify.Down || !neverLeft
 }
 
-// takeReturns removes the services that have failed at the last look, and that the cluster can still move, and returns
-// their ways back. If one was not on the node, it has lost something that was, so all that were go back too.
+// takeReturns removes the services that have failed at the last look and that the cluster can still move, and returns
+// their ways back. A failed service that was running on another node must have needed one of the drained services. It
+// is not known which, so all drained services go back then.
 func (m *Moves) takeReturns(st *api.Status) (all []wayBack) {
 	broke := func(x *move) bool { return x.verdict.Failed() && x.movable(st) }
 	indirect := slices.ContainsFunc(m.moves, func(x *move) bool { return broke(x) && x.before.OwnerName != m.from })

@@ -9,10 +9,18 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// A Monitor has one watch for each service. A watch repeats attempts, and turns their results into a Report. The
+// service is failing when Threshold attempts in a row have not passed, and the grace period after its start is over.
+// There are three kinds of attempt:
+//
+//   - On the owner, the check that cluster.conf configures.
+//   - On the owner, if there is no such check, a look at the listening sockets of the service; see sockets.go.
+//   - On a peer, which is any other node, a connection to the address of the service.
+
 // These times are our choice.
 const (
-	// WatchInterval is the least time between two scans of the sockets, and between two attempts of a peer. Nobody has
-	// asked for those, and they restart nothing.
+	// WatchInterval is the least time between two scans of the sockets, and between two attempts of a peer. It is long
+	// because no administrator has configured those attempts, and they never cause a restart.
 	WatchInterval = 5 * time.Second
 	// Right after a start, the next attempt follows after a quarter of the time since then, but within these bounds.
 	// So a start is not reported much later than it has ended.
@@ -120,7 +128,8 @@ type watch struct {
 	deliver func(Report)
 	// report is the present result, and delivered the last one that has gone out.
 	report, delivered Report
-	// failures counts the attempts in a row that have not passed, and faults those that have shown a fault.
+	// failures counts the attempts in a row that have not passed. faults counts those in a row that have shown a fault
+	// of the application, as opposed to one of the check or of this node.
 	failures, faults int
 	// answered says for how many more attempts the last wrong answer counts. A server that has answered within the
 	// threshold is not taken for one that hangs.
@@ -172,7 +181,8 @@ func (w *watch) repeat(try func(done func(Result))) {
 	})
 }
 
-// count takes the result of an attempt.
+// count adds the result of an attempt to the counters and the report. If this process was paused, the failures before
+// the pause are forgotten, and so is a failed attempt that the pause has interrupted.
 func (w *watch) count(a attempt, res Result) {
 	r := &w.report
 	w.m.Tick()
@@ -236,13 +246,17 @@ func (w *watch) check(done func(Result)) {
 	})
 }
 
-// askFrontPage asks for the front page if the page of the check has stopped answering, because that may only be
-// waiting for a database. It returns a function that turns Silent into Rejected if the front page answers.
+// askFrontPage tells a server that hangs from one whose checked page only waits for a database. If the last attempt
+// has got no answer, it asks for the front page, in parallel with the next attempt.
+//
+// The caller passes the result of that attempt to the returned function, which hands it on to done. If the result is
+// Silent, the function first waits for the front page. An answer there turns Silent into Rejected, which causes no
+// restart.
 func (w *watch) askFrontPage() func(Result, func(Result)) {
 	front, isOther := w.Check.FrontPage()
 	waiting := w.unanswered && isOther && !w.Check.Liveness
 	answers := false
-	then := func() {}
+	then := func() {} // It is replaced if the attempt ends first, and has to wait for the front page.
 	if waiting {
 		w.m.world.Check(front, func(res Result) {
 			waiting = false
@@ -279,6 +293,8 @@ func (w *watch) reach(done func(Result)) {
 		}
 	}
 	all = all[:min(len(all), 2*MaxPorts)]
+	// done is called once: for the first pass, or with the first result after all have failed. A pass sets left to 0,
+	// so that later results make it negative and match no case.
 	left := len(all)
 	var first Result
 	for i, at := range all {

@@ -10,7 +10,12 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// This file finds the ports of all services that run here, and judges by them the services that have no check.
+// This file finds the listening ports of all services that run here. A service without a configured check is judged by
+// them. It fails if it no longer listens, or does not accept connections. If it has a well-known web port, the front
+// page there (its "page") is requested too, and must keep answering once it has answered.
+//
+// After a change, a service may have given up its ports or its page on purpose. It then relearns them (Target.Relearn)
+// instead of failing. The age of a watch is the time since the start or the change.
 
 // relearnLimit is how long after a change a service has to listen again before it is taken to have no ports. Our
 // choice: the time for which a start must hold.
@@ -49,7 +54,7 @@ type socketState struct {
 	seen []uint16
 	// closedAtAge is how old the watch was at the last scan that has found no port.
 	closedAtAge time.Duration
-	// stuck says that it has found connections waiting at the port of the check.
+	// stuck says that the last scan has found connections that the server does not accept, at the port of the check.
 	stuck bool
 	// asking says that a page has yet to answer.
 	asking bool
@@ -106,7 +111,8 @@ func (s *scanner) scan() {
 	})
 }
 
-// planScan sets the time of the next scan. At rest, that is the same moment for all services.
+// planScan sets the time of the next scan. Scans are frequent while the service is expected to open its ports. Each
+// time is a multiple of the interval since the scanner's epoch, so that services with the same interval share a scan.
 func (w *watch) planScan(last time.Time) {
 	age, every := last.Sub(w.beganAt), WatchInterval
 	awaited := !w.decided() && len(w.report.Ports) > 0 && w.Check.Sockets
@@ -215,9 +221,12 @@ func (w *watch) notePorts(all []Listener, age time.Duration) {
 
 func pageAt(port uint16) string { return fmt.Sprintf("%s://:%d/", webPorts[port], port) }
 
-// askPage judges a service whose sockets take connections. A page counts only once it has been seen to answer, so a
-// server whose front page has always been an error is not called broken. The first answer after a start must
-// be no worse than the last one before it. Later ones may be, because an administrator has locked the page.
+// askPage judges a service whose sockets take connections, by its front page. If no page is known yet, the service
+// passes, and its web ports are tried in turn for about the grace period.
+//
+// A page counts only once it has answered with a status below 500, so a server whose front page has always been an
+// error is not called broken. A 4xx status fails only if the page had no error before the last start, and has not
+// answered without one since. Later it passes, because an administrator may have locked the page.
 func (w *watch) askPage(a attempt, all []Listener) {
 	r := &w.report
 	web := slices.DeleteFunc(all, func(l Listener) bool { return webPorts[l.At.Port()] == "" })

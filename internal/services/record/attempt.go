@@ -56,8 +56,9 @@ func (r *Record) PlanRelocation(origin, target cluster.NodeID) {
 	r.Attempt = Attempt{Origin: origin, Target: target}
 }
 
-// PlanMoveForSubtrees leaves the nodes in tried out of the attempt. If no other node can start more of the service, it
-// comes back: to where its relocation began, or else to its owner.
+// PlanMoveForSubtrees prepares the move of a service that runs without some of its subtrees. The attempt leaves out
+// the nodes in tried. If a relocation is under way and its origin is not among them, the origin is an ordinary
+// candidate, and there is no other fallback. Otherwise the attempt falls back to the present owner.
 func (r *Record) PlanMoveForSubtrees(tried []cluster.NodeID) {
 	r.Tried = tried
 	r.BackAtOrigin = r.Origin != 0 && !slices.Contains(tried, r.Origin)
@@ -69,7 +70,8 @@ func (r *Record) PlanMoveForSubtrees(tried []cluster.NodeID) {
 // Exclude leaves some nodes out of the rest of the attempt.
 func (r *Record) Exclude(ids ...cluster.NodeID) { r.Tried = append(r.Tried, ids...) }
 
-// FallBack lets the attempt use its origin, and reports whether it has one that it has not fallen back to yet.
+// FallBack makes the origin a candidate again, and reports whether it did. It does nothing if the attempt has no
+// origin, or has fallen back before.
 func (r *Record) FallBack() bool {
 	if r.Origin == 0 || r.BackAtOrigin {
 		return false

@@ -15,6 +15,9 @@ import (
 //
 // The service is tried there again when the ban ends. If that gets the node fenced once more, the next ban is twice as
 // long, so a node that stays broken is fenced less and less often.
+//
+// A service has held on a node if its checks still passed 20 s after its start there. Protocol version 8 has no
+// doubling, and all members must decide alike, hence the comparisons of Event.Version.
 
 const (
 	// firstBan is the length of the first ban, in seconds.
@@ -117,5 +120,6 @@ func (r *Record) BanEnd(id cluster.NodeID, now int64) (end int64) {
 	return end
 }
 
-// Pausing reports whether a stopped service waits for its next attempt, and not just for the end of a ban.
+// Pausing reports whether a stopped service is backing off until RetryAt. A RetryAt that only marks the end of a ban
+// is no back-off. now is in Unix seconds.
 func (r *Record) Pausing(now int64) bool { return r.RetryAt > now && r.RetryAt != r.BanEnd(0, now) }

@@ -9,6 +9,16 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// This file keeps the failures of a service, which decide where and when it is tried next. It uses these terms:
+//
+//   - A start or a repair has held if all checks still pass 20 s later. That clears the failures.
+//   - A streak counts the failed checks of one resource on one node since the service has last held.
+//   - A round tries each node once. A node that is given up is broken for the rest of the round. When no node is left,
+//     the service pauses, for longer after each round.
+//   - A suspect is a node where the service has failed and has not worked since. Only forecasts use that.
+//
+// Event.Version is compared with 9 where members of an older release, which must decide alike, lack a field.
+
 // RetryAfter is the longest that a service waits which no node could start, before it is tried again without any
 // other reason. Ours; rgmanager waits for the next change of members.
 const RetryAfter = 60 * time.Second
@@ -33,17 +43,18 @@ type FailureHistory struct {
 	Rounds uint8 `cbor:"3,keyasint,omitempty"`
 	// FailedOn has the nodes where it has failed since then.
 	FailedOn []NodeFailures `cbor:"4,keyasint,omitempty"`
-	// Fencings outlive both; see ban.go.
+	// Fencings are the nodes that were fenced for the service. ClearFailures keeps them; see ban.go.
 	Fencings []Fencing `cbor:"5,keyasint,omitempty"`
-	// Suspects are the nodes where it has not started, held or served, and has not run since. Neither time nor a boot
-	// ends that. They decide nothing, but no forecast counts on them.
+	// Suspects are the nodes where the service has failed to start, hold or serve, and has not worked since. Neither
+	// time nor a boot ends that. They affect no placement, but forecasts assume that a start there may fail.
 	Suspects []cluster.NodeID `cbor:"6,keyasint,omitempty"`
 	// Blame is about the latest outage.
 	Blame Blame `cbor:"7,keyasint,omitempty" since:"9"`
 }
 
-// Blame tells the failures that are a node's own from those that any node would have had. If an outage
-// ends on a node where the service has failed too, its cause was not in a node, and it leaves no suspects.
+// Blame tells failures that are the fault of a node from those that any node would have had. For example, a service
+// fails on node A, then fails on node B, and then works on B. The cause was not in B, so it was probably not in A
+// either. Both are then taken off the suspects.
 type Blame struct {
 	// FailedOn has the nodes on which a failure was counted in this outage.
 	FailedOn []cluster.NodeID `cbor:"1,keyasint,omitempty"`
@@ -72,7 +83,7 @@ func withNode(set []cluster.NodeID, id cluster.NodeID) []cluster.NodeID {
 	return append(slices.Clip(set), id)
 }
 
-// suspect adds the owner to Suspects.
+// suspect adds the owner to Suspects. It continues the present outage, or begins a new one.
 func (r *Record) suspect(ev Event) {
 	if ev.Version >= 9 {
 		r.Blame.expire(ev.Now)
@@ -84,7 +95,7 @@ func (r *Record) suspect(ev Event) {
 	r.Suspects = withNode(r.Suspects, r.Owner)
 }
 
-// blame is suspect for a failure that has been counted.
+// blame adds the owner to Suspects, and to the nodes on which a failure was counted in this outage.
 func (r *Record) blame(ev Event) {
 	r.suspect(ev)
 	if ev.Version >= 9 {
@@ -92,8 +103,8 @@ func (r *Record) blame(ev Event) {
 	}
 }
 
-// EndOutage notes that the service works on its owner. stalled says that it was held up there too, although no failure
-// was counted.
+// EndOutage notes that the service works on its owner. If the service has failed on this node too, the suspects of
+// this outage are cleared; see Blame. stalled says that the start was unusually slow here, which has the same effect.
 func (r *Record) EndOutage(ev Event, stalled bool) {
 	r.Trust(r.Owner)
 	r.Blame.expire(ev.Now)
@@ -174,13 +185,15 @@ func (f *FailureHistory) lengthenPause() {
 	}
 }
 
-// Pause returns how many seconds a service waits before its next attempt.
+// Pause returns how many seconds a service waits before its next attempt. Without a failed round, the service has only
+// lacked a node, and it waits for RetryAfter.
 func (f *FailureHistory) Pause() int64 {
 	longest := int64(RetryAfter.Seconds())
 	if f.Rounds == 0 {
 		return longest
 	}
-	return min(int64(firstPause)<<min(f.Rounds-1, 8), longest)
+	const maxShift = 8 // It only prevents an overflow: the longest pause is reached earlier.
+	return min(int64(firstPause)<<min(f.Rounds-1, maxShift), longest)
 }
 
 // ClearFailures gives all nodes a new chance. The count that people see stays.
@@ -197,7 +210,7 @@ func (f *FailureHistory) AssumeRepaired() { f.Rounds, f.FailedOn, f.Fencings = 0
 // RestoreFailures undoes AssumeRepaired for a request that has come to nothing. before is a copy from before that.
 func (f *FailureHistory) RestoreFailures(before FailureHistory) { *f = before }
 
-// GiveUpOn leaves a node where the service has failed out of this round.
+// GiveUpOn leaves a node out of this round. A failure must have been counted on that node.
 func (f *FailureHistory) GiveUpOn(id cluster.NodeID) { f.On(id).Broken = true }
 
 // EndRound notes that no node is left. After the pause, each gets one more chance.
@@ -237,7 +250,7 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 	r.CountFailure(ev)
 	x := r.On(r.Owner)
 	if size == 0 {
-		return // it never moves the service
+		return // A failure without critical resources never moves the service, so it has no streak.
 	}
 	x.Resources = append(x.Resources[max(0, len(x.Resources)+1-maxFailedResources):], culprit)
 	x.Size, x.Streak = size, uint8(r.FailuresOf(r.Owner, culprit))
@@ -247,7 +260,8 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 	}
 }
 
-// MarkHeld takes the owner's word that what runs of a service has held.
+// MarkHeld notes the owner's report that the service has held. If the service still runs without subtrees that are
+// being retried, only the streak on the owner is cleared.
 func (r *Record) MarkHeld(ev Event) {
 	if !r.Lack.Retried {
 		r.ClearFailures()
@@ -304,7 +318,8 @@ func (f *FailureHistory) unlikelyToHold(id cluster.NodeID) bool {
 	})
 }
 
-// Repeats returns api.Failures.Repeating. The first pause does not count, because status shows it as a wait.
+// Repeats reports whether the service keeps failing in spite of its recoveries (api.Failures.Repeating). The first
+// pause does not count, because status shows it as a wait.
 func (r *Record) Repeats() bool {
 	switch {
 	case r.Owner == 0 && r.Task == NoTask:

@@ -9,6 +9,16 @@ import (
 	"github.com/haobox/haobox/internal/services/healthcheck"
 )
 
+// This file keeps the results of a service's health check, and what has been tried for a failing one:
+//
+//   - A series is the time between two starts or changes of the service. Results from an earlier series are void.
+//   - A peer is another node that tries to connect to the address of the service.
+//   - A service without a configured check is judged by its listening ports and by its page, which is the front page
+//     of a web server among them.
+//   - A remedy is a restart in place, or a move to another node. A recovery tries each remedy once.
+//
+// Event.Version is compared with 9 where members of an older release, which must decide alike, lack a field.
+
 // HealthCheck is what the cluster knows about whether a service serves.
 type HealthCheck struct {
 	// Series grows whenever all earlier results become void: with each new state or owner, a restart of subtrees and a
@@ -16,7 +26,7 @@ type HealthCheck struct {
 	Series uint32 `cbor:"1,keyasint,omitempty"`
 	// Report is the last one of the owner. Only its Ports, its Page and PageOK outlast the series.
 	Report healthcheck.Report `cbor:"2,keyasint,omitempty"`
-	// Since is api.ServiceHealth.Since in Unix seconds. It is 0 if that is Service.StateChangedAt.
+	// Since is when the result last changed, in Unix seconds. With 0, that is Service.StateChangedAt.
 	Since int64 `cbor:"3,keyasint,omitempty"`
 	// Peers has the last reports of other nodes in this series.
 	Peers []PeerReport `cbor:"4,keyasint,omitempty"`
@@ -29,7 +39,8 @@ type HealthCheck struct {
 	Changed bool `cbor:"7,keyasint,omitempty"`
 	// SumBefore is the checksum that the service had before Changed was set. A rollback to that clears Changed.
 	SumBefore uint32 `cbor:"11,keyasint,omitempty"`
-	// Relearn is healthcheck.Target.Relearn.
+	// Relearn says that the service may have given up its ports or its page on purpose, so that they are learned
+	// again.
 	Relearn  bool           `cbor:"8,keyasint,omitempty"`
 	Start    UnprovenStart  `cbor:"9,keyasint,omitempty"`
 	Recovery HealthRecovery `cbor:"10,keyasint,omitempty"`
@@ -131,8 +142,9 @@ func (r *Record) NoteChanged(ev Event, oldSum, newSum uint32) {
 	h.Recovery = HealthRecovery{}
 }
 
-// RelearnPorts notes that a person restarts the service, perhaps to give it other ports or another front page. A
-// restart that is meant to repair the page does not excuse it.
+// RelearnPorts notes that an administrator restarts the service, perhaps to give it other ports or another front page.
+// If the service is healthy now, its page may also answer differently afterwards. If it is not, the restart is meant
+// as a repair, and the page must answer as well as it did before.
 func (r *Record) RelearnPorts() {
 	r.HealthCheck.Relearn = true
 	if r.HealthState == api.HealthPassing {
@@ -164,9 +176,10 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 		h.Recovery.ReviewAt, h.Recovery.ExhaustedAt = 0, 0
 	}
 	if report.State != api.HealthPassing {
-		// A person or a roll may take the service away before a failure is counted.
 		failed := report.State == api.HealthFailing && !report.Inconclusive
 		atFault := report.Rejected || failed
+		// The node becomes a suspect now, because an administrator or a rolling update may move the service away
+		// before a failure is counted.
 		if h.yetToServe() && atFault {
 			r.suspect(ev)
 		}
@@ -176,12 +189,15 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	if ev.Version < 9 {
 		h.notePassInRound()
 	}
-	if h.Recovery.Active { // A failure that ends by itself begins it again, so a stall that returns restarts nothing.
+	// The back-off starts over whenever a failure ends, even by itself. So a short stall that keeps returning causes
+	// no further restarts.
+	if h.Recovery.Active {
 		h.Recovery.backOff(ev.Now)
 	}
 	stalledInRecovery := h.Recovery.Active && h.startHasStalled(ev.Now)
 	switch took := uint32(max(ev.Now-h.StartedAt, 0)); {
-	case ev.Version >= 9 && stalledInRecovery: // The next stall must stand out too.
+	// StartSeconds keeps the time of a normal start, so that the next stalled start is recognized too.
+	case ev.Version >= 9 && stalledInRecovery:
 		h.SlowStart = took
 	case h.StartedAt != 0:
 		h.StartSeconds, h.SlowStart = took, 0
@@ -253,7 +269,8 @@ func (r *Record) EndBackOff() {
 	r.HealthCheck.Recovery.Count, r.HealthCheck.Recovery.BackOffUntil = 0, 0
 }
 
-// expireRemedies keeps a new failure from bringing back the suspects of an old one. now is in Unix seconds.
+// expireRemedies forgets the last recovery if it has ended, and the last failure is api.FailureMemory ago. Otherwise a
+// new failure would make the nodes of the old one count as unhealthy again; see UnhealthyOn. now is in Unix seconds.
 func (r *Record) expireRemedies(now int64) {
 	if !r.HealthCheck.Recovery.Active && now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
 		r.HealthCheck.Recovery = HealthRecovery{ReviewAt: r.HealthCheck.Recovery.ReviewAt}
@@ -266,7 +283,7 @@ func (r *Record) ForgetRemedyOn(id cluster.NodeID) {
 	x.Tried = slices.DeleteFunc(x.Tried, func(other cluster.NodeID) bool { return other == id })
 }
 
-// TryRemedyOn uses up a node for this recovery, and reports whether it had not been used.
+// TryRemedyOn marks a node as tried in this recovery, and reports whether it had not been tried before.
 func (r *Record) TryRemedyOn(id cluster.NodeID) bool {
 	x := &r.HealthCheck.Recovery
 	unused := !slices.Contains(x.Tried, id)

@@ -6,10 +6,16 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// In a probe, nodes check whether they run a service that the record does not place there. It has two uses. A virtual
+// machine is probed for before its start, because it may have been migrated by hand. And any service is probed for
+// after a freeze or maintenance mode, and its record is then corrected; that is a refresh. A preview is a refresh
+// during maintenance mode whose answers correct nothing.
+
 // ProbeResult is what a node has found of a service. It is ReportMsg.Code of the answer to a refresh.
 type ProbeResult uint8
 
-// The sightings. Those from SeenFault to SeenWhole say that something may be running, each more than the one before.
+// These are the results. Those from SeenFault to SeenWhole say that something may be running, each more than the one
+// before.
 const (
 	SeenUnknown     ProbeResult = iota // a check has found nothing out in time, or the node was not asked
 	SeenNothing                        // no resource runs
@@ -68,7 +74,7 @@ func (x *RefreshState) Unasked(id cluster.NodeID) bool {
 	return !slices.ContainsFunc(x.Seen, func(y NodeResult) bool { return y.Node == id })
 }
 
-// Where returns the nodes whose answers are between two sightings, sorted.
+// Where returns the nodes whose answers are from least to most, sorted.
 func (x *RefreshState) Where(least, most ProbeResult) (ids []cluster.NodeID) {
 	for _, y := range x.Seen {
 		if least <= y.What && y.What <= most {
@@ -97,7 +103,8 @@ func (r *Record) MarkProbed() { r.Probed = true }
 // ExpireProbes notes that those answers have been used, or are too old.
 func (r *Record) ExpireProbes() { r.Probed = false }
 
-// RequestRefresh makes a refresh due. Earlier answers do not count. Those of a preview are only kept.
+// RequestRefresh makes a refresh due, and discards earlier answers. With preview, the new answers are only kept, and
+// do not correct the record.
 func (r *Record) RequestRefresh(ev Event, preview bool) {
 	if r.Refresh.Asking() {
 		r.EndTask(ev)

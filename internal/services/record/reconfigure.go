@@ -7,6 +7,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// The members load a new configuration one after the other, and one that lacks it gets no services. So that the order
+// does not decide where services run, starts and moves are put off until all members have the file. This file keeps
+// what has been put off.
+
 // Reevaluation says why a service has to be looked at again when the members have loaded a configuration. It is zero
 // for a service that the change does not concern, and such a service is left alone.
 type Reevaluation struct {
@@ -29,8 +33,9 @@ type Preference struct {
 // NoteListed notes whether a new configuration has the service.
 func (r *Record) NoteListed(listed bool) { r.Removed = !listed }
 
-// Reconfigure notes that a new configuration concerns the service. That may have repaired a stopped one, so its pause
-// ends at the latest at a time in Unix seconds.
+// Reconfigure notes that a new configuration concerns the service. newRules says that its placement rules have
+// changed. The change may have repaired a stopped service, so its failures are cleared, and its back-off ends by
+// retryAt, in Unix seconds.
 func (r *Record) Reconfigure(retryAt int64, newRules bool) {
 	r.Reevaluate.Changed, r.NewRules = true, newRules
 	if newRules {
@@ -57,7 +62,8 @@ func (r *Record) EndReevaluation() (due Reevaluation) {
 	return due
 }
 
-// PassOver notes the preferred nodes that the service does not use although it could.
+// PassOver notes the nodes that the service prefers to its owner but must not move to, because an administrator or a
+// failure has put it where it is.
 func (r *Record) PassOver(all []Preference) { r.PassedOver = all }
 
 // IsPassedOver reports whether PassedOver has a node.

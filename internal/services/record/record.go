@@ -200,6 +200,7 @@ func (r *Record) StopsForGood() bool {
 
 // DueAt returns when a RetryMsg is due for the service, in Unix seconds, or 0.
 func (r *Record) DueAt() int64 {
+	// earlier returns the earlier of two times, of which 0 means never.
 	earlier := func(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 	due := earlier(r.retryDueAt(), r.HealthCheck.Recovery.ReviewAt)
 	if r.Task == NoTask {
@@ -253,7 +254,8 @@ func (r *Record) Frozen() bool { return r.Flags&api.FlagFrozen != 0 }
 // ShortName returns the name of the service as a person types it.
 func (r *Record) ShortName() string { return strings.TrimPrefix(r.Name, "service:") }
 
-// FindPolicy returns the place of the service in a list. It asks search only if the last result no longer matches.
+// FindPolicy returns the index of the service in the list of policies, and caches it in the record. matches reports
+// whether the cached index is still right. If not, the index is looked up by name in search.
 func (r *Record) FindPolicy(matches func(int) bool, search map[string]int) (i int, found bool) {
 	found = matches(r.policyIndex)
 	if !found {

@@ -5,6 +5,11 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// An independent subtree is a part of a service that can be stopped and started alone. A repair does that while the
+// rest keeps running.
+//
+// The owner repeats the report of a failed check until Record.Epoch changes. So raising the epoch acknowledges it.
+
 // Repair says what the owner has to do with the subtrees of a started service.
 type Repair uint8
 
@@ -30,7 +35,8 @@ func (r *Record) MarkRepaired() {
 // AcknowledgeFailure answers the report of a failed check about which nothing is done now. The owner goes on checking.
 func (r *Record) AcknowledgeFailure() { r.Epoch++ }
 
-// NoteLack notes what a started service runs without, which may be nothing, and when that is tried again.
+// NoteLack notes which subtrees a started service runs without, which may be none. If some are to be retried, it
+// schedules that after a pause that grows each time.
 func (r *Record) NoteLack(ev Event, lack resource.Lack) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.Lack = lack

@@ -7,6 +7,13 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// This file keeps what is known about a replicated database. Two kinds of record take part: each node has one for its
+// instance, and the service that promotes an instance (the role) has a ReplicationState.
+//
+// The pair (state.Pair) names the primary and its synchronous standby, and a counter orders the pairs. The right of a
+// standby is that to be promoted without an administrator. To resign is to give up that right, after which the primary
+// may commit without the standby. A follower is any standby that streams from the primary.
+
 // SyncState says what the standby of a pair may do.
 type SyncState uint8
 
@@ -27,12 +34,13 @@ type ReplicationState struct {
 	// Sync is the state of the standby in the pair whose counter is SyncCounter. That of any other pair is Unsynced.
 	Sync        SyncState `cbor:"1,keyasint,omitempty"`
 	SyncCounter int64     `cbor:"2,keyasint,omitempty"`
-	// Confirmed is the primary of the pair if this state has seen it get the service, and otherwise 0 or an earlier
-	// one. Continuous is the same node until its instance stops, so that its data are still those that it has served.
+	// Confirmed is the node that the running cluster has seen get the service as the primary of the pair. It is 0 or
+	// an earlier primary if the pair is only known from a disk. Continuous is the same node for as long as its
+	// instance keeps running, so that its data cannot have been replaced.
 	Confirmed  cluster.NodeID `cbor:"3,keyasint,omitempty"`
 	Continuous cluster.NodeID `cbor:"4,keyasint,omitempty"`
-	// LentTo is another node that was given the service since, and may have made a pair that only it knows. It returns
-	// to 0 when that node reports its stop.
+	// LentTo is a node other than the primary that has been given the service since. It may have saved a newer pair
+	// that no other node knows. LentTo returns to 0 when that node reports its stop, because it sends its pair first.
 	LentTo cluster.NodeID `cbor:"5,keyasint,omitempty"`
 	// Followers are the standbys that the owner has last reported. A start clears them.
 	Followers []resource.Follower `cbor:"6,keyasint,omitempty"`
@@ -97,14 +105,16 @@ func (h PositionReport) Equal(other PositionReport) bool {
 // LastCheck is the result of the last check of a started instance.
 type LastCheck struct {
 	Health resource.Health `cbor:"1,keyasint,omitempty"`
-	// WrittenIn is the stall of the primary in which this instance's disk was seen to work, or 0.
+	// WrittenIn is the number (see Stalls) of the last stall of the primary's disk during which this instance has
+	// written to its own disk, or 0.
 	WrittenIn uint64 `cbor:"2,keyasint,omitempty"`
 }
 
 // ConfirmPrimary notes that the owner is the primary of the newest pair.
 func (r *Record) ConfirmPrimary() { r.Confirmed, r.Continuous, r.LentTo = r.Owner, r.Owner, 0 }
 
-// Lend notes that the owner is not the primary of the pair. After two such owners, the primary is unconfirmed.
+// Lend notes that the service was given to a node that is not the primary of the pair. LentTo has room for one such
+// node. If it is set already, the primary no longer counts as confirmed.
 func (r *Record) Lend() {
 	if r.LentTo != 0 {
 		r.Confirmed = 0
@@ -142,8 +152,9 @@ func (r *Record) NoteFollowers(all []resource.Follower, lagging []string) {
 // NotePosition keeps what the node of an instance has read from its data. The zero value has it read again.
 func (r *Record) NotePosition(p PositionReport) { r.Data = p }
 
-// NoteHealth keeps the result of an instance's check, which answers the given stall, or none for 0. role is the
-// service that promotes the instance, and counts the stalls.
+// NoteHealth keeps the result of an instance's check. stall is the number of the primary's stall during which the
+// check has run, or 0. If the instance's own disk has just stalled, NoteHealth counts that in role, which is the
+// record of the service that promotes the instance.
 func (r *Record) NoteHealth(role *Record, h resource.Health, stall uint64) {
 	if r.Health.Stalled == "" && h.Stalled != "" {
 		role.Stalls++

@@ -5,6 +5,11 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// The owner of a service appoints a successor in advance. When the owner is proven off, the successor starts the
+// service without waiting for the cluster to agree. So while an appointment lasts, the service may be running on the
+// successor, and no third node may start it. To end an appointment, the cluster revokes it, and the successor confirms
+// that by resigning. The owner that has made the appointment is the appointer.
+
 // Appointment says who may start a service without asking when its owner is proven off. It is zero if nobody may.
 type Appointment struct {
 	// Successor is that node. Only the owner sets it, and only while it is 0. Until it is 0 again, the service may be
@@ -25,9 +30,10 @@ func (r *Record) SuccessorMayStart() bool {
 	return r.AppointedBy == r.Owner && r.State == api.ServiceStarted
 }
 
-// WaitsForSuccessor reports whether the owner must put off its task until the successor has
-// resigned. The appointer may restart the service: while it lives, the successor does
-// nothing. A relocation waits before its stop, so that the wait causes no outage.
+// WaitsForSuccessor reports whether the owner must put off its task until the successor has resigned:
+//
+//   - A start waits, unless it is on the appointer. The successor does nothing while the appointer has power.
+//   - A relocation waits before its stop instead of before its start, so that the wait causes no outage.
 func (r *Record) WaitsForSuccessor() bool {
 	switch {
 	case r.Successor == 0 || r.Successor == r.Owner:
@@ -51,8 +57,9 @@ func (w *Appointment) Revoke() { w.Revoked = w.Successor != 0 }
 // EndAppointment notes that the successor can no longer use its right.
 func (w *Appointment) EndAppointment() { *w = Appointment{} }
 
-// RevokeOnJoin revokes an appointment that was made by or for a node that joins again. The node stays
-// the appointer only if it has had power all along.
+// RevokeOnJoin revokes an appointment that was made by or for a node that joins again. stayedOn says that the node has
+// had power all along. If the appointer may have been off, the successor may have started the service. The node then
+// ceases to be the appointer, so that its own start waits for the successor too.
 func (w *Appointment) RevokeOnJoin(id cluster.NodeID, stayedOn bool) {
 	if w.Successor == id || w.AppointedBy == id {
 		w.Revoked = true

@@ -8,6 +8,12 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// This file has the transitions that change the state, the owner or the task of a record. Those named Begin give the
+// owner a task, and those named Mark take its result. Most start with "defer r.publish(ev, r.Service, r.Host())". Go
+// evaluates those arguments at once, so publish gets the values from before the transition.
+//
+// A successor is a node that was appointed in advance to start the service when its owner is proven off.
+
 // Event describes the message that causes a transition.
 type Event struct {
 	// Now is its time in Unix seconds.
@@ -115,7 +121,9 @@ func (r *Record) start(ev Event, on cluster.Member) bool {
 // Claim is BeginStart for the successor, which has begun the start already. It ends the appointment.
 func (r *Record) Claim(ev Event, successor cluster.Member) {
 	defer r.publish(ev, r.Service, r.Host())
-	last := cmp.Or(r.AppointedBy, r.LastOwner) // A node that was told to start it meanwhile has not begun.
+	// The service last ran on the node that appointed the successor. If another node has been made the owner
+	// meanwhile, that node has not begun its start.
+	last := cmp.Or(r.AppointedBy, r.LastOwner)
 	if r.start(ev, successor) {
 		r.LastOwner = last
 		r.LocationKnown = true
@@ -200,7 +208,9 @@ func (r *Record) MarkStopped(ev Event) {
 	if r.AfterStop == AfterStopDisable || r.AfterStop == AfterStopStay {
 		r.HealthCheck.Recovery, r.HealthCheck.Disrupted = HealthRecovery{}, false
 	}
-	if r.LentTo == r.Owner { // It has sent its pair before its report.
+	// The owner of a database sends the pair (primary and standby) that it has saved before it reports its stop. So it
+	// no longer knows a pair that the others do not.
+	if r.LentTo == r.Owner {
 		r.LentTo = 0
 	}
 	r.LocationKnown = true
@@ -249,7 +259,8 @@ func (r *Record) RetryFailedStop(ev Event, instance uint32) {
 	r.RetriesFailedStop = true
 }
 
-// OverrideFailedStop allows one start although a stop has failed. Disabling the service takes that back.
+// OverrideFailedStop allows one start of a disabled service although its stop has failed. Disabling the service again
+// cancels that.
 func (r *Record) OverrideFailedStop() {
 	r.StopOverridden = r.StopFailedOn != 0 && r.State != api.ServiceFailed
 }

@@ -113,7 +113,13 @@ func rankDomain(s *Service, nodes []Node, online func(i int) bool) domainRanking
 	return r
 }
 
-// score returns the score of a node that is online.
+// score returns the score of a node that is online. The best score goes to:
+//
+//   - every allowed node, if there is no domain or none of its members is online;
+//   - otherwise the members of the domain, or in an ordered domain those with the best priority.
+//
+// With nofailback, an owner that is a member gets the best score too, and the members with the best priority get less,
+// so that the service stays.
 func (r domainRanking) score(id cluster.NodeID) int32 {
 	if !r.domain.Allows(id) {
 		return scoreRefused

@@ -36,8 +36,8 @@ func keepExclusiveAlone(p *planner, s *Service, out *Placement) {
 // Occupied reports whether only an exclusive service, this one or another, rules the node out.
 func (c Candidate) Occupied() bool { return c.Verdict.Row().Obstacle == api.WaitForExclusive }
 
-// HasRoom reports whether a service keeps to that rule on a node. It asks no other
-// rule: it is for a successor that has begun to start the service already.
+// HasRoom reports whether a service could run on a node without an exclusive service having to share that node. It
+// applies no other rule, because it is for a node that has begun to take the service over already.
 func HasRoom(service Service, running Running, id cluster.NodeID) bool {
 	others := running[id]
 	if service.Owner == id {

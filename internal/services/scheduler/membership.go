@@ -5,7 +5,7 @@ func checkMembership(n Node) Verdict {
 	switch {
 	case !n.Member:
 		return NotMember
-	case !n.Quorate: // it cannot join without quorum, so this is the better reason
+	case !n.Quorate: // A node cannot join without quorum, so this reason says more than the next one.
 		return NotQuorate
 	case !n.Joined:
 		return NotMember

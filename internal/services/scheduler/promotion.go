@@ -1,6 +1,7 @@
 package scheduler
 
-// refuseNotPromotable refuses the nodes whose instance may lack data.
+// refuseNotPromotable applies to a service that promotes the instance of a clone, such as a database, on its node. It
+// refuses the nodes whose instance may lack data.
 func refuseNotPromotable(p *planner, _ *Service, out *Placement) {
 	for rating, c := range p.rated(out) {
 		if rating.NotPromotable {

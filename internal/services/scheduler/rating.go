@@ -75,6 +75,7 @@ func (p *planner) keepPreferred(out *Placement, others Verdict, holding func(*Ra
 	best := uint32(p.keepBest(out, others, func(s *Rating) int64 { return int64(holding(s)) }))
 	for i := range out.Candidates {
 		if c := &out.Candidates[i]; c.Verdict == others {
+			// The first condition has the highest bit, so the highest bit that differs is the condition that decides.
 			c.Condition = uint8(bits.LeadingZeros32(best^holding(&p.ratings[i])) + 1)
 		}
 	}

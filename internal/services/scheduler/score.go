@@ -13,8 +13,9 @@ func rankByScore(_ *planner, _ *Service, out *Placement) {
 	}
 }
 
-// rankByPriority leaves the nodes with the best priority in an ordered failover domain. The scores tell only the best
-// node that is online from all others, so they are equal once that node has been refused.
+// rankByPriority leaves the nodes with the best priority in an ordered failover domain. The scores are not enough for
+// that. With the priorities 1, 2 and 3, the first node gets the best score, and the other two get the same lower one.
+// If another rule refuses the first node, the second must still win against the third.
 func rankByPriority(_ *planner, s *Service, out *Placement) {
 	if s.Domain == nil || !s.Domain.Ordered {
 		return

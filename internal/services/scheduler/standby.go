@@ -18,6 +18,7 @@ func MayRestartOn(nodes []Node, service Service, running Running, id cluster.Nod
 	if refusal != OnStandby || placement.Node != 0 {
 		return refusal == Fits
 	}
+	// The verdict OnStandby shows that the node is among nodes. Check whether any other rule would refuse it.
 	active := nodes[indexOf(nodes, id)]
 	active.Standby = false
 	return Place([]Node{active}, service, running).Node != 0

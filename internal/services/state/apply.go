@@ -10,11 +10,18 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
+// This file is the entry of the state machine. Each message is applied in two steps: dispatch makes the changes that
+// the message itself calls for, and settle then carries out their consequences for all services. A look at all
+// services is expensive, so a handler may narrow it with Effects.SoleAffected or skip it with Effects.NoneAffected.
+//
+// An epoch numbers the tasks of a service, and a series its runs of health checks. Both let late reports be ignored.
+
 // Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is
 // left to do is in TakeEffects. Bytes that cannot be decoded change nothing, and give an error as in Decode.
 func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message, error) {
 	s.out.SoleAffected, s.out.Resigned, s.out.NoneAffected = nil, nil, false
 	m, stamp, err := s.Decode(b)
+	// The byte at offset 3 is the type of the message; see Stamp.encode.
 	if errors.Is(err, ErrMessage) && len(b) > 3 {
 		return nil, fmt.Errorf("message %d of node %d: %w", b[3], from.Node, err)
 	}
@@ -109,7 +116,8 @@ func (s *State) applyConfig(p *Policy) {
 		}
 	}
 	for _, n := range s.Nodes {
-		// A node that nobody has seen yet went, if at all, before this ring.
+		// A node that was never seen counts as having failed. It went, if at all, before this ring, so a report from
+		// this ring on can prove it off.
 		if !n.Member && n.GoneRing == 0 {
 			n.GoneRing, n.GoneReason = s.Ring, cluster.Failed
 		}
@@ -135,7 +143,8 @@ func (s *State) applyConfig(p *Policy) {
 		}
 	}
 	s.overrides.forgetRemoved()
-	s.overrides.mergeSettings(nil) // a service that was left out for a fault may be back
+	// A service that was left out of the last policy for a fault may be back, so its settings are applied again.
+	s.overrides.mergeSettings(nil)
 	for _, n := range s.Nodes {
 		// Nobody will ever fence a node that was removed, and a removal is refused while it may run something.
 		if !n.ServicesKnown && s.isRemoved(n) {
@@ -176,7 +185,7 @@ func (s *State) applyValidated(m ValidatedMsg) {
 func (s *State) applyRetry() {
 	s.Attributes.releaseDue()
 	s.cause = "a retry was due"
-	s.refresher.retryRefreshes(false)
+	s.refresher.retryDueRefreshes()
 	for _, r := range s.OrderedRecords() {
 		if s.isDue(r.RetryAt) && r.StoppedAtRest() {
 			s.lifecycle.startIfPossible(r)
@@ -233,6 +242,7 @@ func (s *State) applyReport(m ReportMsg) {
 		s.agentReason = ": " + text
 		r.NoteReason(s.NodeName(r.Owner) + s.agentReason)
 	}
+	// A storage fault cannot be a side effect of a stop for a health check, so the full recovery policy applies again.
 	if m.Storage {
 		r.EndDisruption()
 	}
@@ -295,16 +305,19 @@ func (s *State) isolated(r *Record) bool {
 	case r.Removed, len(r.Queue) > 0, r.Refresh.Phase != record.NoRefresh: // What follows may concern others.
 		return false
 	}
-	return !s.PolicyOf(r).related() && len(s.relations.namedBy[r.Name]) == 0
+	return !s.PolicyOf(r).hasRelations() && len(s.relations.namedBy[r.Name]) == 0
 }
 
-// settle carries out the consequences of the present state, until none are left.
+// settle carries out the consequences of the present state. One consequence may cause another, so it goes over the
+// services in rounds, until a round changes nothing. If it reaches the limit of rounds first, settled stays false, and
+// the next message continues the work.
 func (s *State) settle() {
 	defer func() { clear(s.dirty) }()
 	if s.MaintenanceUntil != 0 {
 		defer s.overrides.endFinishing()
 	}
-	for range 4 * (len(s.Records) + 2 + refreshRounds) { // Dirty services need rounds of their own.
+	// The limit only guards against an endless loop. It grows with the services, because each may make the next dirty.
+	for range 4 * (len(s.Records) + 2 + refreshRounds) {
 		again := false
 		var triggered []ServiceChange
 		if s.Policy.Central {
@@ -336,7 +349,8 @@ func (s *State) settle() {
 	}
 }
 
-// startIsAhead reports whether a service without a task is still on its way to a start that counts.
+// startIsAhead reports whether a request to start a service is still in progress, although the service has no task.
+// The service then waits for another one to leave a node, for its first health check, or for reserved capacity.
 func (s *State) startIsAhead(r *Record) bool {
 	if s.awaitsRoom(r) || r.HealthCheck.Start.Waiting {
 		return true
@@ -356,8 +370,8 @@ func (s *State) settleService(r *Record) bool {
 	if r.Task != record.NoTask || s.OwnerLost(r) {
 		return false
 	}
-	proven := s.HealthChecks.endStart(r)
-	if proven {
+	startEnded := s.HealthChecks.endStart(r)
+	if startEnded {
 		return true
 	}
 	if r.Serving.Request != nil && !s.startIsAhead(r) {

@@ -112,7 +112,8 @@ func (at *Attributes) set(q SetAttribute) api.Result {
 	return api.ResultOK
 }
 
-// differs reports whether a change would change a table.
+// differs reports whether a change would alter a table: it deletes an attribute that is set, sets one that is not, or
+// has another value.
 func differs(table Settings, name string, c api.AttributeChange) bool {
 	old := table.Get(SettingAttribute, attributeKey(c.Node, name))
 	return old.On == c.Delete || old.Value != c.Value

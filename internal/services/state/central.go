@@ -12,6 +12,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// With central processing, event scripts in cluster.conf run before the default policy, and may replace it. An event
+// is a node that comes or goes, or a service that changes its state. A script is a list of orders, which are served
+// like the requests of an administrator.
+//
+// Central processing also ranks exclusive services: one with a lower number may displace one with a higher number.
+
 // trigger is an <event> of central processing: what to do when something
 // happens. Unlike in rgmanager, it is not an S/Lang script. The text of the element has one order per line or between
 // semicolons: enable, start, disable, stop, restart, relocate, freeze,
@@ -36,11 +42,12 @@ type trigger struct {
 	Final bool `cbor:"9,keyasint,omitempty"`
 }
 
-// newTriggers reads the events of a configuration in the order of their
-// priorities. What is not in the language is left out.
+// newTriggers reads the events of a configuration in the order of their priorities. It leaves out those that name a
+// script file or cannot be parsed. TriggerFaults reports them.
 func newTriggers(set *resource.Set, p *Policy) []trigger {
 	var out []trigger
-	for prio := 1; prio <= 100; prio++ {
+	const firstPriority, lastPriority = 1, 100
+	for prio := firstPriority; prio <= lastPriority; prio++ {
 		for i := range set.Events {
 			if e := &set.Events[i]; e.Priority == prio && e.File == "" {
 				if t, err := parseTrigger(e, p); err == nil {
@@ -136,11 +143,12 @@ type eventScripts struct {
 	inTrigger bool
 }
 
-// runTriggers serves the orders of the event scripts that match, and reports whether one leaves the default policy
-// out.
+// runTriggers serves the orders of the event scripts that match an event. The event has the form of a trigger, of
+// which only the selecting fields are set. It reports whether a script has said "final", so that the default policy
+// must not run.
 func (es *eventScripts) runTriggers(ev trigger) bool {
 	if es.inTrigger {
-		return false // what an order does is not an event for the table
+		return false // The effects of an order trigger no further script.
 	}
 	es.inTrigger = true
 	defer func() { es.inTrigger = false }()
@@ -180,7 +188,7 @@ func (t *trigger) fits(ev trigger) bool {
 // anything.
 func (ev *evaluator) serviceEvent(c record.Service) bool {
 	if c.State == api.ServiceRecovering {
-		return false // its events came when it was stopped
+		return false // lifecycle.recoverStopped has run the scripts for this change.
 	}
 	before := len(ev.out.Changes)
 	final := ev.scripts.runTriggers(

@@ -30,8 +30,9 @@ func (cl *Clones) Surplus(r *Record) bool {
 	return others >= p.Instances
 }
 
-// lastOfMany reports whether r is the one to stop of too many instances: no other is stopping, and it is the last that
-// no service needs, or else the last of all.
+// lastOfMany reports whether r is the instance to stop when too many are running. That is the last running instance
+// that no service on its node needs, or the last of all if each is needed. Instances stop one at a time, so it is
+// false while any instance has a task or has lost its owner.
 func (cl *Clones) lastOfMany(r *Record) bool {
 	var last *Record
 	for _, x := range cl.RecordsOf(cl.PolicyOf(r).InstanceOf) {
@@ -58,15 +59,16 @@ func (cl *Clones) needed(r *Record) bool {
 	})
 }
 
-// needsLocation reports whether a service must wait for nodes that may be running it. An instance of a clone that runs
-// everywhere need not, unless it is promoted everywhere.
+// needsLocation reports whether a service must not start until it is known where it may be running. That does not
+// apply to an instance of a clone that runs on all nodes, unless the clone itself promotes something.
 func (cl *Clones) needsLocation(r *Record) bool {
 	p := cl.PolicyOf(r)
 	mayRunEverywhere := p.Instances < 0 && len(p.Roles) == 0
 	return !r.LocationKnown && !mayRunEverywhere
 }
 
-// MayRunUnseen reports whether a service waits for one of UnknownNodes.
+// MayRunUnseen reports whether a service must not start, because it may be running on a node whose services are
+// unknown.
 func (cl *Clones) MayRunUnseen(r *Record) bool {
 	return cl.needsLocation(r) && slices.ContainsFunc(cl.Nodes, func(n *Node) bool { return !n.ServicesKnown })
 }
@@ -76,8 +78,9 @@ func (cl *Clones) idlesOnStandbyNode(r *Record) bool {
 	return cl.PolicyOf(r).InstanceOf != "" && cl.onStandbyNode(r) && !cl.needed(r)
 }
 
-// formerSelf returns the old form of a service that has become a clone or has ceased to be one, while that may be
-// running, or nil.
+// formerSelf returns the old record of a service that a new configuration has turned into a clone, or from a clone
+// into a single service. The new form must not start while the old one may be running. It returns nil if there is no
+// such record.
 func (cl *Clones) formerSelf(r *Record) *Record {
 	all := cl.OrderedRecords()
 	for _, old := range all[min(len(all), len(cl.Policy.Services)):] { // the removed ones

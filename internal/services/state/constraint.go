@@ -11,6 +11,15 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
+// This file uses these terms:
+//
+//   - A condition is an entry of require or prefer. It is about node attributes, or says that another service must
+//     (or, if negated, must not) run on the same node.
+//   - The dependents of a service are the services that name it. A dependent gives way by stopping.
+//   - An instance is the part of a clone on one node, and the base name is that of the clone in cluster.conf.
+//   - An ordered service has depend_mode="ordered". A sensor has only ping resources.
+//   - A successor is a node that was chosen in advance to take a service over. It reserves capacity for that.
+
 // Constraints evaluates the location, colocation and ordering constraints between services: depend, require, prefer,
 // after and uses. If two services conflict, the one that names the other gives way. A service waits only for one that
 // is on one side of it in the order of the policy, so no two services wait for each other. Constraints changes
@@ -27,9 +36,10 @@ type Constraints struct {
 type assumptions struct {
 	// lost is a node that is taken to be off, or 0.
 	lost cluster.NodeID
-	// asSuccessor says that the service would start without the agreed order, so that no other can give way.
+	// asSuccessor says that a successor would start the service while corosync delivers no messages. No other service
+	// can be told to give way then.
 	asSuccessor bool
-	// switchover asks where a running primary could move to: it waits until that standby has caught up.
+	// switchover asks where a running primary could move to. The primary can wait until a standby has caught up.
 	switchover bool
 	// unreserved says that successors reserve no capacity.
 	unreserved bool
@@ -38,13 +48,13 @@ type assumptions struct {
 // rater returns the function that rates nodes for a service, or nil if it needs none.
 func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []scheduler.Placement) scheduler.Rating {
 	p := cs.PolicyOf(r)
-	if !p.related() && len(cs.relations.namedBy[p.BaseName()]) == 0 {
+	if !p.hasRelations() && len(cs.relations.namedBy[p.BaseName()]) == 0 {
 		return nil
 	}
 	return func(id cluster.NodeID, earlier []scheduler.Placement) (x scheduler.Rating) {
 		ranks := func(list []resource.Condition) (bits uint32) {
 			for i, c := range list[:min(len(list), resource.MaxConditions)] {
-				if cs.holds(c, id, true, o, earlier) {
+				if cs.holds(c, id, countStarting, o, earlier) {
 					bits |= 1 << (resource.MaxConditions - 1 - i)
 				}
 			}
@@ -68,8 +78,18 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 	}
 }
 
-// holds reports whether a condition is true on a node. With early, a service counts from the beginning of its start.
-// A negated one counts until the end of its stop.
+// These are the values for the argument early of holds. They say from when on a service counts as present on a node.
+const (
+	countStarting = true  // from the beginning of its start
+	countOnlyUp   = false // from the end of its start
+)
+
+// holds reports whether a condition is true on the node id. early is countStarting or countOnlyUp. For a negated
+// condition, early makes no difference: the named service counts for as long as the node owns it, or after a failed
+// stop there.
+//
+// If the owner of the named service is assumed to be lost, the service counts on the node that would get it. That is
+// its node among the earlier placements of the same plan, or else its successor.
 func (cs *Constraints) holds(
 	c resource.Condition, id cluster.NodeID, early bool, o assumptions, earlier []scheduler.Placement,
 ) bool {
@@ -87,7 +107,8 @@ func (cs *Constraints) holds(
 		if i := slices.IndexFunc(earlier, func(p scheduler.Placement) bool { return p.Service == x.Name }); i >= 0 {
 			next = earlier[i].Node
 		}
-		return c.Not != (next == id)
+		runsThere := next == id
+		return runsThere != c.Not
 	}
 	if c.Not {
 		return x.Owner != id && x.StopFailedOn != id
@@ -143,7 +164,7 @@ func (cs *Constraints) countDependents(r *Record, id cluster.NodeID) (joining, l
 		p := cs.PolicyOf(f)
 		together, apart := p.Required()
 		barred := func(c resource.Condition) bool {
-			return c.Service != base && !cs.holds(c, id, true, assumptions{}, nil)
+			return c.Service != base && !cs.holds(c, id, countStarting, assumptions{}, nil)
 		}
 		follows := slices.Contains(together, base) && f.State != api.ServiceDisabled
 		switch {
@@ -183,7 +204,7 @@ func (cs *Constraints) unmetCondition(r *Record) string {
 		switch {
 		case c.Soft:
 			continue
-		case !cs.holds(c, r.Owner, false, assumptions{}, nil):
+		case !cs.holds(c, r.Owner, countOnlyUp, assumptions{}, nil):
 			return "the condition " + c.String() + " no longer holds on " + cs.NodeName(r.Owner)
 		case cs.pairs.readsStale(r, c, r.Owner):
 			return "the standby of " + c.Service + " on " + cs.NodeName(r.Owner) + " is disconnected or lagging"
@@ -194,9 +215,11 @@ func (cs *Constraints) unmetCondition(r *Record) string {
 	return ""
 }
 
-// Blocker returns a service that must stop before the owner begins the task of r, or nil. It is always one that comes
-// later in the order of the services, so no two wait for each other. Nobody waits for one that is left to a person;
-// see stuckBeside. Nor does a stop wait for one that was reverted.
+// Blocker returns a service that must stop before the owner begins to start or stop r, or nil. A start waits for the
+// dependents that must not share the node with r. A stop waits for the dependents that need r.
+//
+// The blocker always comes later than r in the order of the services, so no two wait for each other. r does not wait
+// for a dependent that the cluster will not stop now, because that wait might never end.
 func (cs *Constraints) Blocker(r *Record) *Record {
 	if r.Task != record.TaskStart && r.Task != record.TaskStop {
 		return nil
@@ -206,11 +229,11 @@ func (cs *Constraints) Blocker(r *Record) *Record {
 		switch {
 		case f.Owner == 0, cs.OwnerLost(f):
 			continue
-		case cs.Unmanaged(f) && f.Task == record.NoTask: // It is left to a person.
+		case cs.Unmanaged(f) && f.Task == record.NoTask: // It is left to an administrator.
 			continue
 		case cs.index[f.Name] <= cs.index[r.Name]:
 			continue
-		case r.Task == record.TaskStop && f.HealthCheck.StopRetryAt != 0: // Its own stop was reverted.
+		case r.Task == record.TaskStop && f.HealthCheck.StopRetryAt != 0: // Its stop has failed; see revertStop.
 			continue
 		}
 		p := cs.PolicyOf(f)
@@ -235,7 +258,8 @@ func (p *ServicePolicy) stopsBefore(base string) bool {
 	return slices.Contains(p.Depend, base)
 }
 
-// startsSoon reports whether a service is on its way to a start that those ordered after it wait for.
+// startsSoon reports whether a service is starting, or will start after its present task. The repeated start of a
+// sensor does not count, because it fails again and again while the ping targets are silent.
 func (cs *Constraints) startsSoon(r *Record) bool {
 	p := cs.PolicyOf(r)
 	switch r.Task {
@@ -250,13 +274,20 @@ func (cs *Constraints) startsSoon(r *Record) bool {
 	return false
 }
 
-// Predecessor returns a service that a stopped one must wait for, although it does not need it, or nil.
+// Predecessor returns a service that the stopped service r must wait for before it starts, or nil. In this order, that
+// is:
+//
+//  1. the old form of r, if r has become a clone or has ceased to be one;
+//  2. a prerequisite that has yet to pass its health check;
+//  3. an instance that r needs on its last node, and that is being restarted;
+//  4. a service that is about to start, if r names it in "after" or promotes it;
+//  5. an instance in its first start, if it affects which node is the best for r.
 func (cs *Constraints) Predecessor(r *Record) *Record {
 	p := cs.PolicyOf(r)
 	if x := cmp.Or(cs.clones.formerSelf(r), cs.unprovenPrerequisite(r)); x != nil {
 		return x
 	}
-	if !p.related() {
+	if !p.hasRelations() {
 		return nil
 	}
 	if x := cs.restartingBelow(r); x != nil {

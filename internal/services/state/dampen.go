@@ -60,8 +60,9 @@ func (at *Attributes) dampen(q Dampen) api.Result {
 	return api.ResultOK
 }
 
-// delayChange lets a change wait if it is meant to, and reports whether it has. Any change replaces the one that
-// waits.
+// delayChange queues a change if its attribute is dampened, and reports whether the caller must leave the change to
+// the queue. Any change of a transient attribute replaces the waiting change of the same node. So a value that returns
+// to the present one within the delay has no effect at all.
 func (at *Attributes) delayChange(q SetAttribute, c api.AttributeChange) bool {
 	d := at.dampeningOf(q.Name)
 	if d == nil || q.Lifetime != api.UntilReboot {
@@ -77,7 +78,7 @@ func (at *Attributes) delayChange(q SetAttribute, c api.AttributeChange) bool {
 		replaced = true
 	}
 	if waits && replaced {
-		d.DueAt = at.now + d.Seconds + 1 // now is cut to a second
+		d.DueAt = at.now + d.Seconds + 1 // The extra second is there because now is rounded down.
 	}
 	return waits
 }

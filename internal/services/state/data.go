@@ -12,9 +12,13 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// The saved pair is not enough to allow a promotion, because a node may come back with a restored or empty disk while
-// the pair still names it. So each instance reports where its data end, and this file compares those positions with
-// the pair and with each other.
+// The pair records which node was the last primary of a replicated database, and which was its synchronous standby.
+// That is not enough to allow a promotion, because a node may come back with a restored or empty disk while the pair
+// still names it. So each instance reports its position, which is where its data end. This file compares the positions
+// with the last one that the primary has reported, and with each other.
+//
+// Each promotion begins a new timeline. A timeline is abandoned when a failover has left it or an administrator has
+// accepted its loss, and its commits then no longer count. Below, r is the service that promotes the database.
 
 // maxAbandoned is how many timelines a Pair remembers. Ours: an instance that has missed more failovers needs a
 // rebuild.
@@ -131,6 +135,8 @@ func (ps *Pairs) positionsAhead(r *Record, own resource.Position) (all []resourc
 func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	pair := ps.PairOf(r)
 	own := ps.positionOn(r, pair.Primary)
+	// confirmed: the cluster has seen this node become the primary, and no other node may have been promoted since.
+	// unchanged: its instance has also been running all the time, so its data cannot have been replaced.
 	confirmed := r.Confirmed == id && r.LentTo == 0
 	unchanged := confirmed && r.Continuous == id
 	switch unread := ps.Unread(r); {
@@ -153,9 +159,11 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	return ps.checkSavedPair(r, *own)
 }
 
-// checkSavedPair returns why a pair that comes from a disk may not be the newest, or the zero value (rule 4). That a
-// node knows of no newer one proves nothing, because its record may be lost or old. Its data show whether it was
-// promoted.
+// checkSavedPair returns what to wait for before the primary of a pair is promoted again, or the zero value. It is for
+// a pair that is only known from a disk, so that a newer one may exist (rule 4 of pair.go).
+//
+// It proves nothing that the standby knows of no newer pair, because its record may be lost or old. Only its data show
+// whether it was promoted. The same goes for the fallback, which is a node that could take the standby's place.
 func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 	pair := ps.PairOf(r)
 	standby, last := ps.positionOn(r, pair.Claimant()), ps.Settings.LastKnown(pair.Service)
@@ -258,9 +266,9 @@ func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool
 	return last, false
 }
 
-// RollbackTo returns the node that may take the pair back from one whose promotion has failed, and whose data end at
-// own, or "". That is the old primary, if it holds all of these data. An instance that has left recovery is on a
-// timeline that no other instance has.
+// RollbackTo returns the node that may become the primary again after the promotion of another node has failed, or "".
+// own is the position of that other node. The result is the old primary, if its data contain own. They do not if the
+// promotion got far enough to begin a new timeline.
 func (ps *Pairs) RollbackTo(r *Record, old Pair, own resource.Position) string {
 	p := ps.positionOn(r, old.Primary)
 	if p == nil {
@@ -282,8 +290,8 @@ func (ps *Pairs) applyPosition(m PositionMsg) {
 	ps.withEvidence(r, func() { x.NotePosition(m.PositionReport) })
 }
 
-// withEvidence calls note, and marks the service if that has made a node promotable. Any other news is no reason to
-// repeat a promotion that has just failed.
+// withEvidence calls note, which records new evidence about the data. It has the service reconsidered only if that has
+// made a node promotable. Any other news is no reason to repeat a promotion that has just failed.
 func (ps *Pairs) withEvidence(r *Record, note func()) {
 	was := ps.PrimaryPromotable(r)
 	before, _ := ps.Successor(r)
@@ -292,7 +300,7 @@ func (ps *Pairs) withEvidence(r *Record, note func()) {
 	primaryCleared := !was && ps.PrimaryPromotable(r)
 	newSuccessor := next != "" && next != before
 	if primaryCleared || newSuccessor {
-		ps.markDirty(changed, r)
+		ps.markDirty(inputsChanged, r)
 	}
 }
 
@@ -315,9 +323,9 @@ func (ps *Pairs) sendersInstance(service string) (x, role *Record) {
 	return x, ps.Promoters(service)[0]
 }
 
-// forgetData forgets the pairs of the clones that a new policy adds, before these get their records.
-// Such a pair is that of an earlier service with the same name, and anything may have happened to the data since. When
-// the cluster starts, the policy comes before the settings of the nodes.
+// forgetData resets the pairs of the clones that a new policy adds. It must be called before those clones get their
+// records. Such a pair belongs to an earlier service with the same name, and anything may have happened to the data
+// since. The start of the cluster resets nothing, because the policy arrives before the saved pairs do.
 func (ps *Pairs) forgetData() {
 	for i := range ps.Policy.Services {
 		old := ps.Settings.Pair(ps.Policy.Services[i].InstanceOf)

@@ -14,6 +14,13 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
+// This file forecasts what would become of the services if some nodes failed, left or were put on standby. It plays
+// that departure on a copy of the state, and compares the states before and after. A gap is a reason why the cluster
+// would not come through, such as a service that would stay down.
+//
+// Services may compete for a node, and the result then depends on which task or fencing ends first. So the departure
+// is played in several orders, and a gap in any of them counts.
+
 // Depart plays the departure of some nodes on a copy of the state, at the Unix time now. It is the part of whatif.Ask
 // that is about services. What cannot be played is a gap.
 func (s *State) Depart(d whatif.Departure, now int64) whatif.Forecast {
@@ -86,8 +93,9 @@ func lossOrders(nodes int, busy bool) (all []playOrder) {
 // maxSlowest bounds the services that otherOrders makes the slowest in turn. Ours: each costs two plays.
 const maxSlowest = 4
 
-// otherOrders returns the orders in which a departure may end differently: if services compete for room, the first to
-// come gets it. These are all orders for two nodes that fail, or three services that move, and a sample for more.
+// otherOrders returns the orders in which a departure may end differently: if services compete for a node, the first
+// to come gets it. The list is complete for up to two failing nodes or three moving services. For more, it is a
+// sample.
 func (s *State) otherOrders(d whatif.Departure) (all []playOrder) {
 	moving := slices.DeleteFunc(slices.Clone(s.OrderedRecords()), func(r *Record) bool {
 		if r.Owner == 0 {
@@ -108,7 +116,7 @@ func (s *State) otherOrders(d whatif.Departure) (all []playOrder) {
 		return all
 	case d.Kind == whatif.NodeLoss:
 		busy := slices.ContainsFunc(moving, func(r *Record) bool { return r.Task != record.NoTask })
-		return lossOrders(len(d.Nodes), busy)[1:]
+		return lossOrders(len(d.Nodes), busy)[1:] // The first is the zero value, which Depart plays anyway.
 	case len(moving) == 2:
 		return all
 	}
@@ -143,14 +151,14 @@ func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) wh
 	return j.forecast()
 }
 
-// undisturbed returns the state after all tasks have ended, or s itself if that cannot be played.
+// undisturbed returns the state after all tasks have ended, or s itself if it cannot be copied.
 func (s *State) undisturbed(now int64) *State {
 	run, err := s.newPlanner(now)
 	if err != nil {
 		return s
 	}
 	run.distrustful = true
-	run.finish()
+	run.finish() // After an error, the state is as far as the play has come.
 	return run.st
 }
 
@@ -311,7 +319,9 @@ func (j *departureComparison) lostData(r *Record) whatif.Gap {
 	return whatif.Gap{}
 }
 
-// blockedCommits says why a role that would run could not commit, or returns the zero value.
+// blockedCommits says why the primary of a database would run after the departure but could not commit, or returns the
+// zero value. It may need a standby. If its standby fails, it also needs enough witnesses, which are the nodes that
+// must record that it continues alone.
 func (j *departureComparison) blockedCommits(r *Record) whatif.Gap {
 	p, pairs := j.before.PolicyOf(r), j.before.Pairs
 	isPrimary := p.Synchronous() != "" && r.Owner != 0

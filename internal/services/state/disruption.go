@@ -8,15 +8,17 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A health check is a guess about an application, so the stop that it causes must not do lasting harm. Each such stop
-// marks its service as disrupted, and so do the stops of the services that need it. Until it works again, the three
-// ways to a state that needs a person are closed:
+// A health check can be wrong about an application, so the stop that it causes must not do lasting harm. Each such
+// stop marks its service as disrupted, and so do the stops of the services that need it. Until a disrupted service
+// works again, it cannot end up in a state that needs an administrator:
 //
-//   - recoveryFor, the only source of a recovery policy, neither disables nor fences.
-//   - A stop that fails is reverted. The service stays with its owner, so no other node can start it.
-//   - No offer to be fenced for that stop is accepted.
+//   - Its recovery policy neither disables it nor fences its node. recoveryFor is the only source of that policy.
+//   - A stop that fails is reverted: the owner starts the service again. It keeps its owner, so no other node can
+//     start it.
+//   - If the owner offers to be fenced for that failed stop, the state declines.
 //
-// A fault of its storage ends that, because no stop script has caused it.
+// A fault of the service's storage ends this protection, because the stop cannot have caused that fault. A role is a
+// service that promotes the instance of a clone on its node.
 
 // stopRetryPause is for how many seconds a stop that was reverted is not tried again. It is record.RetryAfter.
 var stopRetryPause = int64(record.RetryAfter.Seconds())
@@ -38,6 +40,8 @@ func (pl *Placer) mayRevertStop(r *Record) bool {
 	case len(pl.PolicyOf(r).Roles) == 0:
 		return true
 	}
+	// To revert the stop of a role means to promote its instance again. That needs a node that may still run the role,
+	// or an instance whose own stop is reverted with it.
 	return pl.mayRestartOn(r, r.Owner) || len(pl.instancesAwaitingDemotion(r)) > 0
 }
 
@@ -86,7 +90,8 @@ func (lc *lifecycle) revertFailed(r *Record) {
 	lc.startDependents(r)
 }
 
-// stopForPrerequisite stops a service that lacks another one. If a health check is behind that, it is disrupted too.
+// stopForPrerequisite stops a service because something that it needs is missing. If a health check has caused that,
+// the service is marked as disrupted too.
 func (ev *evaluator) stopForPrerequisite(r *Record) {
 	p := ev.PolicyOf(r)
 	together, _ := p.Required()

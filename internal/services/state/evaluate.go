@@ -9,6 +9,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file reacts to changes around a service: it starts stopped services, stops unwanted ones, and moves running
+// ones to a better node (a failback). It uses these terms:
+//
+//   - An instance is the part of a clone that is tied to one node. A role is a service that promotes an instance.
+//   - A service is unmanaged while it is frozen, in maintenance mode, or being probed for after one of those.
+//   - A service is dirty when the present message has changed something that its placement depends on. State.settle
+//     then calls reconsider for it.
+//   - A node is passed over if the service prefers it, but an administrator or a failure has put the service
+//     elsewhere. The service does not move there until the node's rating changes.
+
 // evaluator looks at all services after something outside of them has changed, such as a node, an attribute or
 // another service. It starts, moves or stops those that are no longer where the policy wants them. It leaves a
 // service alone that has a task, is unmanaged, or has lost its owner.
@@ -36,7 +46,7 @@ const (
 // a stop that a person has asked for.
 func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	up := change == mayTakeServices
-	ev.refresher.retryRefreshes(true)
+	ev.refresher.retryAllRefreshes()
 	if ev.Locked {
 		return
 	}
@@ -64,9 +74,10 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 		case ev.onStandbyNode(r):
 			ev.lifecycle.moveAway(r)
 		default:
-			ev.lifecycle.failBack(r, id, false)
-			if id == 0 { // it may have missed a change while it was not managed
-				ev.markDirty(changed, r)
+			ev.lifecycle.failBack(r, id, notYetValidated)
+			if id == 0 {
+				// A lock or maintenance mode has ended. Changes during that time have not moved the service.
+				ev.markDirty(inputsChanged, r)
 			}
 		}
 	}
@@ -104,7 +115,9 @@ func (ev *evaluator) stopIfUnwanted(r *Record) bool {
 		ev.cause = ev.constraints.MissingDependency(r)
 		ev.stopForPrerequisite(r)
 		return true
-	case !p.related():
+	// This only saves work. Each case below needs a require condition, an instance or on_standby="stop", and all of
+	// those count as relations.
+	case !p.hasRelations():
 		return false
 	case ev.constraints.unmetCondition(r) != "":
 		ev.cause = ev.constraints.unmetCondition(r)
@@ -134,7 +147,8 @@ func (ev *evaluator) stopsForStandby(r *Record) bool {
 // all nodes is noticed by all of them in that time.
 const steadyFor = 5
 
-// reconsider starts or moves a service that is marked as dirty, and reports whether it was.
+// reconsider takes the dirty mark off a service, and starts or moves the service if that is called for. It reports
+// whether the service was marked.
 func (ev *evaluator) reconsider(r *Record) bool {
 	what := ev.dirty[r]
 	if what == 0 {
@@ -145,14 +159,17 @@ func (ev *evaluator) reconsider(r *Record) bool {
 		return true
 	}
 	wantsStart := r.State == api.ServiceStopped && !r.StoppedByHand
-	worthTrying := what == changed || !r.Pausing(ev.now) // More room alone does not end a pause.
+	// After a failed start, a service backs off until its RetryAt. New inputs may have fixed the cause, so they end
+	// the back-off. The removal of an obstacle, such as a lack of capacity, does not.
+	worthTrying := what == inputsChanged || !r.Pausing(ev.now)
 	switch {
 	case wantsStart && worthTrying:
 		ev.lifecycle.startIfPossible(r)
-		if p := ev.PolicyOf(r); p.Ordered && p.InstanceOf != "" { // others may wait for a restart below it
-			ev.markDirty(freed, ev.dependents(p.InstanceOf)...)
+		if p := ev.PolicyOf(r); p.Ordered && p.InstanceOf != "" {
+			// Services that need this instance may have waited for its restart; see Constraints.restartingBelow.
+			ev.markDirty(mayBeUnblocked, ev.dependents(p.InstanceOf)...)
 		}
-	case r.State != api.ServiceStarted || what != changed:
+	case r.State != api.ServiceStarted || what != inputsChanged:
 		return true
 	case ev.PolicyOf(r).InstanceOf != "": // An instance never moves.
 		return true
@@ -164,13 +181,14 @@ func (ev *evaluator) reconsider(r *Record) bool {
 	return true
 }
 
-// followPreferences begins or ends the wait of a running service for its move to a better node.
+// followPreferences schedules the move of a running service to a better node, steadyFor seconds from now. If no node
+// is better, it cancels the move, unless a new configuration has scheduled it.
 func (ev *evaluator) followPreferences(r *Record) {
 	r.PassOver(ev.placer.stillPassedOver(r))
-	ev.noteMissed(r)
+	ev.retryAfterConfigLoad(r)
 	switch {
 	case ev.placer.betterNode(r) != 0:
-		r.MoveLater(ev.now + steadyFor + 1) // now is cut to a second
+		r.MoveLater(ev.now + steadyFor + 1) // The extra second is there because now is rounded down.
 	case !r.Reevaluate.Failback:
 		r.CancelMove()
 	}
@@ -179,30 +197,32 @@ func (ev *evaluator) followPreferences(r *Record) {
 // moveIfSteady moves a running service whose Record.MoveAt has come.
 func (ev *evaluator) moveIfSteady(r *Record) {
 	r.CancelMove()
-	if r.Reevaluate.Failback { // A member is late with the configuration.
+	if r.Reevaluate.Failback {
+		// A new configuration has asked for a failback, which normally waits until all members have loaded the file.
+		// One of them has not done so by MoveAt, so the service chooses among the others.
 		ev.failBackToBest(r)
 		return
 	}
-	ev.noteMissed(r)
+	ev.retryAfterConfigLoad(r)
 	if ev.Unmanaged(r) || ev.Locked {
 		return
 	}
 	if id := ev.placer.betterNode(r); id != 0 {
-		ev.lifecycle.failBack(r, id, false)
+		ev.lifecycle.failBack(r, id, notYetValidated)
 	}
 }
 
-// followScore ends a running role whose own score is gone, or has fallen below that of another instance. A score that
-// rises elsewhere moves nothing.
+// followScore relocates a running role if the promotion score of its owner was withdrawn, or has fallen below that of
+// the best other node. before is the owner's previous score. A score that rises elsewhere moves nothing.
 func (ev *evaluator) followScore(r *Record, before int64) {
 	now := ev.promotion.scoreOf(r, r.Owner)
 	if now >= before || !ev.placer.movable(r) {
 		return
 	}
 	next, why := cluster.NodeID(0), "its agent has withdrawn the promotion score of "+ev.NodeName(r.Owner)
-	if now >= 0 {
+	if now >= 0 { // The owner is still promotable.
 		next = ev.placer.Place(r, 0).Node
-		if score, _ := ev.promotion.promotionScore(r, next, false); score <= now {
+		if score, _ := ev.promotion.promotionScore(r, next, withoutSwitchover); score <= now {
 			return
 		}
 		why = "the promotion score of " + ev.NodeName(r.Owner) + " has fallen below that of " + ev.NodeName(next)
@@ -229,6 +249,6 @@ func (ev *evaluator) observeAttribute(name string, nodes []cluster.NodeID) func(
 			}
 			ev.followScore(r, before[i][r.Owner])
 		}
-		ev.markDirty(changed, dependents...)
+		ev.markDirty(inputsChanged, dependents...)
 	}
 }

@@ -50,7 +50,7 @@ func TestEvaluate_Unwanted(t *testing.T) {
 }
 
 func TestEvaluate_News(t *testing.T) {
-	room := func(w *world) { w.st.markDirty(freed, w.web) }
+	room := func(w *world) { w.st.markDirty(mayBeUnblocked, w.web) }
 	checkAnswers(t, func(w *world) any { w.from(3, HeartbeatMsg{}.Encode); return w }, []rule{
 		{"they start a service", story(isStopped, retryIn(1), hasNews), "web starting on 3"},
 		{"unless a person has stopped it", story(isStopped, byHand, prefersNode2, hasNews), "web stopped, by hand"},

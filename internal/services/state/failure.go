@@ -10,9 +10,11 @@ import (
 )
 
 // Every failed check, start and stop is counted for its service and its node. That includes repairs, promotions and
-// demotions. A start that succeeds does not reset the count until the checks have passed for HoldTime, because a
-// service that dies right after each start would otherwise be restarted forever. The counts choose the next step of
-// the recovery policy, and the pause before the next attempt.
+// demotions. A start has held if the checks still pass HoldTime later. Only then is the count reset, because a service
+// that dies right after each start would otherwise be restarted forever.
+//
+// A streak is the number of failures in a row on one node. When it reaches its limit, the service leaves that node. A
+// round tries each node once, and is followed by a pause that grows from round to round.
 
 // HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
 // time after which Nomad takes a task to be healthy.
@@ -42,8 +44,8 @@ func (fs *Failures) exhausted(r *Record, id cluster.NodeID) bool {
 	return r.StreakOn(id) >= fs.streakLimit(r)
 }
 
-// worseNodes returns the nodes on which more than so many critical resources have not held, in any round. Going
-// back there for a subtree would take the rest of the service down again in each round.
+// worseNodes returns the nodes on which the service has used up its restarts for a failure of more than size critical
+// resources. A move there for the sake of a smaller subtree would take the rest of the service down in each round.
 func (fs *Failures) worseNodes(r *Record, size uint16) (all []cluster.NodeID) {
 	for _, x := range r.FailedOn {
 		if x.Size > size && fs.exhausted(r, x.Node) {

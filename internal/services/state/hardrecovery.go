@@ -10,13 +10,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// With hardrecovery, a node that cannot stop a service has itself fenced. With the recovery policy "fence", so has
-// one where a check fails. It makes that offer with its report, and the state accepts if another node can take over,
-// or if another service waits for that stop. From then on it is a node that has failed: its services wait until it is
-// off, or has joined again.
+// A node has itself fenced in two cases: it cannot stop a service that has hardrecovery, or a check fails for a
+// service with the recovery policy "fence". It takes three steps:
+//
+//  1. The owner reports the failure with CodeFence, which is its offer to be fenced.
+//  2. The state accepts if another node can take over, or if another service waits for that stop (fencingHelps).
+//  3. The node then counts as failed (fenceOwner). Its services wait until it is off, or has joined again.
 
-// fencingHelps reports whether the offer of an owner should be accepted. Only one is at a time, because the next node
-// has counted on the vote of this one.
+// fencingHelps reports whether the offer of an owner should be accepted. Only one offer is accepted at a time. A
+// second node has made its offer on the assumption that the first one still votes, so fencing both could cost the
+// quorum.
 func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	stopEnded := m.Kind == ReportDone && r.Task == record.TaskStop
 	failedStop := stopEnded && !pl.mayRevertStop(r)
@@ -25,7 +28,7 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	switch {
 	case !failedStop && !failedCheck:
 		return false
-	case r.RetriesFailedStop, pl.Unmanaged(r), r.Finishing, pl.Locked: // A person is at work.
+	case r.RetriesFailedStop, pl.Unmanaged(r), r.Finishing, pl.Locked: // An administrator is at work.
 		return false
 	case slices.ContainsFunc(pl.Nodes, func(n *Node) bool { return n.Member && !n.Joined }):
 		return false // That node may be about to be fenced.
@@ -48,17 +51,18 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 // cancelStartsBeside takes back the starts that wait on a node where r runs and will not give way: it could not be
 // stopped there, or a successor has started it.
 func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
-	rivals := lc.dependentsOf(r)
+	conflicting := lc.dependentsOf(r)
 	_, apart := lc.PolicyOf(r).Required()
 	for _, base := range apart {
-		rivals = append(rivals, lc.RecordsOf(base)...)
+		conflicting = append(conflicting, lc.RecordsOf(base)...)
 	}
-	for _, o := range rivals {
+	for _, o := range conflicting {
 		startsThere := o.Task == record.TaskStart && o.Owner == id
 		if !startsThere || lc.OwnerLost(o) {
 			continue
 		}
-		// Without an owner, r is stuck there, and cannot give way either.
+		// Normally r would give way to a service that it excludes. If r has no owner, its stop has failed, so it
+		// cannot.
 		cannotGiveWay := r.Owner == 0 && lc.constraints.excludes(r, o)
 		if cannotGiveWay || lc.constraints.excludes(o, r) {
 			lc.cause = r.Name + " is on " + lc.NodeName(id)
@@ -70,7 +74,8 @@ func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
 	}
 }
 
-// fenceOwner accepts the offer.
+// fenceOwner accepts the owner's offer to be fenced. It counts the failure, takes all work from the node, and tells it
+// through Effects.ToFence.
 func (lc *lifecycle) fenceOwner(r *Record) {
 	n := lc.Node(r.Owner)
 	r.CountFailure(lc.event())
@@ -97,7 +102,8 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 	lc.replyToRequester(r, api.ResultFail)
 }
 
-// retryAfterBan has a service that has found no node tried again when its first ban ends, unless it is tried earlier.
+// retryAfterBan schedules a retry for the end of the earliest ban of a service that has found no node, unless a retry
+// is due before then. A service is banned from a node that it has had fenced repeatedly.
 func (lc *lifecycle) retryAfterBan(r *Record) {
 	end := r.BanEnd(0, lc.now)
 	if lc.Version < 9 || end == 0 {

@@ -9,14 +9,18 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// This file has what the checks of a synchronous resource have seen, and the two decisions that follow from it: a
-// failover from a stalled disk, and which standbys may serve readers.
+// This file has what the agent's checks have seen of the instances of a replicated database. Two decisions follow from
+// that: whether to fail over from a stalled disk, and which standbys may serve readers.
+//
+// A failover helps only if the standby's disk works while the primary's does not. So each stall gets a number, and the
+// check of the standby repeats the number of the stall during which it has written to its disk. Below, r is the
+// service that promotes the database, and x is an instance.
 
-// HealthMsg sets Checkup.Health of the sender's instance of a clone.
+// HealthMsg sets Record.Health of the sender's instance of a clone.
 type HealthMsg struct {
 	Service string          `cbor:"1,keyasint,omitempty"`
 	Health  resource.Health `cbor:"2,keyasint,omitempty"`
-	// Stall is the result of State.Stall before the check began, if the check is an answer to that. Otherwise it is 0.
+	// Stall is the result of Pairs.Stall before the check began, if the check is an answer to that. Otherwise it is 0.
 	Stall uint64 `cbor:"3,keyasint,omitempty"`
 }
 
@@ -67,8 +71,9 @@ func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
 	})
 }
 
-// readsStale reports whether a required condition makes a service a reader of a stale standby on a node. An instance
-// of a clone has no other node to go to, and a promotion brings a standby up to date.
+// readsStale reports whether the required condition c would make the service r read from a stale standby on a node.
+// Two kinds of service are exempt: an instance of a clone has no other node to go to, and the service that promotes
+// the database brings the standby up to date.
 func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p := ps.PolicyOf(r)
 	if c.Not {
@@ -88,7 +93,7 @@ func (ps *Pairs) applyHealth(m HealthMsg) {
 	}
 	ps.cause = "the health of " + x.Name + " changed"
 	if x.Health.NotReplaying != m.Health.NotReplaying {
-		ps.markDirty(changed, ps.dependents(m.Service)...)
+		ps.markDirty(inputsChanged, ps.dependents(m.Service)...)
 	}
 	x.NoteHealth(r, m.Health, m.Stall)
 }

@@ -15,6 +15,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// The owner of a service runs its health check. Up to maxPeers other nodes, the peers, also try to connect to its
+// address. Each sends a HealthCheckMsg when its result changes. A series is the time between two starts or changes of
+// the service, and results from an earlier series are ignored. A start is unproven until the check has first passed.
+//
+// This file records the results. healthrecovery.go chooses the remedies, which are restarts and moves.
+
 // maxPeers is how many nodes try a service from outside. Ours: with two, a fault of one of them is not the service's.
 const maxPeers = 2
 
@@ -173,16 +179,18 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 		return
 	}
 	was, check := r.HealthCheck, hc.PolicyOf(r).Health.Check
+	// If the check had been passing for HoldTime, this is a new failure, and all remedies are available again.
 	hadHeld := was.Report.State == api.HealthPassing && hc.now-was.Since >= int64(HoldTime.Seconds())
 	if hadHeld && report.State == api.HealthFailing {
 		r.ForgetRemedies()
 	}
 	r.NoteHealthReport(hc.event(), report)
+	// If the check still passes after HoldTime, the review takes this node off the list of those that were tried.
 	if report.State == api.HealthPassing && slices.Contains(was.Recovery.Tried, r.Owner) {
 		r.ReviewHealthLater(r.HealthCheck.Since + int64(HoldTime.Seconds()))
 	}
 	if report.State != was.Report.State && check != "" {
-		hc.markDirty(changed, hc.dependentsOf(r)...)
+		hc.markDirty(inputsChanged, hc.dependentsOf(r)...)
 	}
 	wasFailing := was.Recovery.Active || was.Report.State == api.HealthFailing
 	switch owner := hc.NodeName(r.Owner); {
@@ -229,8 +237,8 @@ func (hc *HealthChecks) failure(r *Record) string {
 	return fmt.Sprintf("%s failed its health check on %s: %s", r.Name, hc.NodeName(r.Owner), r.HealthCheck.Report.Text)
 }
 
-// endStart ends the wait for the first pass of a service that has no task, if there is nothing left to wait for. It
-// reports whether it did.
+// endStart ends an unproven start when the check has passed, has failed or is no longer run. It then answers the
+// request for the start, and lets the dependents start. It reports whether it did. The service must have no task.
 func (hc *HealthChecks) endStart(r *Record) bool {
 	start := r.HealthCheck.Start
 	if !start.Waiting {
@@ -249,12 +257,13 @@ func (hc *HealthChecks) endStart(r *Record) bool {
 		hc.replyWithReason(r, start.Result, start.Reason)
 	}
 	hc.lifecycle.startDependents(r)
-	hc.markDirty(changed, hc.dependentsOf(r)...)
+	hc.markDirty(inputsChanged, hc.dependentsOf(r)...)
 	return true
 }
 
-// unlikelyToServe reports whether a service has left a node for its health check, or would promote an instance there
-// that fails its own.
+// unlikelyToServe reports whether the health check of a service has lately failed on a node, or whether the service
+// would promote an instance there that is failing its own check. The first reason does not apply to the node that the
+// service is on, was last on, or is being sent to.
 func (pl *Placer) unlikelyToServe(r *Record, id cluster.NodeID) bool {
 	intended := id == cmp.Or(r.Owner, r.LastOwner) || id == r.Target
 	if r.UnhealthyOn(id, pl.now) && !intended {
@@ -320,7 +329,7 @@ func (cs *Constraints) needsUnhealthyInstance(r *Record, c resource.Condition, i
 		if !cs.usable(cs.Node(o.Owner)) || !cs.Policy.Domain(p.Domain).Allows(o.Owner) {
 			return false
 		}
-		barred := func(c resource.Condition) bool { return !cs.holds(c, o.Owner, false, assumptions{}, nil) }
+		barred := func(c resource.Condition) bool { return !cs.holds(c, o.Owner, countOnlyUp, assumptions{}, nil) }
 		return !slices.ContainsFunc(p.Require, barred)
 	})
 }

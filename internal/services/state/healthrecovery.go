@@ -14,6 +14,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A remedy is one thing that is tried for a failing check: a restart in place, or a move to another node. A recovery
+// tries each remedy once. When none is left, the remedies are exhausted, and the service keeps running where it is.
+// The next recovery begins only after a back-off, so a cause outside of the cluster cannot keep a service moving.
+//
+// Each stop for a check calls Record.Disrupt, which keeps that stop from leaving the service disabled or failed.
+
 // reviewEvery is after how many seconds a remedy is looked for again while a check fails, because a node may have
 // become usable. Our choice.
 const reviewEvery = 10
@@ -83,21 +89,24 @@ func (hc *HealthChecks) whyNoRecovery(r *Record) string {
 // running.
 func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 	x := &r.HealthCheck.Recovery
-	again := false
+	isRepeat := false
 	switch {
+	// Members of protocol version 8 use rounds instead of a back-off.
 	case hc.Version < 9:
 		r.BeginRoundIfDue(hc.now)
 	case hc.now < x.BackOffUntil:
 		r.ReviewHealthLater(min(x.ReviewAt, x.BackOffUntil))
-		if x.ExhaustedAt == 0 { // Otherwise a node that has become usable is still tried.
+		// After all remedies were exhausted, a node that has become usable since is tried even during the back-off.
+		if x.ExhaustedAt == 0 {
 			return
 		}
-	case x.Count == 0 || x.BackOffUntil != 0:
-		again = x.Count > 0
+	case x.Count == 0 || x.BackOffUntil != 0: // This is the first recovery, or the back-off has just ended.
+		isRepeat = x.Count > 0
 		r.BeginHealthRecovery()
 	}
 	tried := hc.tryRemedy(r)
-	if !tried && again {
+	// A new recovery first tries the remedies that the last one has left. If there are none, it starts over.
+	if !tried && isRepeat {
 		r.ForgetRemedies()
 		tried = hc.tryRemedy(r)
 	}
@@ -119,6 +128,7 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 // tryRemedy begins a restart in place, or a move to a node that has not been tried. It reports whether it did.
 func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
+	// TryRemedyOn marks the node as tried, and reports whether it had not been tried before.
 	firstHere := r.TryRemedyOn(r.Owner)
 	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
 	if p.Recovery == recoverRestartDisable || p.InstanceOf != "" {
@@ -151,8 +161,8 @@ func (hc *HealthChecks) returnToOrigin(r *Record) bool {
 	return returning
 }
 
-// failingBackend returns a service that r needs and whose own check fails, or nil. No start would help r then. A
-// backend that serves again still counts for a moment, in which r can notice that.
+// failingBackend returns a service that r needs and whose own check fails, or nil. A restart of r would not help then.
+// A backend that serves again still counts for reviewEvery seconds, so that r has time to reconnect.
 func (hc *HealthChecks) failingBackend(r *Record) *Record {
 	p := hc.PolicyOf(r)
 	together, _ := p.Required()
@@ -235,9 +245,10 @@ func (hc *HealthChecks) migrateBack(r *Record) bool {
 	return true
 }
 
-// mayRestart reports whether lifecycle.recover would restart a service in place.
+// mayRestart reports whether lifecycle.recover would restart a service in place. Like recover, it first drops the
+// restarts that have expired.
 func (hc *HealthChecks) mayRestart(r *Record) bool {
-	return !hc.lifecycle.restartLimitReached(r) && !hc.failures.exhausted(r, r.Owner) &&
+	return !hc.lifecycle.expireAndCheckRestarts(r) && !hc.failures.exhausted(r, r.Owner) &&
 		hc.placer.mayRestartOn(r, r.Owner)
 }
 

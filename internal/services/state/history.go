@@ -58,8 +58,9 @@ func (d *Decision) Verdict(c scheduler.Candidate) string {
 
 // addDecision adds a decision to the history. One that only repeats why nothing can be done is left out.
 func (j *Journal) addDecision(d Decision) {
+	const lookBack = 64 // how many recent decisions are searched for the last one about the service
 	if d.From == d.To && d.Node == 0 {
-		for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-64; i-- {
+		for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-lookBack; i-- {
 			if h := &j.history[i]; h.Service == d.Service {
 				sameStates := h.From == d.From && h.To == d.To
 				if sameStates && h.Why == d.Why {
@@ -71,14 +72,15 @@ func (j *Journal) addDecision(d Decision) {
 	}
 	if r := j.Records[d.Service]; r != nil && j.PolicyOf(r).Sensor {
 		if r.Owner == 0 && r.RetryAt != 0 {
-			return // It fails every few seconds, and would push all else out of the history.
+			return // A failing ping service is retried every few seconds, and would push all else out of the history.
 		}
 	}
 	j.nameConditions(&d)
 	j.LastDecision++
 	d.Serial, d.At, d.Cause = j.LastDecision, j.now, j.cause
 	j.history = append(j.history, d)
-	if len(j.history) >= 2*MaxHistory { // seldom, it moves all of them
+	// Trimming copies all decisions that stay, so it is done only once in MaxHistory additions.
+	if len(j.history) >= 2*MaxHistory {
 		j.history = append(j.history[:0], j.RecentDecisions()...)
 	}
 }

@@ -81,10 +81,12 @@ func (j *Journal) log(at cluster.NodeID, level slog.Level, r *Record, format str
 	n := LogLine{Node: at, Level: level, Text: fmt.Sprintf(format, args...)}
 	if r != nil {
 		n.Service = r.Name
+		// A sensor (a service with only ping resources) is restarted every few seconds while its targets are silent.
+		// Its messages would flood the log.
 		failing := r.FailureReason != "" && r.State != api.ServiceStarted
 		failingSensor := j.PolicyOf(r).Sensor && failing
 		if failingSensor && level < platform.LevelErr {
-			n.Level = platform.LevelDebug // it fails every few seconds
+			n.Level = platform.LevelDebug
 		}
 	}
 	j.out.Logs = append(j.out.Logs, n)
@@ -111,7 +113,8 @@ func (j *Journal) changed(r *Record, old record.Service, oldHost cluster.NodeID)
 	}
 }
 
-// recordSetting records a decision that a person makes now.
+// recordSetting records a decision that a person makes now. Its time is later than that of the setting that it
+// replaces, even within the same second, so that it wins when settings are merged.
 func (j *Journal) recordSetting(what SettingKind, name string, on bool) {
 	j.out.SettingsChanged = true
 	c := Setting{Name: name, What: what, On: on, MadeAt: max(j.now, j.Settings.Get(what, name).MadeAt+1)}
@@ -125,10 +128,11 @@ func (j *Journal) recordSetting(what SettingKind, name string, on bool) {
 type staleness uint8
 
 const (
-	// freed means that something has made room. That is no reason to repeat a start that has just failed.
-	freed staleness = iota + 1
-	// changed means that a condition or the promotion score of a node has changed.
-	changed
+	// mayBeUnblocked means that something which may have kept the service from starting has gone, such as another
+	// service that used the capacity. That is no reason to repeat a start that has just failed.
+	mayBeUnblocked staleness = iota + 1
+	// inputsChanged means that a condition or the promotion score of a node has changed. It includes mayBeUnblocked.
+	inputsChanged
 )
 
 // markDirty makes settle reconsider some services.
@@ -147,21 +151,22 @@ func (j *Journal) markDependents(r *Record, old record.Service) {
 		return
 	}
 	p := j.PolicyOf(r)
-	what := freed
+	what := mayBeUnblocked
 	moved := isUp(r.State) && old.Owner != r.Owner
 	if isUp(old.State) != isUp(r.State) || moved {
-		what = changed
+		what = inputsChanged
 	}
 	j.markDirty(what, j.dependents(p.BaseName())...)
 	if r.Owner != 0 || old.Owner == 0 {
 		return
 	}
+	// The service has just left its node. That frees its capacity, and its place among a limited number of instances.
 	for _, o := range j.dependents(capacitySubject) {
 		if len(p.Uses) > 0 && o != r {
-			j.markDirty(freed, o)
+			j.markDirty(mayBeUnblocked, o)
 		}
 	}
 	if p.Instances > 0 {
-		j.markDirty(freed, j.RecordsOf(p.InstanceOf)...)
+		j.markDirty(mayBeUnblocked, j.RecordsOf(p.InstanceOf)...)
 	}
 }

@@ -16,8 +16,8 @@ func news(w *world) any {
 	var all []string
 	for _, r := range w.st.OrderedRecords() {
 		if what := w.st.dirty[r]; what != 0 {
-			all = append(all,
-				strings.TrimPrefix(r.Name, "service:")+[]string{freed: " freed", changed: " changed"}[what])
+			words := []string{mayBeUnblocked: " freed", inputsChanged: " changed"}
+			all = append(all, strings.TrimPrefix(r.Name, "service:")+words[what])
 		}
 	}
 	return strings.Join(all, ", ")

@@ -109,7 +109,8 @@ func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	}
 }
 
-// startDone takes the end of a start. After a failure the service is stopped, and the next node is tried.
+// startDone takes the end of a start. lack names the independent subtrees that are not running. After a failure the
+// service is stopped, and the next node is tried.
 func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	r.ConfirmLocation()
 	switch {
@@ -117,44 +118,50 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		lc.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
 		lc.cause = "start of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
 		if r.HealthCheck.StopRetryAt != 0 {
-			lc.revertFailed(r)
+			lc.revertFailed(r) // This start was meant to undo a failed stop.
 			return
 		}
 		r.CountFailedStart(lc.event(), record.WholeService)
 		lc.leaveOwner(r)
 		return
-	case lack.Retried:
+	case lack.Retried: // Some independent subtrees have not started.
 		lc.cause = "start of " + lack.Subtrees + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
 		r.CountFailedStart(lc.event(), lack.Critical)
 		if lc.moveForSubtrees(r, lack) {
 			return
 		}
 	case r.HealthCheck.Recovery.Active || lc.PolicyOf(r).Health.Check != "":
-		break // It has to pass first.
+		break // The outage ends only when the health check passes.
 	case len(r.HealthCheck.Report.Ports) > 0 && !lc.PolicyOf(r).Health.IgnoreSockets:
-		if lc.Version < 9 { // Since then it has to listen first, because a server may exit before it does.
+		// From protocol version 9 on, the node stays under suspicion until the service listens on its ports, because a
+		// server may exit before it does.
+		if lc.Version < 9 {
 			r.Trust(r.Owner)
 		}
 	default:
-		r.EndOutage(lc.event(), false)
+		const stalled = false // Only a health check can show that a start has stalled.
+		r.EndOutage(lc.event(), stalled)
 	}
-	home, kept := r.BackAtOrigin, r.KeepsNode
+	// backAtOrigin says that a relocation has found no other node, and has come back to the one that it had left.
+	backAtOrigin, keptNode := r.BackAtOrigin, r.KeepsNode
 	r.MarkStarted(lc.event())
 	lc.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)
 	if r.Origin != 0 && r.Origin != r.Owner {
 		lc.log(r.Origin, platform.LevelNotice, r, "Service %s is now running on member %d", r.Name, r.Owner)
 	}
 	lc.notifier.notify(r, after, record.TaskStart, r.Owner)
-	sentHere := r.Serving.Request != nil || home
+	sentHere := r.Serving.Request != nil || backAtOrigin
 	if len(lc.PolicyOf(r).Prefer) > 0 && !sentHere {
-		lc.markDirty(changed, r) // its conditions may have changed during the start
+		lc.markDirty(inputsChanged, r) // its conditions may have changed during the start
 	}
-	notByChoice := sentHere || kept || len(r.BrokenNodes()) > 0
+	// If a request, a configuration change or a failure has put the service here, it must not move straight on to a
+	// node that it prefers. PassOver below records those nodes.
+	notByChoice := sentHere || keptNode || len(r.BrokenNodes()) > 0
 	res := api.ResultOK
 	switch {
 	case lack.Critical > 0:
 		res = api.ResultFail
-	case home && r.Serving.Request != nil:
+	case backAtOrigin && r.Serving.Request != nil:
 		res = api.ResultRestored
 	}
 	lc.awaitHealth(r, res)
@@ -164,7 +171,7 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		r.PassOver(lc.placer.preferredNodes(r))
 	}
 	lc.startDependents(r)
-	if !home {
+	if !backAtOrigin {
 		lc.leaveStandbyNode(r) // The standby may have begun during the start.
 	}
 }
@@ -242,7 +249,8 @@ func (lc *lifecycle) stopDone(r *Record, ok bool) {
 	}
 }
 
-// stay ends a relocation whose stop has not begun.
+// stay calls off the relocation of a database primary, because the target has not caught up. The owner has not begun
+// to stop the service.
 func (lc *lifecycle) stay(r *Record) {
 	lc.cause = r.EndTask(lc.event())
 	lc.addDecision(Decision{
@@ -276,6 +284,7 @@ func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
 		case migrationStillHere:
 			res = api.ResultRestored
 		default:
+			// The virtual machine may be running on either node, so no node may start it.
 			lc.markFailed(r, owner, api.ResultFail)
 			return
 		}
@@ -321,7 +330,7 @@ func (lc *lifecycle) dropRecord(r *Record) {
 	lc.order, lc.loads = nil, nil
 	lc.out.Changes = append(lc.out.Changes, ServiceChange{Old: r.Service})
 	delete(lc.dirty, r)
-	lc.markDirty(changed, lc.RecordsOf(lc.baseNameOf(r.Name))...) // What replaces it has waited for this.
+	lc.markDirty(inputsChanged, lc.RecordsOf(lc.baseNameOf(r.Name))...) // See Clones.formerSelf.
 }
 
 // announceTask tells the agents of other instances of the start or the stop that has just begun.

@@ -11,6 +11,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A node passes through these steps:
+//
+//  1. Its rgmanager appears in a view of the group, which makes the node a member (applyView).
+//  2. With quorum, the member says what it runs, and gets tasks from then on (applyJoin).
+//  3. When it drops out of the view, its services keep it as their owner, because they may still run there (nodeDown).
+//  4. When fenced reports it as safe, which means off or left cleanly, its services start elsewhere (applySafe).
+//
+// A ring is one membership of corosync. Rings are numbered, so that reports about an earlier absence can be ignored.
+
 // membership follows the nodes as they join, fail, leave and are fenced. It takes a service from its owner only when
 // that node is known to be off, or has itself said that it does not run the service. A node that is merely missing
 // keeps its services.
@@ -40,7 +49,7 @@ func (ms *membership) applyView(m ViewMsg, view cluster.View) {
 	if n := ms.sender(); n != nil && n.Quorate != m.Quorate {
 		n.Quorate = m.Quorate
 		if !m.Quorate {
-			// It stops what it runs and joins again when it may.
+			// Without quorum the sender stops its services. It joins again when it has quorum.
 			n.Joined = false
 			if !slices.ContainsFunc(ms.Nodes, func(o *Node) bool { return o.Member && o.Quorate }) {
 				ms.distrustAbsentNodes(ms.Ring)
@@ -80,7 +89,7 @@ func (ms *membership) addMembers(m ViewMsg) {
 				return sameProcess && g.Reason != cluster.Failed
 			})
 			if n.Member && !endedWithoutFailure {
-				ms.markServicesUnknown(n) // it went and came in one go
+				ms.markServicesUnknown(n) // The old process has failed, and no view has shown the node as absent.
 			}
 			*n = Node{
 				ID: n.ID, Name: n.Name, Instance: x.Instance, Member: true, ServicesKnown: n.ServicesKnown,
@@ -142,24 +151,31 @@ func (ms *membership) markServicesUnknown(n *Node) {
 	}
 }
 
-// applyPing takes the ping of a member that was paused.
+// applyPing takes the ping that a member sends after its process was paused, as by a suspended virtual machine.
 func (ms *membership) applyPing(view cluster.View) {
-	if !ms.hasWitness(view) {
+	if !ms.hasOtherWorkingMember(view) {
 		ms.distrustAbsentNodes(view.Ring.Seq)
 	}
 }
 
-// hasWitness reports whether a member other than the paused sender has worked with this state all the time. If none
-// has, others may have gone on with another state, and may be gone with it.
-func (ms *membership) hasWitness(view cluster.View) bool {
+// hasOtherWorkingMember reports whether a member other than the paused sender has worked with this state all the time.
+// If none has, this state may be out of date: other nodes may have formed a cluster during the pause, started
+// services, and failed since.
+func (ms *membership) hasOtherWorkingMember(view cluster.View) bool {
 	return slices.ContainsFunc(ms.Nodes, func(o *Node) bool {
 		return o.ID != ms.from.Node && o.Alive() && view.Has(o.Process())
 	})
 }
 
-// distrustAbsentNodes forgets that absent nodes were off. It is called when no node here is quorate, or none ran for a
-// while. Another part of the cluster may then have been quorate with those nodes. Reports about them count again from
-// the given ring.
+// distrustAbsentNodes forgets that absent nodes were off. It is called when no member is quorate, or when none was
+// running for a while. For example:
+//
+//  1. Node A is fenced, and this state notes that it is off.
+//  2. This part of the cluster loses quorum.
+//  3. Node A boots, becomes quorate with other nodes, and starts a service.
+//
+// If this state still trusted its note, it would start that service a second time. Only reports from the given ring on
+// can prove an absent node off again.
 func (ms *membership) distrustAbsentNodes(ring uint64) {
 	for _, n := range ms.Nodes {
 		if !n.Member && !ms.isRemoved(n) {
@@ -203,6 +219,7 @@ func (ms *membership) applyJoin(m JoinMsg) {
 			ms.logNode(o.ID, n.ID, platform.LevelInfo, "State change: %s UP", n.Name)
 		}
 	}
+	// The node has booted, which may have fixed the cause of its failures.
 	if n.Boot != 0 && n.Boot != m.Boot {
 		ms.attributes.endTransient(n)
 		for _, r := range ms.Records {
@@ -214,7 +231,8 @@ func (ms *membership) applyJoin(m JoinMsg) {
 	ms.overrides.mergeSettings(m.Settings)
 	for _, r := range ms.OrderedRecords() {
 		ms.pairs.forgetIncarnation(r, n)
-		// An appointer that still runs the service cannot have booted since.
+		// The appointer is the owner that has named a successor. If it still runs the service, it cannot have booted
+		// since.
 		stillRuns := r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)
 		r.RevokeOnJoin(n.ID, again || stillRuns)
 		unlocated := !r.LocationKnown || ms.Adopting()
@@ -305,13 +323,14 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 	removed := r.Removed
 	migrating := r.Task == record.TaskMigrate && target != n.ID
 	stopping := r.Task == record.TaskStop
-	if r.StopFailedOn == n.ID { // it was repeating the stop
+	if r.StopFailedOn == n.ID { // The owner was repeating a failed stop.
 		ms.lifecycle.endFailedStop(r)
 	}
 	ms.lifecycle.endTask(r)
-	// Others that failed with the owner may have taken it over from it before
-	// anybody here could know.
-	r.LoseOwner(ms.event(), migrating || len(ms.UnknownNodes()) == 0)
+	// A node whose services are unknown may have taken the service over from the owner, unseen by this part of the
+	// cluster. The location is then unknown, and the service waits for that node.
+	located := migrating || len(ms.UnknownNodes()) == 0
+	r.LoseOwner(ms.event(), located)
 	ms.addDecision(Decision{Service: r.Name, From: was, To: api.ServiceStopped, Why: why})
 	ms.notifier.notify(r, after, record.TaskStop, n.ID)
 	switch {
@@ -320,7 +339,8 @@ func (ms *membership) ownerStopped(r *Record, why string) {
 	case stopping && follow == record.AfterStopDisable:
 		r.Disable(ms.event())
 	case migrating:
-		// The guest may be there already; its agent finds out.
+		// The virtual machine may be on the target already, so no third node may start it. A working target is told to
+		// start it, and its agent finds out. An absent target becomes the owner, so that the service waits for it.
 		t := ms.Node(target)
 		if t.Alive() {
 			ms.lifecycle.startOn(r, target, "the migration from "+n.Name+" may have been completed")
@@ -380,14 +400,14 @@ func (ms *membership) applyRelease(m ReleaseMsg) {
 // WhyOwnerGone returns the text for a service that waits for the fencing of a node.
 func WhyOwnerGone(name string) string { return "waiting for confirmation that " + name + " is off" }
 
-// assumeIdle takes an administrator's word that a node runs no services.
+// assumeIdle takes an administrator's confirmation that a node runs no services. via is the node that got the request.
 func (ms *membership) assumeIdle(via cluster.NodeID, q AssumeIdle) api.Result {
 	n := ms.Node(q.Node)
 	if n == nil || n.Member {
 		return api.ResultInvalid
 	}
 	if n.ServicesKnown && !ms.successors.isSuccessor(n.ID) {
-		return api.ResultInvalid // Nothing waits for that word.
+		return api.ResultInvalid // No service is waiting for that confirmation.
 	}
 	who := cmp.Or(q.RequestedBy, "somebody")
 	ms.log(0, platform.LevelWarning, nil, "%s on %s confirmed that %s is running no services",

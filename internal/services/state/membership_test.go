@@ -269,7 +269,7 @@ func TestNodes_NotJoined(t *testing.T) {
 	r.Appointment = record.Appointment{Successor: 2, AppointedBy: 1}
 	run.st.Node(2).Joined, run.st.Node(1).Joined = false, false
 	run.st.from = members(3)[0]
-	if run.st.membership.hasWitness(run.view) {
+	if run.st.membership.hasOtherWorkingMember(run.view) {
 		t.Error("there is a witness")
 	}
 	see(run, 4, cluster.Left, members(1, 3)...)

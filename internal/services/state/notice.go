@@ -9,8 +9,11 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// OCF agents with roles want to hear of each start, stop, promotion and demotion of any instance, before and after it.
-// Every member derives these notices from the same decisions, so only the answers need a message.
+// Some OCF agents want to hear of each start, stop, promotion and demotion of any instance of their clone, before and
+// after it. A notice is such a call of the agent's action notify. Every member derives the notices from the same
+// decisions, so only the answers need a message.
+//
+// A role is the service that promotes an instance: its start is the promotion, and its stop the demotion.
 
 // Notice asks the running instances of a clone to call their agents' action notify.
 type Notice struct {
@@ -90,6 +93,7 @@ func (nt *notifier) changeOfRole(
 		return []string{nt.NodeName(id)}
 	}
 	if task == record.TaskStart {
+		// Origin is the node that a relocation has left. Only the first start after that is a switchover.
 		if r.Origin != r.LastOwner {
 			return "promote", nil, name(on)
 		}

@@ -51,8 +51,9 @@ func (pl *Placer) startObstacle(r *Record) startObstacle {
 // they do within one.
 const configWait = 5
 
-// awaitsConfig reports whether a service waits for that. Otherwise it would start on
-// the first node that has the configuration, and with nofailback stay there.
+// awaitsConfig reports whether a new or changed service waits for the members to load the configuration. Without the
+// wait, it would start on the first node that has the file, and with nofailback it would stay there. The wait ends at
+// Record.RetryAt at the latest.
 func (pl *Placer) awaitsConfig(r *Record) bool {
 	switch {
 	case pl.isDue(r.RetryAt):
@@ -67,7 +68,7 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 		return true
 	}
 	p := pl.PolicyOf(r)
-	if p.related() && p.Instances >= 0 { // any node may be the best one
+	if p.hasRelations() && p.Instances >= 0 { // any node may be the best one
 		return slices.ContainsFunc(pl.Nodes, behind)
 	}
 	d := pl.Policy.Domain(p.Domain)
@@ -77,7 +78,8 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 	return slices.ContainsFunc(d.Nodes, func(x scheduler.DomainNode) bool { return behind(pl.Node(x.ID)) })
 }
 
-// backsOff reports whether a stopped service must sit out its pause, whatever other services do.
+// backsOff reports whether a stopped service must wait for its Record.RetryAt, whatever other services do. That is so
+// after backoffRounds rounds of failures, unless a node where it has not failed could run it.
 func (pl *Placer) backsOff(r *Record) bool {
 	pausing := r.Rounds >= backoffRounds && r.RetryAt > pl.now
 	if !pausing || pl.PolicyOf(r).Sensor {

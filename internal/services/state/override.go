@@ -45,6 +45,7 @@ func (ov *overrides) setStandby(id cluster.NodeID, on bool) api.Result {
 	ov.recordSetting(SettingStandby, n.Name, on)
 	n.TemporaryStandby = false
 	if ov.markStandby(n, on) {
+		// mayTakeServices lets running services move. That is needed when a standby begins, too.
 		ov.evaluator.placeServices(id, mayTakeServices)
 	}
 	return api.ResultOK
@@ -63,7 +64,7 @@ func (ov *overrides) setTemporaryStandby(id cluster.NodeID) api.Result {
 	return api.ResultOK
 }
 
-// markStandby reports whether it has changed anything.
+// markStandby sets Node.Standby without saving it as a setting, and reports whether the value has changed.
 func (ov *overrides) markStandby(n *Node, on bool) bool {
 	if n.Standby == on {
 		return false
@@ -127,7 +128,7 @@ func (ov *overrides) mergeSettings(saved Settings) {
 	if len(ov.Settings) == 0 {
 		return
 	}
-	// If its time is over, housekeeping ends maintenance mode.
+	// The end of a saved maintenance mode may have passed already. The lowest member then sends EndMaintenance.
 	if c := ov.Settings.Get(SettingMaintenance, ""); c.MadeAt != 0 && c.Until != ov.MaintenanceUntil {
 		ov.markMaintenance(c.Until, c.By)
 	}
@@ -188,10 +189,12 @@ func (ov *overrides) renameSettings(was, now string) {
 	}
 }
 
-// forgetRemoved takes back the settings about services that have left the configuration.
+// forgetRemoved turns off the settings about services that have left the configuration. A setting that is off stays
+// for forgetAfter, so that it wins against the older copy of a node that was away. Then it is deleted.
 func (ov *overrides) forgetRemoved() {
 	for _, c := range slices.Clone(ov.Settings) {
-		ofData := c.What == SettingPair || c.What == SettingPosition // see forgetData
+		// The settings about the data of a database are left to Pairs.forgetData.
+		ofData := c.What == SettingPair || c.What == SettingPosition
 		if !c.On || ofData {
 			continue
 		}

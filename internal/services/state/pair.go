@@ -10,17 +10,24 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// No acknowledged commit of a synchronous resource is lost, because of five rules. This file is their replicated part,
-// and executor/pair.go is what the nodes do. docs/rules/postgres.md has the wider rules.
+// A synchronous resource is a replicated database. The pair names its primary and the standby that commits wait for.
+// That standby may have the right to be promoted without an administrator (record.Synced). An incarnation, or life, of
+// a standby lasts until its instance restarts or its node joins again. Below, r is the record of the service that
+// promotes the database, and x is that of an instance.
 //
-//  1. Catch up first. A standby gets its right only when commits wait for it, and it has all earlier ones.
-//  2. Resign first. Commits stop waiting for it only when it has resigned, or can no longer use its right.
-//  3. The right ends with the life of the instance. A node that joins has none, and neither has an instance that
-//     starts.
-//  4. Both must answer. A pair is on the primary's disk before it acts on it. A primary that has lost its state is
-//     promoted again only when the data of its standby show that there is no newer pair; see data.go.
-//  5. Tell the witnesses. A primary that has named witnesses goes on alone only when they have saved that. So they can
-//     give a standby its right back, and so can its own process if that has never resigned; see witness.go.
+// Five rules make sure that no acknowledged commit is lost. This file is their replicated part, and executor/pair.go
+// is what the nodes do. docs/rules/postgres.md has the wider rules.
+//
+//  1. Catch up first. A standby gets the right only when commits wait for it, and it has all earlier commits.
+//  2. Resign first. Commits stop waiting for the standby only when it has given up the right, or can no longer use it.
+//     Otherwise it could be promoted without the commits that the primary has made alone.
+//  3. The right ends with the incarnation, because a standby may come back with other data.
+//  4. Both must answer. The primary saves a pair on its disk before it acts on it. After the cluster has lost its
+//     state, the saved primary is promoted again only when the standby's data show that the standby was not promoted
+//     in the meantime; see data.go.
+//  5. Tell the witnesses. These are other nodes that the primary has named. It commits without its standby only after
+//     they have saved that decision. If they know of no such decision, a standby that has restarted gets the right
+//     back. The same holds if its own rgmanager knows that it never resigned; see witness.go.
 
 // Pairs tracks the primary and the synchronous standby of each replicated database, and knows which instances have
 // every acknowledged commit. It alone writes the settings of the kinds SettingPair and SettingPosition, and the
@@ -63,8 +70,9 @@ func (p Pair) Setting() Setting {
 		Abandoned: p.AbandonedText, Revision: p.Revision, Witnesses: p.Witnesses}
 }
 
-// Next returns the pair that follows p. now is in Unix seconds. It matters only after "haobox service promote", whose
-// pair should win against those that an absent node knows.
+// Next returns the pair that follows p. Its counter is at least now, in Unix seconds. That matters only after "haobox
+// service promote": the new pair should win even against one with a higher counter than p, which only an absent node
+// knows.
 func (p Pair) Next(now int64, primary, standby string) Pair {
 	return Pair{p.Service, max(now, p.Counter+1), primary, standby, p.AbandonedText, 0, Witnesses{}}
 }
@@ -176,6 +184,7 @@ func (ps *Pairs) SyncStandbyReleased(r *Record) bool {
 	if ps.SyncState(r) == record.Resigned {
 		return true
 	}
+	// The pair has no standby, or its node has left the configuration.
 	if n == nil || ps.isRemoved(n) {
 		return true
 	}
@@ -198,8 +207,8 @@ func (ps *Pairs) BlockingStandby(r *Record) *Node {
 	return ps.NodeNamed(ps.unfencedStandby(r))
 }
 
-// syncCandidates returns those of some followers that commits may wait for. One that could not be promoted still keeps
-// the data safe, so it is left out only if there is a better one.
+// syncCandidates returns the followers that could become the synchronous standby. A follower whose promotion would
+// fail still keeps a second copy of the data, so it is left out only if there is a better one.
 func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all []cluster.NodeID) {
 	clone := ps.PolicyOf(r).Synchronous()
 	for _, f := range followers {
@@ -214,7 +223,8 @@ func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all [
 		}
 		all = append(all, n.ID)
 	}
-	// A stall is no reason: it may be that of all storage, and otherwise that standby soon stops following.
+	// A stalled disk does not make a follower unfit here. If all storage stalls, no other follower is better. If only
+	// its own does, it soon drops out of the followers.
 	unfit := func(id cluster.NodeID) bool { return ps.RecordOn(clone, id).Health.Unfit != "" }
 	if fit := slices.DeleteFunc(slices.Clone(all), unfit); len(fit) > 0 {
 		return fit
@@ -252,7 +262,7 @@ func (ps *Pairs) mergePair(p Pair) bool {
 		return false
 	}
 	ps.out.SettingsChanged = true
-	ps.markDirty(changed, ps.Promoters(p.Service)...)
+	ps.markDirty(inputsChanged, ps.Promoters(p.Service)...)
 	return true
 }
 
@@ -268,7 +278,7 @@ func (ps *Pairs) applyPair(m PairMsg) {
 		standby := ps.NodeNamed(m.Pair.SyncStandby)
 		set := func(to record.SyncState) {
 			r.NoteSync(to, m.Pair.Counter)
-			ps.markDirty(changed, r)
+			ps.markDirty(inputsChanged, r)
 		}
 		switch {
 		case m.Op == PairResign:
@@ -304,10 +314,10 @@ func (ps *Pairs) applyPair(m PairMsg) {
 func (ps *Pairs) takeObservation(r *Record, seen Observation) {
 	clone := ps.PolicyOf(r).Synchronous()
 	if !SameNodes(r.Followers, seen.Followers) {
-		ps.markDirty(changed, r)
+		ps.markDirty(inputsChanged, r)
 	}
 	if !slices.Equal(r.Lagging, seen.Lagging) {
-		ps.markDirty(changed, ps.dependents(clone)...)
+		ps.markDirty(inputsChanged, ps.dependents(clone)...)
 	}
 	r.NoteFollowers(seen.Followers, seen.Lagging)
 	if !seen.Position.Empty() {
@@ -329,8 +339,8 @@ func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
 	r.NoteReceipt(record.Receipt{Node: n.ID})
 }
 
-// forgetInstance forgets what was known of an instance, because it may have other data from now on (rule 3). Of any
-// other service, nothing is known.
+// forgetInstance forgets what was known of an instance, because it may have other data from now on (rule 3). If it is
+// the synchronous standby, it loses the right to be promoted. For a service that is no instance, this has no effect.
 func (ps *Pairs) forgetInstance(x *Record) {
 	p := ps.PolicyOf(x)
 	x.ForgetData()
@@ -345,6 +355,7 @@ func (ps *Pairs) followOwner(r *Record, old record.Service) {
 		return
 	}
 	ps.forgetInstance(r)
+	// A running primary makes all positions out of date. An attempt to promote may have changed the data on its node.
 	for _, x := range ps.instancesOf(r) {
 		triedPromotion := old.State == api.ServiceStarting && x.Owner == old.Owner
 		if r.State == api.ServiceStarted || triedPromotion {

@@ -12,6 +12,13 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
+// This file uses these terms:
+//
+//   - The conditions of a service are its attributes require and prefer. An ordered service has depend_mode="ordered".
+//   - A node is barred if the service has had it fenced repeatedly, and unready if it lacks something for the service.
+//   - A follower is a standby that streams from the primary of a database. The synchronous standby is the follower
+//     that commits wait for, and a switchover is a planned move of the primary.
+
 // Placer answers where a service would run, and what keeps it from starting. It describes the nodes and the services
 // to package scheduler, which has the placement rules. Placer changes nothing, so its answers also serve forecasts.
 type Placer struct {
@@ -154,9 +161,11 @@ func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
 	}
 }
 
-// placeAgain places a stopped service. One that a change has stopped goes back to its last node if it may. So does an
-// ordered one, unless its conditions or the promotion scores speak for another. A new one starts where its application
-// was running, if that node is as good.
+// placeAgain places a stopped service. Three kinds of service have a node that they keep to:
+//
+//   - One that a configuration change has stopped goes back to its last node if it may run there.
+//   - An ordered one does too, unless its conditions or the promotion scores favor another node.
+//   - A new one starts where its application was running before, if that node has lost only by its load.
 func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	placement := pl.Place(r, 0)
 	returnsAfterChange := r.KeepsNode && placement.Refusal(r.LastOwner) == scheduler.Fits
@@ -205,7 +214,8 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 	return 0
 }
 
-// awaitsPreferred reports whether nobody knows yet where a service will be that the conditions of prefer name.
+// awaitsPreferred reports whether a service that r names in prefer has a task or has lost its owner. It is then
+// unknown where that service will run, so r does not move yet.
 func (pl *Placer) awaitsPreferred(r *Record) bool {
 	return slices.ContainsFunc(pl.PolicyOf(r).Prefer, func(c resource.Condition) bool {
 		x := pl.Records[c.Service]
@@ -227,14 +237,18 @@ func (pl *Placer) runsElsewhere(r *Record) bool {
 	})
 }
 
-// PlanSyncStandby returns the one of some followers that commits should wait for, or 0. That is the target of a
-// switchover, or else the node that would get the service if the primary's site were lost, or else the one that would
-// get it if only the primary were. It keeps the present standby unless another node is better.
+// PlanSyncStandby returns the follower that commits should wait for, or 0. It takes the first of these:
+//
+//  1. the target of a switchover;
+//  2. the node that would get the service if the primary's whole site were lost;
+//  3. the node that would get it if only the primary were lost.
+//
+// It keeps the present standby unless another node is better.
 func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) cluster.NodeID {
 	service := pl.configured(r, assumptions{lost: r.Owner})
 	service.Rate = ignoringData(service.Rate)
 	if n := pl.NodeNamed(pl.pairs.PairOf(r).SyncStandby); n != nil {
-		service.Successor = n.ID
+		service.Successor = n.ID // The scheduler keeps a successor unless another node is better.
 	}
 	service.Preferred = r.Target
 	all := pl.pairs.syncCandidates(r, followers)

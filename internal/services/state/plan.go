@@ -18,6 +18,12 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
+// To play a message means to apply it to the copy. The planner stands in for all nodes: it reports each task as done,
+// until none is left. A start is played as a failure only on a node that lacks something for the service, or on a
+// suspect, which is a node where the service has failed and has not run since.
+//
+// Requests have the ID 1, because the ID 0 marks one that rgmanager has made itself.
+
 // ErrPlan means that an event cannot be planned.
 var ErrPlan = errors.New("cannot plan this event")
 
@@ -53,7 +59,9 @@ func (p *planner) playNodeEvent(plan *Forecast, word, what string) error {
 		plan.Event, kind = who+" fails", whatif.NodeLoss
 		plan.Assumed = "the other nodes stay quorate, " + who + " is fenced, and every start and stop succeeds"
 	}
-	p.distrustful = kind != whatif.Standby // The command waits for the moves of this plan, which will be tried.
+	// A drain waits for the moves of the standby plan. The cluster will try those even on a suspect, so that plan must
+	// have them.
+	p.distrustful = kind != whatif.Standby
 	p.playDeparture(kind, nodes)
 	return nil
 }
@@ -69,7 +77,9 @@ func (p *planner) playDeparture(kind whatif.Kind, nodes []*Node) {
 		p.playNodeLoss(nodes...)
 		return
 	}
-	for _, n := range nodes { // Otherwise services would move from the first to the others.
+	// All nodes are marked first, so that the services of the first do not move to the others. Each mark is taken off
+	// again just before its request, which would otherwise change nothing.
+	for _, n := range nodes {
 		n.Standby = n.Standby || kind == whatif.Standby
 	}
 	for _, n := range nodes {
@@ -174,7 +184,8 @@ type planner struct {
 	// distrustful lets a start fail where the service has failed before. That does not suit a request, whose sender
 	// may have repaired it.
 	distrustful bool
-	// before has the records of the real state if its preview counts, and is nil otherwise.
+	// before has the records of the real state when the end of maintenance mode is played, and is nil otherwise. They
+	// hold what the nodes have found in a preview.
 	before map[string]*Record
 	// subjects are the services that the event is about, and stopped those for which finish has played a stop.
 	subjects []*Record
@@ -250,7 +261,8 @@ func (p *planner) playNodeLoss(nodes ...*Node) {
 	if p.order.early == inOldRing {
 		p.finish()
 	}
-	p.view.Ring.Seq += 4
+	const ringStep = 4 // Any higher number would do for the new ring.
+	p.view.Ring.Seq += ringStep
 	p.view.Members = slices.DeleteFunc(slices.Clone(p.view.Members), func(m cluster.Member) bool {
 		return slices.Contains(nodes, p.st.Node(m.Node))
 	})
@@ -358,7 +370,8 @@ func (p *planner) playCrowd() bool {
 	return len(reports) > 0
 }
 
-// sendUnsettled applies a message, and leaves what follows for other services to settle.
+// sendUnsettled applies a message without its consequences for other services. The caller must call settle afterwards,
+// which it can do once for many messages.
 func (p *planner) sendUnsettled(n *Node, m Message) {
 	p.st.now, p.st.from, p.st.agentReason = p.now, n.Process(), ""
 	p.st.dispatch(m, p.view)
@@ -421,7 +434,7 @@ func (p *planner) probeResult(r *Record, id cluster.NodeID) record.ProbeResult {
 	previewed := before != nil && before.Refresh.Preview
 	switch {
 	case !r.Refresh.Asking():
-		return record.SeenUnknown // the probe for a guest has no sighting
+		return record.SeenUnknown // The probe for a virtual machine is no refresh, and has no ProbeResult.
 	case r.Refresh.Phase == record.RefreshClearing:
 		return record.SeenStopped
 	case previewed && !before.Refresh.Unasked(id):
@@ -546,6 +559,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	st := run.st
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
+	// "arm" is the older word for the end of maintenance mode.
 	takesArgument := word != "arm"
 	if (what != "") != takesArgument {
 		return nil, fmt.Errorf("%q: %w; choose from: %s", event, ErrPlan, PlanUsage)

@@ -10,11 +10,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Guests can be moved without rgmanager being asked. Before one is started,
-// and before one that failed a check is given up, all other members probe
-// whether it runs there: it is adopted where it is (rgmanager 3.2 asks them one
-// by one). The state of the service stays what it was meanwhile, and its task
-// is TaskProbe.
+// A virtual machine (a guest) can be migrated without rgmanager being asked. So before one is started, and before one
+// that has failed a check is recovered, all other members probe whether it runs there. A node that finds it becomes
+// its owner. rgmanager 3.2 does the same, but asks the members one by one.
+//
+// During the probes, the service keeps its state, and its task is TaskProbe.
 
 // nodesToProbe returns the working members but one if the service is a virtual machine, and otherwise nil.
 func (lc *lifecycle) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeID) {
@@ -32,8 +32,9 @@ func (lc *lifecycle) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.
 	return out
 }
 
-// beginProbes asks the members whether they run a virtual machine, and reports whether there is anybody to wait for.
-// target is the node that starts it if none does, or 0 if it has failed on its owner.
+// beginProbes asks the members whether they run a virtual machine, and reports whether the caller must wait for their
+// answers. target is the node that starts it if none does, or 0 if it has failed on its owner. If the probes have just
+// been made (Record.Probed), beginProbes clears that mark and asks nobody.
 func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 	but := target
 	if but == 0 {
@@ -114,7 +115,7 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 	}
 	r.MarkProbed()
 	if target == 0 {
-		// What follows its stop need not look again.
+		// The probes followed a failed check. The mark stays, so that the start after this stop does not probe again.
 		r.CountFailedCheck(lc.event(), r.Name, record.WholeService)
 		lc.stopToRecover(r, record.AfterStopRecover, "")
 		return

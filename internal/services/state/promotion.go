@@ -13,11 +13,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// The promoted role of a clone is an ordinary service. Like any service it has at most one owner, which is why there
-// are never two primaries.
+// A clone runs an instance on each of several nodes. A role is a service with <promote>: its start promotes the
+// instance on its node, and its stop demotes that instance. A role is an ordinary service with at most one owner,
+// which is why there are never two primaries. This file decides on which nodes a role may start.
+//
+// For a synchronous resource (a replicated database), the pair names the last primary and its synchronous standby; see
+// pair.go. Below, r is always the record of the role.
 
 // infinity is the score that OCF agents write as INFINITY (Pacemaker Explained, "Scores").
 const infinity = 1000000
+
+// noScore is the result of scoreOf for a node that is not promotable.
+const noScore = -1
+
+// withoutSwitchover is an argument of promotionScore. It asks about a promotion at this moment.
+const withoutSwitchover = false
 
 // rescoredRetry is how many seconds a role waits after a failed attempt during which a score has risen. Ours: the
 // shortest pause there is, so that agents which pass the role back and forth do not spin.
@@ -48,8 +58,9 @@ func (Promote) String() string { return "promote" }
 // Subject implements ServiceRequest.
 func (q Promote) Subject() (string, cluster.NodeID) { return q.Service, q.Node }
 
-// promotionScore returns the promotion score of a node, and whether the node must not be promoted. switchover is as
-// in assumptions. A service without <promote> has the score 0 everywhere.
+// promotionScore returns the promotion score of a node, and whether the node must not be promoted. With switchover,
+// the running primary can wait for the node to catch up, so a standby that only follows is promotable too. A service
+// without <promote> has the score 0 everywhere.
 func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover bool) (score int64, notPromotable bool) {
 	moving := switchover && r.State == api.ServiceStarted && id != r.Owner
 	for _, role := range pr.PolicyOf(r).Roles {
@@ -86,22 +97,23 @@ func (pr *Promotion) mayBecomePrimary(r *Record, id cluster.NodeID) bool {
 
 // Promotable reports whether the instances on a node may be promoted for a service now.
 func (pr *Promotion) Promotable(r *Record, id cluster.NodeID) bool {
-	_, notPromotable := pr.promotionScore(r, id, false)
+	_, notPromotable := pr.promotionScore(r, id, withoutSwitchover)
 	return !notPromotable
 }
 
-// scoreOf returns the promotion score of a node, or -1 if it is not promotable.
+// scoreOf returns the promotion score of a node, or noScore if it is not promotable.
 func (pr *Promotion) scoreOf(r *Record, id cluster.NodeID) int64 {
-	score, notPromotable := pr.promotionScore(r, id, false)
+	score, notPromotable := pr.promotionScore(r, id, withoutSwitchover)
 	if notPromotable {
-		return -1
+		return noScore
 	}
 	return score
 }
 
-// noteRise remembers that a node which the attempt has left behind has got a higher score: pgsqlms fails a promotion
-// on purpose, and raises the score of the instance that should have it. The owner's score is no news, because its own
-// promotion and demotion change it.
+// noteRise notes that the score of a node has risen after the present start attempt has tried that node. The role is
+// then retried sooner. The agent pgsqlms needs this: it fails a promotion on purpose, and raises the score of the
+// instance that should be promoted instead. The owner's score is ignored, because its own promotion and demotion
+// change it.
 func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
 	leftBehind := id != r.Owner && slices.Contains(r.Tried, id)
 	if leftBehind && pr.scoreOf(r, id) > before {
@@ -109,7 +121,8 @@ func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
 	}
 }
 
-// forcePromotion makes a node promotable if the request is enough for that, and reports whether it was.
+// forcePromotion makes the node of a Promote request promotable, and records it as the primary of the pair. If the
+// node may lack acknowledged data and the request does not accept a loss, it changes nothing and returns false.
 func (pr *Promotion) forcePromotion(r *Record, q Promote) bool {
 	clone, name := pr.PolicyOf(r).Synchronous(), pr.NodeName(q.Node)
 	pair, who := pr.Settings.Pair(clone), cmp.Or(q.RequestedBy, "somebody")
@@ -136,8 +149,9 @@ func (pr *Promotion) forcePromotion(r *Record, q Promote) bool {
 	return true
 }
 
-// lacksPromotable reports whether a service would have a node if its instance there were promotable, and no promotable
-// node is kept from it by something else.
+// lacksPromotable reports whether the want of a promotable instance is the reason to show for a role without a node.
+// That is so if the scheduler has refused some node as not promotable, and has refused the promotable nodes, if any,
+// only because their instances are down.
 func (pr *Promotion) lacksPromotable(r *Record, all []scheduler.Candidate) bool {
 	refusedForData := func(c scheduler.Candidate) bool { return c.Verdict == scheduler.NotPromotable }
 	refusedOtherwise := func(c scheduler.Candidate) bool {
@@ -184,7 +198,7 @@ func (s *State) Replication(r *Record) *api.Replication {
 	}
 	for _, n := range s.Nodes {
 		down := func(clone string) bool {
-			return !s.Constraints.holds(resource.Condition{Service: clone}, n.ID, false, assumptions{}, nil)
+			return !s.Constraints.holds(resource.Condition{Service: clone}, n.ID, countOnlyUp, assumptions{}, nil)
 		}
 		if !n.Alive() || n.ID == r.Owner {
 			continue

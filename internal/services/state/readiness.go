@@ -108,8 +108,9 @@ func (pl *Placer) unready(r *Record, id cluster.NodeID) bool {
 	return n != nil && len(n.Readiness.affecting(r)) > 0
 }
 
-// Stranded reports whether all other nodes that may run a service are gone, or lack the same resource as its owner.
-// That is so while a switch restarts. It is false if there are none, because then nothing else shows the fault.
+// Stranded reports whether a move would not help a service, because each other node that may run it is gone or lacks
+// the same resource as the owner. That happens while a network switch restarts. It is false for an instance of a
+// clone, and if no other node may run the service: nothing then shows that the fault is outside of the owner.
 func (pl *Placer) Stranded(r *Record, resource string) bool {
 	p, others := pl.PolicyOf(r), false
 	same := func(x api.Shortfall) bool { return x.Resource == resource }
@@ -196,7 +197,7 @@ func (s *State) applyReadiness(m Readiness) {
 		case s.onStandbyNode(r):
 			s.lifecycle.moveAway(r)
 		case r.PendingFailback == n.ID:
-			s.lifecycle.failBack(r, n.ID, false)
+			s.lifecycle.failBack(r, n.ID, notYetValidated)
 		}
 	}
 }

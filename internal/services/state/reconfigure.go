@@ -13,9 +13,16 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
-// A new configuration touches only the services that it concerns. Each of them gets a
-// record.Reevaluation, and is looked at once all members have loaded the file. So the result does not depend on the
-// order in which they do, and ForecastChange can tell it beforehand.
+// A new configuration touches only the services that it concerns. The members load the file one after the other, and
+// the scheduler refuses a member that does not have it yet. If services were placed at once, the result would depend
+// on which member is the first. So a change takes three steps:
+//
+//  1. observeConfig compares what the old and the new policy mean for each service, and sets Record.Reevaluate of the
+//     services that the change concerns.
+//  2. Each member reports that it has loaded the file (configLoaded).
+//  3. When all have, reevaluate starts or moves the marked services. They wait about configWait seconds at most.
+//
+// The second half of this file plays the same steps on a copy of the state, for ForecastChange.
 
 // attributeSum returns a checksum of the attributes of a service itself. It is never 0.
 func attributeSum(top *resource.Node) uint32 {
@@ -33,8 +40,9 @@ func (s *Store) lacksConfig(n *Node) bool { return n.Alive() && n.ConfigVersion 
 // whenever a member has loaded one.
 func (s *Store) loading() bool { return s.Version >= 9 && slices.ContainsFunc(s.Nodes, s.lacksConfig) }
 
-// noteMissed is called when a start or a move has found no node, which may be for lack of the configuration.
-func (s *Store) noteMissed(r *Record) {
+// retryAfterConfigLoad has the start or the move of a service considered again when a member has loaded the
+// configuration. That member may be the node that the service lacks now. It does nothing if all members have the file.
+func (s *Store) retryAfterConfigLoad(r *Record) {
 	if s.loading() {
 		r.NoteMissed()
 	}
@@ -50,9 +58,9 @@ type configView struct {
 	awaited scheduler.Verdict
 }
 
-// placementRules decide which of the working members is better for a running service. They leave out the name of the
-// domain and all other nodes, and have ranks for priorities. So neither a new name, nor new numbers for the same
-// order, nor a node that is added or removed changes them.
+// placementRules decide which of the working members is better for a running service. If they change, the service may
+// fail back. So that harmless edits move nothing, they leave out the name of the domain and the nodes that are not
+// working members, and they have ranks in the place of priorities.
 type placementRules struct {
 	domain  scheduler.Domain
 	prefer  []resource.Condition
@@ -128,7 +136,8 @@ func (ev *evaluator) observeConfig() func() {
 			case known:
 				ev.compareConfig(r, was, ev.placer.configView(r))
 			default:
-				r.Reconfigure(ev.now+configWait, true)
+				const newRules = true // All rules of a new service are new.
+				r.Reconfigure(ev.now+configWait, newRules)
 			}
 		}
 	}
@@ -155,7 +164,9 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 	if concerned {
 		r.Reconfigure(ev.now+configWait, newRules)
 	}
-	if newResources && r.StoppedByHand { // The transaction stops a service before it changes its storage.
+	// A configuration change stops a service by request before it changes the storage of that service. The service
+	// must start again with its new resources.
+	if newResources && r.StoppedByHand {
 		r.EndStopByHand()
 		r.NoteStopForChange(ev.event())
 	}
@@ -166,13 +177,13 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 	awaitedNodeFits := was.awaited != scheduler.Fits && is.awaited == scheduler.Fits
 	if newRules || awaitedNodeFits {
 		r.ReconsiderFailback()
-		r.MoveLater(ev.now + configWait + 1) // in case that a member does not load the file
+		r.MoveLater(ev.now + configWait + 1) // This is the deadline for the members to load the file.
 	}
 }
 
 // configLoaded starts and moves the services that have waited for a member to load the configuration.
 func (ev *evaluator) configLoaded() {
-	ev.refresher.retryRefreshes(true)
+	ev.refresher.retryAllRefreshes()
 	for _, r := range ev.OrderedRecords() {
 		ev.resumeAfterConfig(r, r.Reevaluate)
 	}
@@ -185,7 +196,7 @@ func (ev *evaluator) resumeAfterConfig(r *Record, due record.Reevaluation) {
 	}
 	startWaits := due.Changed && r.State == api.ServiceStopped
 	if due.Missed || startWaits {
-		ev.markDirty(changed, r)
+		ev.markDirty(inputsChanged, r)
 	}
 }
 
@@ -226,7 +237,7 @@ func (ev *evaluator) failBackToBest(r *Record) {
 		}
 	}
 	if best := ev.placer.placeAmong(ev.placer.schedulerService(r), better); best != 0 {
-		ev.lifecycle.failBack(r, best, false)
+		ev.lifecycle.failBack(r, best, notYetValidated)
 	}
 }
 
@@ -245,7 +256,8 @@ func (pl *Placer) preferredNodes(r *Record) (all []record.Preference) {
 	return all
 }
 
-// stillPassedOver returns those of Record.PassedOver whose conditions are as they were.
+// stillPassedOver returns the nodes of Record.PassedOver that the service still does not move to. A node drops out
+// when its rating by the conditions of prefer has changed, or is no longer above the owner's.
 func (pl *Placer) stillPassedOver(r *Record) []record.Preference {
 	if len(r.PassedOver) == 0 || pl.awaitsPreferred(r) {
 		return r.PassedOver
@@ -279,6 +291,7 @@ func (s *State) ForecastChange(c Change, now int64) (all []api.ChangeEffect, err
 	if err != nil {
 		return nil, err
 	}
+	// idle plays what would happen without the change.
 	idle.finishWithRetries()
 	runs, err := s.playChange(c, now)
 	if err != nil {

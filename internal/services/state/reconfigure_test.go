@@ -123,7 +123,8 @@ func TestBan_Retry(t *testing.T) {
 		{"an instance of a clone", story(clone, passes(3600)), "web starting on 1"},
 		{"no sooner after a change", story(clone, changes(newResources), passes(10)), "web stopped, again in 3590"},
 		{"a person ends it", story(clone, asks("enable", 0)), "web starting on 1"},
-		{"room elsewhere does not wait", story(banned, onlyOn(1, 2), func(w *world) { w.st.markDirty(freed, w.web) },
+		{"room elsewhere does not wait", story(banned, onlyOn(1, 2),
+			func(w *world) { w.st.markDirty(mayBeUnblocked, w.web) },
 			timerFires), "web starting on 2"},
 		{"in version 8", story(oldRelease, banned), "web stopped"},
 	})

@@ -11,21 +11,33 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file decides what follows a failed status check, start or stop:
+//
+//   - After a failed check, the owner stops the service (checkFailed). The recovery policy then restarts, relocates or
+//     disables it (recover).
+//   - After a failed start, the owner stops the service, and the next node is tried (startOnNextNode). This search is
+//     called an attempt. The origin of an attempt is the node that a relocation has left, which is tried last.
+//   - After a failed stop, the service may still be running, so no node may start it (stopFailed).
+//
+// A disrupted service is one that was stopped for a health check. disruption.go has the exceptions for it.
+
 // checkFailed takes the next step after a failed status check.
 func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 	p := lc.PolicyOf(r)
 	restartIsUseless := m.Code == CodeGiveUp || p.Sensor
 	switch {
+	// CodeOutlasted means that the fault has ended by itself while the owner was waiting.
 	case m.Code == CodeOutlasted && m.Requested:
 		lc.cause = m.Resource + " was stopped or restarted on request"
 		lc.keepRunning(r, "it is running again after a requested stop")
 	case m.Code == CodeOutlasted:
 		lc.keepRunning(r, "the fault has cleared, so it keeps running")
 	case r.HealthCheck.StopRetryAt != 0:
+		// A stop has just failed and was reverted. No other one is tried before StopRetryAt.
 		r.AcknowledgeFailure()
 	case m.Outage && lc.viewPending:
-		return // The owner sends it again, and then the state knows which nodes are left.
+		return // A member has just gone. The owner repeats its report, and the state then knows which nodes are left.
 	case m.Outage && lc.placer.Stranded(r, m.Resource):
 		lc.keepRunning(r, "no other node could do better, so it keeps running")
 	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name, m.Resource):
@@ -68,7 +80,7 @@ func (lc *lifecycle) cancelRecovery(r *Record) {
 	r.MarkStarted(lc.event())
 	r.ForgetReason()
 	r.EndAttempt()
-	lc.markDirty(changed, r) // its conditions may have changed meanwhile
+	lc.markDirty(inputsChanged, r) // its conditions may have changed meanwhile
 	lc.startDependents(r)
 	lc.leaveStandbyNode(r)
 }
@@ -110,14 +122,15 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		why = "a restart after a failed health check"
 	}
 	r.EndAttempt()
-	if policy == recoverFence { // fencing would not have helped
+	// The owner was not fenced for this failure, or it would not have stopped the service. A restart is what is left.
+	if policy == recoverFence {
 		policy = recoverRestart
 	}
 	if exhausted {
 		lc.failures.giveUpOn(r, owner)
 	}
 	if policy == recoverRestart || policy == recoverRestartDisable {
-		limited := lc.restartLimitReached(r)
+		limited := lc.expireAndCheckRestarts(r)
 		exceeded := limited || exhausted
 		switch {
 		case exceeded && policy == recoverRestartDisable:
@@ -168,8 +181,8 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 	}
 }
 
-// restartLimitReached forgets the restarts that have expired, and reports whether the others reach max_restarts.
-func (lc *lifecycle) restartLimitReached(r *Record) bool {
+// expireAndCheckRestarts forgets the restarts that have expired, and reports whether the others reach max_restarts.
+func (lc *lifecycle) expireAndCheckRestarts(r *Record) bool {
 	p := lc.PolicyOf(r)
 	if p.RestartExpire > 0 {
 		r.ExpireRestarts(lc.now - int64(p.RestartExpire))
@@ -266,7 +279,7 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 		r.EndRound()
 	}
 	r.RetryLater(lc.now + lc.failures.retryDelay(r))
-	lc.noteMissed(r)
+	lc.retryAfterConfigLoad(r)
 	if lc.PolicyOf(r).InstanceOf != "" && len(r.Tried) > 0 {
 		why, all = "an instance of a clone cannot move, so it will be retried later", nil
 	}
@@ -274,6 +287,12 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 	lc.replyToRequester(r, res)
 	r.EndAttempt()
 }
+
+// These are the values for the argument repeated of Record.MarkFailed.
+const (
+	firstStop    = false // the service becomes failed
+	repeatedStop = true  // the service becomes disabled, as the administrator has asked
+)
 
 // stopFailed leaves a service that could not be stopped to an administrator.
 func (lc *lifecycle) stopFailed(r *Record) {
@@ -286,7 +305,7 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		lc.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
 			r.Name)
 		was := r.State
-		r.MarkFailed(lc.event(), owner, true)
+		r.MarkFailed(lc.event(), owner, repeatedStop)
 		lc.addDecision(Decision{
 			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "as requested, although it failed to stop again",
 		})
@@ -321,15 +340,15 @@ func (lc *lifecycle) stopFailed(r *Record) {
 func (lc *lifecycle) endFailedStop(r *Record) {
 	r.EndFailedStop(lc.event())
 	_, apart := lc.PolicyOf(r).Required()
-	for _, base := range apart { // they may have waited for this node
-		lc.markDirty(freed, lc.RecordsOf(base)...)
+	for _, base := range apart { // The services that it excludes may have waited for this node.
+		lc.markDirty(mayBeUnblocked, lc.RecordsOf(base)...)
 	}
 }
 
 // markFailed notes that a service could not be stopped, so that no node may start it.
 func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result) {
 	was := r.State
-	r.MarkFailed(lc.event(), owner, false)
+	r.MarkFailed(lc.event(), owner, firstStop)
 	r.ExpireProbes()
 	lc.log(owner, platform.LevelNotice, r, "Service %s is failed", r.Name)
 	lc.log(owner, platform.LevelAlert, r, "#2: Service %s returned failure code.  Last Owner: %s",
@@ -344,9 +363,10 @@ func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result)
 	r.EndAttempt()
 }
 
-// RecoveryMayBeCanceled reports whether the owner may refuse the stop of a recovery that a failed check has begun.
-// Instances and their roles may not, because the other instances have been told of the stop. Only the first failure
-// in a row is forgiven: the check may pass only because the service's dependents have stopped.
+// RecoveryMayBeCanceled reports whether the owner may call off the stop of a recovery because the failed check passes
+// again. It may not for an instance of a clone or for its promotion, because the other instances have been told of the
+// stop. It may only for the first failure in a row: the check may pass only because the dependents of the service have
+// stopped.
 func (s *Store) RecoveryMayBeCanceled(r *Record) bool {
 	p := s.PolicyOf(r)
 	switch {

@@ -45,7 +45,7 @@ func (rf *refresher) refresh(r *Record) {
 	for i := 0; i < len(bases); i++ {
 		var linked []string
 		for _, x := range rf.RecordsOf(bases[i]) {
-			rf.makeDue(x, false)
+			rf.makeDue(x, correctingRefresh)
 			x.ForgetDoubt()
 			if rf.refreshable(x) {
 				x.ClearFailures() // a person may have repaired it
@@ -81,7 +81,7 @@ func (rf *refresher) preview() {
 	}
 	for _, r := range rf.OrderedRecords() {
 		if r.Task == record.NoTask && r.Refresh.Phase == record.NoRefresh {
-			rf.makeDue(r, true)
+			rf.makeDue(r, previewOnly)
 		}
 	}
 }
@@ -94,6 +94,12 @@ func (rf *refresher) lacksPreview(r *Record) bool {
 	return !r.Refresh.Preview || r.Refresh.Phase != record.NoRefresh
 }
 
+// These are the values for the argument preview of makeDue.
+const (
+	correctingRefresh = false // the answers correct the record
+	previewOnly       = true  // the answers are only kept, for forecasts
+)
+
 // makeDue has one record refreshed. Answers that were given before do not count.
 func (rf *refresher) makeDue(r *Record, preview bool) {
 	if rf.refreshable(r) {
@@ -101,8 +107,8 @@ func (rf *refresher) makeDue(r *Record, preview bool) {
 	}
 }
 
-// refreshable reports whether the cluster looks after a service. A disabled or failed one belongs to a person, and a
-// sensor has nothing that could be left running.
+// refreshable reports whether the cluster looks after a service. A disabled or failed service is left to the
+// administrator. A sensor has only ping resources, so nothing of it could be left running.
 func (rf *refresher) refreshable(r *Record) bool {
 	if r.State == api.ServiceDisabled || r.State == api.ServiceFailed {
 		return false
@@ -148,12 +154,20 @@ func (rf *refresher) workingHosts(r *Record) (ids []cluster.NodeID) {
 	return ids
 }
 
-// retryRefreshes asks again where a refresh is undecided: for all services, or for those whose time has come.
-func (rf *refresher) retryRefreshes(all bool) {
+// retryAllRefreshes repeats each refresh whose answers have allowed no safe decision.
+func (rf *refresher) retryAllRefreshes() {
 	for _, r := range rf.OrderedRecords() {
-		due := all || r.Refresh.RetryAt <= rf.now
-		if r.Refresh.Phase == record.RefreshUndecided && due {
-			rf.makeDue(r, false)
+		if r.Refresh.Phase == record.RefreshUndecided {
+			rf.makeDue(r, correctingRefresh)
+		}
+	}
+}
+
+// retryDueRefreshes repeats only those of them whose retry time has come.
+func (rf *refresher) retryDueRefreshes() {
+	for _, r := range rf.OrderedRecords() {
+		if r.Refresh.Phase == record.RefreshUndecided && r.Refresh.RetryAt <= rf.now {
+			rf.makeDue(r, correctingRefresh)
 		}
 	}
 }
@@ -173,7 +187,9 @@ func (rf *refresher) neighbours(r *Record) []*Record {
 func (rf *refresher) refreshGroup(r *Record) (group []*Record) {
 	visited := map[*Record]bool{r: true}
 	for queue := []*Record{r}; len(queue) > 0; queue = queue[1:] {
-		if x := queue[0]; !rf.OwnerLost(x) { // otherwise it is refreshed later, and nothing starts it until then
+		// The group does not wait for a service whose owner is lost. That service is refreshed later, and nothing
+		// starts it until then.
+		if x := queue[0]; !rf.OwnerLost(x) {
 			aboutToAsk := x.Refresh.Phase == record.RefreshDue && x.Task == record.NoTask
 			awaitsAnswers := x.Refresh.Asking() && len(x.PendingProbes) > 0
 			if aboutToAsk || awaitsAnswers {

@@ -10,6 +10,10 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// This file derives from cluster.conf how the services relate to each other, and in which order they choose their
+// nodes. A clone is a service that runs on several nodes. The policy has one service for each of those nodes, which is
+// called an instance. A role is a service that promotes the instance on its node.
+
 // Relations is the part of a ServicePolicy that rgmanager 3.2 did not have. It is zero for a service that names no
 // other one but in a single depend.
 type Relations struct {
@@ -49,8 +53,10 @@ type Role struct {
 	NeedsStandby bool `cbor:"5,keyasint,omitempty"`
 }
 
-// related reports whether the service has any relations. A rule that needs only the service and the node is none.
-func (p *Relations) related() bool {
+// hasRelations reports whether the service is an instance, or has any of the attributes in Relations that tie it to
+// other services, to node attributes, to capacity or to standby. Most services have none, and callers use this to skip
+// work for them.
+func (p *Relations) hasRelations() bool {
 	switch {
 	case p.InstanceOf != "", p.StopsFirst, p.StopsOnStandby:
 		return true
@@ -178,13 +184,15 @@ func (p *Policy) sortServices() {
 	}
 	p.Services = make([]ServicePolicy, 0, len(all))
 	var add func(name string)
+	// add appends a service, or all instances of a clone, after its prerequisites. It removes the name from bases
+	// first, so each is added once and a cycle ends the recursion.
 	add = func(name string) {
 		members := bases[name]
 		if len(members) == 0 {
 			return
 		}
 		delete(bases, name)
-		if members[0].related() {
+		if members[0].hasRelations() {
 			for _, leader := range members[0].prerequisites() {
 				add(leader)
 			}

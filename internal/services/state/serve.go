@@ -12,6 +12,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// The functions of this file return a result and done. With done, the caller replies with that result. "return 0,
+// false" means that the caller must not reply. Mostly, Record.Serve has then stored the request, and the reply follows
+// when the work has ended.
+//
+// A lenient request is one of clusvcadm, which keeps the behavior of rgmanager 3.2; see refusal.go. A request from
+// node 0 is the order of an event script.
+
 // requests serves the requests of administrators and event scripts. A request about a busy service waits in that
 // service's queue. The reply comes at once if the result is known, and otherwise when the work has ended.
 type requests struct {
@@ -72,7 +79,9 @@ func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 		return rq.membership.assumeIdle(from.Node, q)
 	case Standby:
 		for _, r := range rq.Records {
-			if r.Owner == q.Node { // Whoever asks for that takes the other nodes to be repaired.
+			// An administrator who asks for a standby is assumed to have repaired the other nodes. So the nodes where
+			// a health check has failed may be tried again.
+			if r.Owner == q.Node {
 				r.ForgetRemedies()
 			}
 		}
@@ -118,7 +127,7 @@ func (rq *requests) route(r *Record, q record.Pending) (res api.Result, done boo
 	case isFailback:
 		if rq.mayActOn(r) && !rq.Locked {
 			rq.cause = api.ValidatedCause(rq.NodeName(failback.Node))
-			rq.lifecycle.failBack(r, failback.Node, true)
+			rq.lifecycle.failBack(r, failback.Node, alreadyValidated)
 		}
 		return 0, false
 	case r.Task != record.NoTask && !skipsQueue:
@@ -168,6 +177,8 @@ func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done boo
 		rq.reply(q.From, Reply{Result: refusal, Owner: r.Owner, Reason: why})
 		return 0, false
 	}
+	// A start that waits for its health check has no task, so this request may replace the one that is being served.
+	// That earlier request must still get a reply.
 	earlier, unproven := r.Serving.From, r.HealthCheck.Start.Waiting
 	res, done = rq.begin(r, q)
 	superseded := earlier.Node != 0 && r.Serving.From != earlier
@@ -202,18 +213,21 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 		return api.ResultFrozen, true
 	case rq.Unmanaged(r) && isPromote:
 		return rq.refresher.acceptPromoted(r, promote), true
-	case rq.Unmanaged(r) && !isDisable: // with that, a person takes an undecided service over
+	// The service is being refreshed, or its refresh was undecided. An administrator may still disable it.
+	case rq.Unmanaged(r) && !isDisable:
 		return api.ResultFrozen, true
 	}
 	if _, migrates := q.Request.(Migrate); migrates {
 		r.ForgetRemedies()
 	}
-	if rq.onStandbyNode(r) { // The move that the standby has asked for may find no node now.
-		rq.noteMissed(r)
+	// This may be the move off a node on standby. It finds no node while the others lack the new configuration.
+	if rq.onStandbyNode(r) {
+		rq.retryAfterConfigLoad(r)
 	}
 	_, moves := q.Request.(Relocate)
 	needsNode := r.Owner == 0 || moves
-	if q.From.Node != 0 && needsNode { // A person who asks for that takes all nodes to be repaired.
+	// An administrator who asks for a start or a move is assumed to have repaired all nodes.
+	if q.From.Node != 0 && needsNode {
 		r.AssumeRepaired()
 		r.ForgetRemedies()
 		r.EndBackOff()
@@ -435,8 +449,9 @@ func (rq *requests) retryFailedStop(r *Record) {
 	n := rq.Node(r.StopFailedOn)
 	if !n.Alive() {
 		// Nobody can be asked to stop it, which counts as another failed stop.
-		r.RetryFailedStop(rq.event(), 0)
-		rq.lifecycle.stopDone(r, false)
+		const noProcess, stopped = 0, false
+		r.RetryFailedStop(rq.event(), noProcess)
+		rq.lifecycle.stopDone(r, stopped)
 		return
 	}
 	r.RetryFailedStop(rq.event(), n.Instance)
@@ -535,7 +550,8 @@ func (rq *requests) enableInstance(r *Record, q record.Pending, target cluster.N
 	return 0, false
 }
 
-// servePromote makes a node promotable, and nothing else.
+// servePromote starts a service with <promote> on the node that an administrator has chosen. The request overrides
+// only the verdict on the node's data. All other rules of placement still apply.
 func (rq *requests) servePromote(r *Record, from record.Requester, q Promote) (api.Result, bool) {
 	p := rq.PolicyOf(r)
 	switch {

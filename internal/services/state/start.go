@@ -10,7 +10,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// startIfPossible starts a stopped service if it may and can.
+// This file starts stopped services, and moves running ones off a node on standby or back to a better node.
+//
+// A move that stops the service takes two steps, so that a working service is not stopped for a node that cannot run
+// it. First the state puts a request into Effects.Moves. The owner then has the next node validate the service, and
+// sends that request only if the validation passes. A virtual machine migrates without this step.
+
+// startIfPossible starts a stopped service if nothing is in the way and some node may run it. Otherwise it records why
+// not. A new service without autostart is disabled instead.
 func (lc *lifecycle) startIfPossible(r *Record) {
 	obstacle := lc.placer.startObstacle(r)
 	switch {
@@ -23,7 +30,7 @@ func (lc *lifecycle) startIfPossible(r *Record) {
 		lc.startAsPlaced(r, lc.placer.placeAgain(r))
 	}
 	if r.State == api.ServiceStopped && r.Task == record.NoTask {
-		lc.noteMissed(r)
+		lc.retryAfterConfigLoad(r)
 		lc.retryAfterBan(r)
 	}
 }
@@ -62,11 +69,12 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 		}
 		if p := lc.PolicyOf(r); p.InstanceOf != "" {
 			why = "the node of this instance"
-		} else if p.related() {
+		} else if p.hasRelations() {
 			why = "best node"
 		}
 		lc.start(r, placement.Node, why, placement.Candidates)
-		if lc.loading() && lc.PolicyOf(r).InstanceOf == "" { // A better node may be among those that are late.
+		// Members that have not loaded the new configuration yet were refused, and one of them may be better.
+		if lc.loading() && lc.PolicyOf(r).InstanceOf == "" {
 			r.ReconsiderFailback()
 		}
 		return
@@ -91,16 +99,16 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 // moves only after that node has validated it; see Effects.Moves.
 func (lc *lifecycle) moveAway(r *Record) {
 	if lc.PolicyOf(r).InstanceOf != "" {
-		return // stopIfUnwanted stops it
+		return // An instance never moves. evaluator.stopIfUnwanted stops it instead.
 	}
-	lc.noteMissed(r)
+	lc.retryAfterConfigLoad(r)
 	best := lc.placer.Place(r, 0).Node
 	unhealthy := slices.IndexFunc(lc.Nodes, func(n *Node) bool {
 		return n.ID != r.Owner && r.UnhealthyOn(n.ID, lc.now)
 	})
 	switch {
 	case best == 0 && lc.PolicyOf(r).StopsOnStandby:
-		return // likewise
+		return // evaluator.stopIfUnwanted stops the service.
 	case best == 0:
 		lc.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State,
@@ -128,8 +136,14 @@ func (lc *lifecycle) moveAway(r *Record) {
 	}
 }
 
-// failBack moves a service to a node that has come and that its failover domain prefers. A service that has to
-// be stopped for that moves only once the node has validated it.
+// These are the values for the argument validated of failBack.
+const (
+	notYetValidated  = false
+	alreadyValidated = true
+)
+
+// failBack moves a service to the node id if its failover domain or its conditions prefer that node. If the move needs
+// a stop and the node has not validated the service yet, it only asks the owner to arrange that.
 func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 	if !lc.placer.shouldFailBack(r, id) {
 		lc.deferFailback(r, id)
@@ -162,11 +176,13 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 	lc.relocate(r, id)
 }
 
-// deferFailback remembers a preferred node that cannot have a service yet.
+// deferFailback has a failback considered again later, if the node id cannot take the service now for a reason that
+// may pass: the node is not ready, a relation of the service is not met there, or the node has yet to load the
+// configuration.
 func (lc *lifecycle) deferFailback(r *Record, id cluster.NodeID) {
-	mayBecomeFit := lc.PolicyOf(r).related() || lc.placer.unready(r, id)
-	late := lc.loading() && lc.lacksConfig(lc.Node(id)) && r.State == api.ServiceStarted
-	if !mayBecomeFit && !late {
+	mayBecomeFit := lc.PolicyOf(r).hasRelations() || lc.placer.unready(r, id)
+	lacksConfig := lc.loading() && lc.lacksConfig(lc.Node(id)) && r.State == api.ServiceStarted
+	if !mayBecomeFit && !lacksConfig {
 		return
 	}
 	preferred := scheduler.DomainPrefers(lc.placer.schedulerNodes(), lc.placer.schedulerService(r), id)
@@ -174,7 +190,7 @@ func (lc *lifecycle) deferFailback(r *Record, id cluster.NodeID) {
 		r.DeferFailback(id)
 	}
 	mayBeBetter := preferred || len(lc.PolicyOf(r).Prefer) > 0
-	if late && mayBeBetter {
+	if lacksConfig && mayBeBetter {
 		r.ReconsiderFailback()
 	}
 }

@@ -68,7 +68,7 @@ func New(newest uint8) *State {
 		s.overrides, s.membership,
 	}
 
-	// These three calls go the other way.
+	// These three callbacks are the only exceptions: each lets an earlier part call a later one.
 	j.onUpdate = s.Pairs.followOwner
 	s.Attributes.observe = s.evaluator.observeAttribute
 	scripts.serve = func(q Request) { s.requests.request(record.Requester{}, q) }

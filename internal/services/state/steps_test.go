@@ -72,7 +72,7 @@ func inMaintenance(w *world) { w.beginMaintenance() }
 func isAdopting(w *world)    { w.st.MaintenanceUntil = api.AdoptionEnd }
 func isCentral(w *world)     { w.st.Policy.Central = true }
 func oldRelease(w *world)    { w.st.Version = Oldest }
-func hasNews(w *world)       { w.st.markDirty(changed, w.web) }
+func hasNews(w *world)       { w.st.markDirty(inputsChanged, w.web) }
 
 func onStandby(ids ...cluster.NodeID) step { return func(w *world) { w.standby(ids...) } }
 func inDomain(ids ...cluster.NodeID) step  { return func(w *world) { w.prefers(ids...) } }

@@ -43,8 +43,8 @@ type Store struct {
 
 	// The fields below are not replicated.
 
-	// ClockOffset is by how many seconds this node's time of day is ahead of the cluster time. Its owner keeps it up
-	// to date. It is only for log lines.
+	// ClockOffset is by how many seconds this node's time of day is ahead of the cluster time. The caller of Apply
+	// keeps it up to date. It is only for texts that people read.
 	ClockOffset int64
 	// index maps the name of a service to its place in Policy.Services.
 	index map[string]int
@@ -297,7 +297,7 @@ func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	switch {
 	case n.Safe && !provesOff:
 		return false
-	case m.Ring < n.GoneRing: // The node has been back since.
+	case m.Ring < n.GoneRing: // The report is about an earlier absence, and the node has been back since.
 		return false
 	case m.Left:
 		// A node may leave the fence domain in order after its rgmanager has ended without stopping the services.
@@ -306,8 +306,9 @@ func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	return true
 }
 
-// acceptsIdle is AcceptsSafe for an idle node. A process of that node could have started something since the report.
-// So this state must have seen the last one go before the ring of the report began.
+// acceptsIdle is AcceptsSafe for the report that a node is idle, which means that its rgmanager has ended with all
+// services stopped. A new rgmanager there could have started something after the report was made. So the report counts
+// only if it is from the present ring or a later one, and the last rgmanager of the node left in an earlier ring.
 func (s *Store) acceptsIdle(n *Node, ring uint64) bool {
 	switch {
 	case n == nil || n.Member:

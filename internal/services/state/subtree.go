@@ -10,13 +10,19 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A failure of an independent subtree is repaired in place. If that does not help, the service moves to a node that
-// may run more of it. If there is none, it runs without the subtree, which is tried again after growing pauses.
+// An independent subtree is a part of a service that can be restarted alone. When one fails, it is repaired in place.
+// If that does not help, the service moves to a node that may run more of it. If there is none, the service runs
+// without the subtree, which is tried again after growing pauses.
+//
+// A resource.Lack names the subtrees that are not running. The size of a failure is its number of critical resources.
+// A failure of size 0 never moves the service.
 
 // subtreesFailed takes the next step after a failed check that is confined to subtrees.
 func (lc *lifecycle) subtreesFailed(r *Record, culprit string, damage resource.Lack) {
 	size := damage.Critical
-	if size == r.Lack.Critical { // those were left out before
+	// The damage includes the subtrees that were left out before. If it has no more critical resources than those, the
+	// new failure has none.
+	if size == r.Lack.Critical {
 		size = 0
 	}
 	r.CountFailedCheck(lc.event(), culprit, size)
@@ -62,7 +68,7 @@ func (lc *lifecycle) repairDone(r *Record, m ReportMsg) {
 		lc.leaveOwner(r)
 		return
 	case !m.OK:
-		return // the next check finds it
+		return // The service is unmanaged now. The next status check will find the fault.
 	case stillLacking:
 		r.CountFailedStart(lc.event(), m.Lack.Critical)
 		if !asked && lc.moveForSubtrees(r, m.Lack) {
@@ -85,6 +91,7 @@ func (lc *lifecycle) moveForSubtrees(r *Record, lack resource.Lack) bool {
 	}
 	tried := slices.Concat(r.BrokenNodes(), lc.failures.worseNodes(r, lack.Critical), r.Tried)
 	if lc.placer.placeAfterStop(r, tried, 0, assumptions{}) == 0 {
+		// No untried node is left. Allow those again where less has failed, and the node that a relocation has left.
 		tried = slices.DeleteFunc(tried, func(id cluster.NodeID) bool {
 			if x := r.On(id); x != nil {
 				return x.Size < lack.Critical

@@ -12,9 +12,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// corosync orders no messages from the failure of a node until its next membership. To use that time, the owner of a
-// service names a successor beforehand, which may start the service as soon as the owner is proven off. This file is
-// the replicated part, and executor/takeover.go has what nodes do. See also docs/rules/fencing.md.
+// corosync delivers no messages from the failure of a node until its next membership. To use that time, a service may
+// be taken over without a message:
+//
+//  1. The owner appoints a successor beforehand. The owner is then called the appointer.
+//  2. When the owner is proven off, the successor starts the service at once.
+//  3. When messages flow again, the successor claims the service, and becomes its owner.
+//
+// So a service may be running on its successor without the state knowing it. To end an appointment, the state revokes
+// it, and the successor confirms that by resigning. This file is the replicated part, and executor/takeover.go has
+// what nodes do. See also docs/rules/fencing.md.
 
 // Successors keeps the appointments of successors. A service has at most one successor. An appointment ends only when
 // the successor can no longer use it: it has resigned, claimed the service, left, is off, or its lease has run out.
@@ -30,7 +37,7 @@ func (su *Successors) applySuccessor(m SuccessorMsg) {
 	// After a failover every successor resigns. None of those messages may cost a look at all services.
 	su.out.NoneAffected = !slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op != OpResign })
 	if slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op == OpResign || x.Op == OpDismiss }) {
-		su.markDirty(freed, su.dependents(capacitySubject)...) // a successor reserves its share
+		su.markDirty(mayBeUnblocked, su.dependents(capacitySubject)...) // a successor reserves its share
 	}
 	for _, x := range m {
 		switch r := su.Records[x.Service]; {
@@ -52,8 +59,9 @@ func (su *Successors) applySuccessor(m SuccessorMsg) {
 	su.releaseGoneSuccessors()
 }
 
-// changeAppointment takes an owner's word. An appointment holds even if the successor has gone,
-// because a node that was just cut off may have received it. Only one that is off cannot use it.
+// changeAppointment applies an owner's OpAppoint or OpRevoke. An appointment counts even if the successor has left the
+// group, because the successor may have received it just before it was cut off. It is ignored only if that node is
+// known to be off or to have left cleanly.
 func (su *Successors) changeAppointment(r *Record, x SuccessorItem) {
 	if !r.OwnedBy(su.from) {
 		return
@@ -95,8 +103,8 @@ func (su *Successors) applyClaim(r *Record) {
 // releaseGoneSuccessors ends the sender's appointments of successors whose rgmanager has ended. Such a successor
 // cannot resign, and does not run the service. applySafe ends those of a node that is off.
 func (su *Successors) releaseGoneSuccessors() {
-	witness := su.sender()
-	if !witness.Alive() {
+	appointer := su.sender()
+	if !appointer.Alive() {
 		return
 	}
 	for _, n := range su.Nodes {
@@ -104,7 +112,7 @@ func (su *Successors) releaseGoneSuccessors() {
 			continue
 		}
 		for _, r := range su.OrderedRecords() {
-			if r.Successor == n.ID && r.AppointedBy == witness.ID {
+			if r.Successor == n.ID && r.AppointedBy == appointer.ID {
 				r.EndAppointment()
 				su.out.NoneAffected = false
 			}
@@ -121,8 +129,9 @@ func (su *Successors) endAppointmentsOf(id cluster.NodeID) {
 	}
 }
 
-// successorLeft ends the appointments of a successor that left the group in order. Its claim would have
-// come before; one that was refused has revoked the appointment, and the service may still run.
+// successorLeft ends the appointments of a successor that has left the group cleanly. If it had started a service, its
+// claim would have arrived before it left. A revoked appointment stays: the state may have refused such a claim, and
+// the service may then still be running there.
 func (su *Successors) successorLeft(id cluster.NodeID) {
 	for _, r := range su.OrderedRecords() {
 		if r.Successor == id && !r.Revoked {
@@ -153,8 +162,8 @@ func (su *Successors) MayHaveSuccessor(r *Record) bool {
 }
 
 const (
-	// SuccessorLease is how long a successor has its right after it sent a heartbeat that the appointer
-	// has repeated. Ours: less than the 22 s that corosync needs with cman's default token.
+	// SuccessorLease is how long a successor may use its appointment after it has sent a heartbeat that the appointer
+	// has echoed. Ours: less than the 22 s that corosync needs with cman's default token.
 	SuccessorLease = 15 * time.Second
 	// SuccessorLimit is how long a service waits for a successor that is silent, from the last heartbeat
 	// that the appointer has heard. Ours: SuccessorLease, and 2 s for clocks that differ in speed.
@@ -197,8 +206,10 @@ func (su *Successors) PlanSuccessors(owner cluster.NodeID, records []*Record) ma
 	return successors
 }
 
-// spareCapacity takes the successors out of a plan whose reservations could keep another service down. While a service
-// is stopping or has lost its owner, nothing new is reserved. While a stopped one would fit without them, nothing is.
+// spareCapacity takes those successors out of a plan whose reserved capacity could keep another service down:
+//
+//   - While a service that uses capacity is stopping or has lost its owner, no new successor is named.
+//   - While a stopped service could start without the reservations, no service that uses capacity has a successor.
 func (su *Successors) spareCapacity(records []*Record, successors map[string]cluster.NodeID) {
 	users := su.dependents(capacitySubject)
 	awaited := slices.ContainsFunc(users, func(r *Record) bool { return su.OwnerLost(r) || r.Task == record.TaskStop })

@@ -11,11 +11,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file decides what follows from the answers of a refresh:
+// After a freeze or maintenance mode, all nodes probe for a service, because a person may have started or stopped it
+// by hand. That is called a refresh, and this file decides what follows from the answers:
 //
-//   - A service stays on its owner if it runs there. Otherwise it belongs to the one node where it was found.
-//   - What was found on other nodes is stopped first.
-//   - Nothing is started or promoted while a node that may run the service has not answered.
+//   - A service stays on its owner if it runs there. Otherwise it belongs to the one node where it was found. The node
+//     where it stays is the keeper.
+//   - All other nodes where something of it was found are strays. They stop it first.
+//   - Nothing is started or promoted while a node that may run the service has not answered. Such a reason to do
+//     nothing is a doubt. It leaves the service unmanaged until a later refresh.
 
 // verdict is what the answers about one service call for.
 type verdict struct {
@@ -35,10 +38,10 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 	}
 	group := slices.DeleteFunc(rf.refreshGroup(r), func(x *Record) bool { return x.Refresh.Preview })
 	verdicts := make([]verdict, len(group))
-	for i, x := range slices.Backward(group) { // the order of stops
+	for i, x := range slices.Backward(group) { // Dependents stop first, and they come last in the group.
 		rf.cause = x.TaskCause
-		if slices.ContainsFunc(rf.workingHosts(x), x.Refresh.Unasked) { // it has joined since
-			rf.makeDue(x, false)
+		if slices.ContainsFunc(rf.workingHosts(x), x.Refresh.Unasked) { // A node has joined since the probes began.
+			rf.makeDue(x, correctingRefresh)
 			return true
 		}
 		verdicts[i] = rf.verdictFor(x)
@@ -59,8 +62,9 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 	return len(group) > 0
 }
 
-// foundOn returns the nodes on which a service could stay: those that run all of it, or have promoted it. If there is
-// none, it is the one node that runs a part of it, unless that is the owner or the part lacks its promotion.
+// foundOn returns the nodes on which a service could stay: those that run all of it, or have promoted it. If a single
+// node other than the owner runs a part of it, that node counts too, unless the service has a <promote>. A node other
+// than the owner must be a working member that the failover domain allows.
 func (rf *refresher) foundOn(r *Record) []cluster.NodeID {
 	p := rf.PolicyOf(r)
 	found := r.Refresh.Where(record.SeenPromoted, record.SeenWhole)
@@ -94,7 +98,7 @@ func (rf *refresher) verdictFor(r *Record) (v verdict) {
 	})
 	leftOwner := v.keeper != 0 && x.On(r.Owner) == record.SeenNothing
 	if leftOwner && !rf.LeftAlone(r) {
-		v.strays = append(v.strays, r.Owner) // only a stop removes all that a start has left
+		v.strays = append(v.strays, r.Owner) // Only a stop cleans up all that its start has left there.
 		slices.Sort(v.strays)
 	}
 	v.doubt = rf.doubtOf(r, v)
@@ -111,9 +115,9 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	moveNeedsAgents := len(v.strays) > 0 || rf.needsStart(r, v.keeper)
 	silent := slices.DeleteFunc(rf.silentHosts(r), func(id cluster.NodeID) bool {
 		if id == r.Owner {
-			return !moves // its checks go on
+			return !moves // If the service stays, the owner's status checks will find any fault.
 		}
-		return whole // so nothing has to be started
+		return whole // If all of it runs on the keeper, nothing is started, so a silent node does no harm.
 	})
 	switch stuck := x.Where(record.SeenUnstoppable, record.SeenUnstoppable); {
 	case len(stuck) > 0:
@@ -196,7 +200,7 @@ func (rf *refresher) clearStrays(r *Record, v verdict) {
 // correctRecord ends a refresh, and gives the record the owner of the verdict. It returns what is to be done next.
 func (rf *refresher) correctRecord(r *Record, v verdict) (next func()) {
 	r.EndTask(rf.event())
-	rf.markDirty(freed, rf.dependentsOf(r)...)
+	rf.markDirty(mayBeUnblocked, rf.dependentsOf(r)...)
 	if v.doubt != "" {
 		rf.leaveUndecided(r, v.doubt)
 		return func() {}
@@ -235,7 +239,9 @@ func (rf *refresher) leaveUndecided(r *Record, doubt string) {
 		rf.log(rf.LowestMember(), platform.LevelWarning, r, "Service %s %s", r.Name, doubt)
 		rf.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Why: "it " + doubt})
 	}
-	r.LeaveUndecided(rf.event(), doubt, !rf.LeftAlone(r)) // Otherwise the next refresh follows the thaw.
+	// A service that is frozen or in maintenance mode needs no retry, because it is refreshed when that ends.
+	retry := !rf.LeftAlone(r)
+	r.LeaveUndecided(rf.event(), doubt, retry)
 }
 
 // recoverMissing deals with a started service that runs properly nowhere.
@@ -246,7 +252,8 @@ func (rf *refresher) recoverMissing(r *Record, atOwner record.ProbeResult) {
 		decision.To, decision.Why = api.ServiceStopping, "another instance is running in its place"
 		rf.addDecision(decision)
 		rf.lifecycle.stop(r, record.AfterStopEvaluate)
-	case atOwner == record.SeenPart && len(p.Roles) == 0: // the check knows which parts are repaired in place
+	// The owner's next status check finds the missing parts, and may repair them in place.
+	case atOwner == record.SeenPart && len(p.Roles) == 0:
 		decision.To, decision.Why = r.State, "part of it is not running on "+owner+"; checking it now"
 		rf.addDecision(decision)
 	default:
@@ -267,7 +274,7 @@ func (rf *refresher) resumeManaging(r *Record) {
 	case r.State == api.ServiceStopped:
 		rf.lifecycle.startIfPossible(r)
 	default:
-		rf.markDirty(changed, r)
+		rf.markDirty(inputsChanged, r)
 	}
 }
 

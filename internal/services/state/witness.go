@@ -11,8 +11,18 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// A synchronous standby that has restarted has lost its right, because the primary may have gone on without it. This
-// file proves, while that primary is absent, that it has not (rule 5 of pair.go).
+// After a power loss, the synchronous standby of a database may come back while the primary stays away. The standby
+// must not be promoted if the primary had continued without it, because it would lack those commits. This file proves
+// that the primary has not done so (rule 5 of pair.go):
+//
+//  1. The primary names some other nodes as witnesses. It promises not to commit without its standby until the
+//     standby, or Need of the witnesses, have saved the withdrawal of this promise.
+//  2. Each node saves each revision of the pair (the record of primary and standby), and confirms that with a receipt.
+//  3. After the power loss, the nodes that are back send their receipts again. If the standby and all but fewer than
+//     Need witnesses still have the promise, too few nodes can have saved a withdrawal. The promise then still holds.
+//
+// The fallback is a witness that confirms commits in the standby's place until the withdrawal is saved. The result of
+// the proof is called the successor here. It has nothing to do with Record.Successor.
 
 // Witnesses is a promise of a primary: each commit is on the disk of Standby or of Fallback, until the withdrawal of
 // this promise is on the disk of Standby, or on those of Need of the Nodes. The zero value promises nothing.
@@ -32,8 +42,8 @@ type Witnesses struct {
 // None reports whether nothing is promised.
 func (w Witnesses) None() bool { return w.Need <= 0 }
 
-// Amend returns the next revision of a pair. It keeps the counter, so the standby keeps its right, and any pair that
-// the standby makes at the same time wins.
+// Amend returns the next revision of a pair. It keeps the counter, so the standby may still be promoted. If the
+// standby is promoted at the same time, its new pair has a higher counter, and wins.
 func (p Pair) Amend(now int64, w Witnesses) Pair {
 	p.Revision, p.Witnesses = max(now, p.Revision+1), w
 	return p
@@ -73,8 +83,8 @@ func (ps *Pairs) FirstHand(r *Record) bool {
 	return n.Alive() && r.Confirmed == n.ID && r.LentTo == 0
 }
 
-// StandbyRetained reports whether the primary is known not to have given up its standby. Either that standby has its
-// right, or it has lost it only by a restart, and the primary is stopped.
+// StandbyRetained reports whether the primary is known not to have continued without its standby. Either the standby
+// may still be promoted, or it has lost that right only by its own restart while the primary is stopped.
 func (ps *Pairs) StandbyRetained(r *Record) bool {
 	if ps.SyncState(r) == record.Synced {
 		return true
@@ -128,8 +138,9 @@ type Votes struct {
 	Spare int
 }
 
-// PlanWitnesses returns what the owner of a service should promise. It needs no more witnesses than it needs for
-// quorum without its standby. So it has none in a cluster of two, or if a quorum device lets it work alone.
+// PlanWitnesses returns what the primary, which is the owner of r, should promise. Need is never more than the number
+// of witnesses that the primary needs for quorum without its standby. So a primary that has quorum can always get its
+// withdrawal saved. There are no witnesses in a cluster of two, or if a quorum device lets the primary work alone.
 func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 	pair := pl.pairs.PairOf(r)
 	standby := pl.pairs.receiptOf(r, pair.SyncStandby).Node
@@ -147,6 +158,7 @@ func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 			names, weights = append(names, n.Name), append(weights, votes.Of(n.ID))
 		}
 	}
+	// Count the witnesses that are left if the cluster loses the standby, and then as many others as quorum allows.
 	need, spare := len(names), votes.Spare-votes.Of(standby)
 	for _, weight := range slices.Sorted(slices.Values(weights)) {
 		spare -= weight
@@ -157,17 +169,21 @@ func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 	if need == 0 {
 		return Witnesses{}
 	}
-	// A majority with the standby has half of the nodes as witnesses, and it is enough that one of those knows.
+	// A majority that has the standby also has at least half of all nodes, rounded down, as witnesses. So few may be
+	// enough to save the withdrawal, as long as each such majority has one of them.
 	need = max(1, min(need, len(names)+1-len(pl.Policy.Nodes)/2))
 	w := Witnesses{Standby: pair.SyncStandby, Nodes: strings.Join(names, " "), Need: need}
-	if need == 1 { // Otherwise there are majorities without the fallback.
+	// The proof needs the data of the fallback. With a higher Need, a majority could lack that node.
+	if need == 1 {
 		w.Fallback = pl.planFallback(r, names)
 	}
 	return w
 }
 
-// planFallback returns the witness that would be the next synchronous standby, or "". The present one stays for as
-// long as its instance runs: nodes do not lose their power in the same instant, and a change begins with a withdrawal.
+// planFallback returns the witness that would be the next synchronous standby, or "". The present fallback is kept for
+// as long as its instance runs, even if it no longer follows. Nodes do not lose power in the same instant, and a
+// change of the fallback begins with a withdrawal. So a change during a power loss would void the promise just when it
+// is needed.
 func (pl *Placer) planFallback(r *Record, witnesses []string) string {
 	for _, some := range [][]resource.Follower{{{Node: pl.pairs.PairOf(r).Witnesses.Fallback}}, r.Followers} {
 		some = slices.DeleteFunc(slices.Clone(some),
@@ -207,8 +223,9 @@ func (ps *Pairs) Successor(r *Record) (string, api.Wait) {
 	return ps.furthest(r, w.Fallback)
 }
 
-// furthest is Successor once it is proven that each commit has reached the standby or the fallback, which may be "".
-// It checks that they still have these data.
+// furthest returns whichever of the standby and the fallback has more data. fallback may be "". The caller has proven
+// that each commit has reached one of the two. furthest checks that both still have their data, and that no instance
+// was promoted since. Otherwise it returns "" and what is missing.
 func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 	pair := ps.PairOf(r)
 	best, last := pair.SyncStandby, ps.Settings.LastKnown(pair.Service)
@@ -236,7 +253,7 @@ func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 // IsSuccessor reports whether a node is the result of Successor.
 func (ps *Pairs) IsSuccessor(r *Record, id cluster.NodeID) bool {
 	if r.State == api.ServiceStarted {
-		return false // no instance has a position
+		return false // Positions are unknown while a primary is running, so nothing can be proven.
 	}
 	node, _ := ps.Successor(r)
 	return node == ps.NodeName(id)

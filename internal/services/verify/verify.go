@@ -19,6 +19,9 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
+// To come through means to run and to serve clients, on the Terms that the caller sets. The services that are judged
+// together are the subjects. The zero Verdict is a pass.
+
 // Forever is a limit of Terms that is never reached.
 const Forever = time.Duration(math.MaxInt64)
 
@@ -36,12 +39,13 @@ type Terms struct {
 
 	// Strict says that its first failure counts, even if the cluster recovers it.
 	Strict bool
-	// Steady says that it has failed once its recoveries do not hold, although the cluster keeps trying.
+	// Steady says that it counts as failed once it keeps failing after its recoveries, although the cluster keeps
+	// trying.
 	Steady bool
 	// DownLimit is how long it may be down while the cluster works on none of the subjects.
 	DownLimit time.Duration
-	// Patience is how long its health may fail once the subjects without patience have started. They may be its
-	// backends.
+	// Patience is how long its health check may fail. That time does not run while a subject is being worked on, or
+	// one without Patience is still starting, because that subject may be a backend of this service.
 	Patience time.Duration
 	// Grace is how long a recovery for its health may take. With 0, that is left to rgmanager.
 	Grace time.Duration
@@ -166,10 +170,10 @@ func AllServe(st *api.Status) error {
 	return nil
 }
 
-// Trust takes the services to have held where they are running now.
+// Trust waives Terms.Hold for all services, for as long as each keeps serving on its present node.
 func (w *Watch) Trust(st *api.Status) {
 	for _, s := range st.Services {
-		w.historyOf(&s).held = true
+		w.updateHistory(&s).held = true
 	}
 }
 
@@ -188,15 +192,16 @@ func (w *Watch) Judge(now time.Time, st *api.Status, subjects ...Subject) []Verd
 	}
 	all := make([]Verdict, len(subjects))
 	for i, x := range subjects {
-		h := w.historyOf(x.Service)
+		h := w.updateHistory(x.Service)
 		all[i] = l.verdict(x.Terms, *x.Service, h)
 		all[i].Name, all[i].Elsewhere = strings.TrimPrefix(x.Service.Name, "service:"), h.elsewhere
 	}
 	return all
 }
 
-// historyOf also notes the troubles of a service, which its status loses with the next start.
-func (w *Watch) historyOf(s *api.Service) *history {
+// updateHistory returns the history of a service, and begins a new one if the owner has changed. It records the
+// present trouble of the service there, because the status loses that with the next start.
+func (w *Watch) updateHistory(s *api.Service) *history {
 	if w.seen == nil {
 		w.seen = map[string]*history{}
 	}
@@ -226,8 +231,9 @@ type moment struct {
 	starting bool
 }
 
-// lasted returns for how long something has been true. since keeps the beginning.
-func (l moment) lasted(since *time.Time, holds bool) time.Duration {
+// track returns for how long a condition has held without a break. It keeps the beginning in since, and resets that
+// when the condition does not hold. So it must be called for each status.
+func (l moment) track(since *time.Time, holds bool) time.Duration {
 	if !holds {
 		*since = time.Time{}
 		return 0
@@ -263,11 +269,11 @@ func (l moment) verdict(t Terms, s api.Service, h *history) Verdict {
 	busy := l.busy(&s)
 	hasNeededParts := t.Partial || s.Flags&api.FlagPartial == 0
 	whole := s.Up() && hasNeededParts
-	unhealthy := l.unhealthy(t, &s, h)
-	downFor := l.lasted(&h.down, !whole && !l.working)
+	unhealthy := l.trackHealth(t, &s, h)
+	downFor := l.track(&h.down, !whole && !l.working)
 	healthy := s.Unproven() == "" && s.Unhealthy() == ""
 	serves := whole && busy == "" && healthy
-	servedFor := l.lasted(&h.healthySince, serves)
+	servedFor := l.track(&h.healthySince, serves)
 	if t.Doubted && serves {
 		h.healthySince, servedFor = l.now, 0
 	}
@@ -285,6 +291,7 @@ func (l moment) verdict(t Terms, s api.Service, h *history) Verdict {
 			return Verdict{State: Faulted, Text: "has failed: " + s.Reason, Cause: s.Reason}
 		}
 		return Verdict{State: Faulted, Text: text + seeWhy(&s), Cause: "it " + text}
+	// The service was failing before, so the recovery that it is in now is not the caller's doing. It passes.
 	case t.Unhealthy && t.HasFailed(&s):
 		return Verdict{}
 	case busy != "":
@@ -299,18 +306,19 @@ func (l moment) verdict(t Terms, s api.Service, h *history) Verdict {
 	return Verdict{}
 }
 
-// unhealthy says how a service has failed to serve for longer than it may, or returns "".
-func (l moment) unhealthy(t Terms, s *api.Service, h *history) string {
+// trackHealth updates the timers of failing health in h. It says how the service has failed to serve for longer than
+// its terms allow, or returns "".
+func (l moment) trackHealth(t Terms, s *api.Service, h *history) string {
 	pending := s.Health.State == api.HealthPending
 	backendsStarting := l.working || l.starting
 	waits := t.Patience > 0 && backendsStarting
 	recovering := pending && s.Health.Recovering
 	failing := s.Unhealthy() != "" || recovering
-	failingFor := l.lasted(&h.failing, failing && !waits)
+	failingFor := l.track(&h.failing, failing && !waits)
 	if series := api.ClusterTime(s.Health.Since, s.ClockOffset); !h.series.Equal(series) {
 		h.series, h.rejected = series, time.Time{}
 	}
-	rejectedFor := l.lasted(&h.rejected, pending && s.Health.Rejected)
+	rejectedFor := l.track(&h.rejected, pending && s.Health.Rejected)
 	graceOver := t.Grace > 0 && failingFor >= t.Grace
 	switch {
 	case t.ErrorLimit > 0 && rejectedFor > t.ErrorLimit:

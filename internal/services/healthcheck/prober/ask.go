@@ -66,6 +66,7 @@ func ask(ctx context.Context, h resource.HealthCheck, roots *x509.CertPool) heal
 	if u.Scheme == "tcp" {
 		return passed
 	}
+	// A deadline in the past interrupts any read or write when ctx ends.
 	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
 	u.Host = cmp.Or(h.Host, strings.TrimSuffix(net.JoinHostPort(name, u.Port()), ":"))
 	stream := net.Conn(conn)
@@ -81,8 +82,9 @@ func ask(ctx context.Context, h resource.HealthCheck, roots *x509.CertPool) heal
 	if err != nil {
 		return failure(ctx, err, h.Timeout)
 	}
-	// A reset leaves no socket in TIME_WAIT on either side (kubernetes/kubernetes#89898). A server that has not closed
-	// its side would log it as an error, so that one gets an ordinary close.
+	// If the server closes its side within closeWait, this side answers with a reset. That leaves no socket in
+	// TIME_WAIT on either side (kubernetes/kubernetes#89898). A server that has not closed would log a reset as an
+	// error, so it gets an ordinary close.
 	conn.SetDeadline(time.Now().Add(closeWait))
 	if _, err := stream.Read(make([]byte, 1)); err != io.EOF {
 		stream.Close()
@@ -123,7 +125,7 @@ func dial(ctx context.Context, u *url.URL, addresses []netip.Addr) (_ *net.TCPCo
 	default:
 		d.Control = halfOpen
 	}
-	end, _ := ctx.Deadline()
+	end, _ := ctx.Deadline() // ask has set one.
 	for i, a := range addresses {
 		if !a.IsLoopback() {
 			d.Timeout = time.Until(end) / time.Duration(len(addresses)-i)
@@ -189,7 +191,7 @@ func readAnswer(conn net.Conn) (*http.Response, error) {
 			return nil, err
 		}
 		if answer.StatusCode >= http.StatusOK || answer.StatusCode == http.StatusSwitchingProtocols {
-			limited.N = 8 * maxBody // A chunk of one byte takes six.
+			limited.N = 8 * maxBody // This leaves room for the chunked encoding, in which one byte may take six.
 			return answer, nil
 		}
 	}

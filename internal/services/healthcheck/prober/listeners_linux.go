@@ -11,6 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/services/healthcheck"
 )
 
+// This file lists the listening sockets of each service, and finds servers that hang. The kernel completes connections
+// even for a hung server, and keeps them in a queue until the server accepts them. So a server hangs if connections
+// are waiting in two scans in a row, and it has accepted none in between.
+
 // Resource is a resource whose processes may listen for clients.
 type Resource struct {
 	Type, Name string
@@ -126,9 +130,12 @@ func (p *Prober) readQueues(sockets []socket) (map[netip.AddrPort]*queue, error)
 	return queues, err
 }
 
-// stalledSince reports whether the server has accepted nothing since an earlier scan. The queue has then grown by at
-// least the connections that are new. Looking for the old ones would not do: a connection that its client has reset
-// is no longer listed, although it stays in the queue. A nil queue is an empty one.
+// stalledSince reports whether the server has accepted nothing since the earlier scan old. A nil queue is an empty
+// one. Three things must hold: no connection has become accepted, the queue has never shrunk, and it has grown by at
+// least the number of new connections.
+//
+// It would not be enough to look for the old connections. One that its client has reset is no longer listed, although
+// it stays in the queue.
 func (q *queue) stalledSince(old *queue) bool {
 	if q == nil || old == nil {
 		return false

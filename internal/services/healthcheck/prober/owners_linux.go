@@ -15,6 +15,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file finds out which resource a listening socket belongs to. The kernel only gives the inode of a socket, so
+// the open files of the processes in /proc are searched for it. A process belongs to a resource if it has one of the
+// resource's marks: its control group, its systemd unit, or the variables that its agent was started with.
+
 // firstRetry is when the owner of a socket is looked for again if none was found: a server joins the control group of
 // its resource only when its agent has ended. After that, each search waits until the socket is twice as old. Our
 // choice.
@@ -234,8 +238,9 @@ func (p identity) mark(self identity) mark {
 }
 
 // hasTrustedEnviron reports whether the environment of a process in a unit may name its resource. Any user can forge
-// an environment (safety rule 15). So it counts only in the unit of this daemon or of an adopted Pacemaker, and if
-// that is not a system service, only for the daemon's own user.
+// an environment (safety rule 15). So the process must be in the unit of this daemon, or in that of a Pacemaker whose
+// resources were adopted. If the unit is no service, such as a login session, the process must also have the daemon's
+// user IDs.
 func (p identity) hasTrustedEnviron(unit string, self identity) bool {
 	if unit != "pacemaker.service" && unit != unitOf(self.cgroup()) {
 		return false
@@ -297,7 +302,7 @@ func (p *Prober) Work(ctx context.Context, r Resource) platform.Work {
 	work, self := platform.Work{}, proc.identity("self")
 	for _, name := range proc.pids() {
 		if id := proc.identity(name); slices.Contains(marks, id.mark(self)) {
-			pid, _ := strconv.Atoi(name)
+			pid, _ := strconv.Atoi(name) // pids returns only numbers.
 			work.Add(pid, id("stat"), id("io"))
 		}
 	}

@@ -75,7 +75,7 @@ func (p *Prober) Check(ctx context.Context, h resource.HealthCheck) healthcheck.
 func (p *Prober) bounded(
 	ctx context.Context, h resource.HealthCheck, late healthcheck.Result, attempt func() healthcheck.Result,
 ) healthcheck.Result {
-	if p.addStuck(h, 0) >= maxStuck {
+	if p.stuckAttempts(h) >= maxStuck {
 		return late
 	}
 	done := make(chan healthcheck.Result, 1)
@@ -96,14 +96,19 @@ func (p *Prober) bounded(
 	return late
 }
 
-func (p *Prober) addStuck(h resource.HealthCheck, n int) int {
+func (p *Prober) stuckAttempts(h resource.HealthCheck) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.stuck[h]
+}
+
+func (p *Prober) addStuck(h resource.HealthCheck, n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.stuck[h] += n
 	if p.stuck[h] == 0 {
 		delete(p.stuck, h)
 	}
-	return p.stuck[h]
 }
 
 func commandTimeout(h resource.HealthCheck) healthcheck.Result {
@@ -172,8 +177,9 @@ func groupLives(leader platform.Process) bool {
 	var proc procReader
 	for _, pid := range proc.pids() {
 		f := platform.StatFields(proc.text(pid, "stat"))
-		living := len(f) > 2 && f[0] != "Z"
-		if living && f[2] == strconv.Itoa(leader.PID()) {
+		const state, group = 0, 2 // These are positions among the fields that follow the name of the program.
+		living := len(f) > group && f[state] != "Z"
+		if living && f[group] == strconv.Itoa(leader.PID()) {
 			return true
 		}
 	}
@@ -186,8 +192,9 @@ const neighbourDoubt = 500 * time.Millisecond
 
 // Reach reports whether this node can connect to a port before the deadline of ctx. The server sees no connection.
 func (p *Prober) Reach(ctx context.Context, at netip.AddrPort) healthcheck.Result {
-	// A node with drop_gratuitous_arp misses the announcement of a move, and would go on asking the old node.
-	doubt := time.AfterFunc(neighbourDoubt, func() { _ = netif.ForgetNeighbour(at.Addr()) }) // The result stands.
+	// A node with drop_gratuitous_arp misses the announcement that an address has moved, and would go on asking the
+	// old node. So a slow attempt drops the ARP entry. If that fails, the attempt simply goes on with the old one.
+	doubt := time.AfterFunc(neighbourDoubt, func() { _ = netif.ForgetNeighbour(at.Addr()) })
 	defer doubt.Stop()
 	conn, err := (&net.Dialer{KeepAlive: -1, Control: halfOpen}).DialContext(ctx, "tcp", at.String())
 	if err != nil {

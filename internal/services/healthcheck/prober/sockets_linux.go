@@ -81,6 +81,8 @@ func diagSockets(states uint32) (all []socket, err error) {
 		number := binary.NativeEndian.Uint32
 		err := request.ExecuteIter(unix.NETLINK_SOCK_DIAG, nl.SOCK_DIAG_BY_FAMILY, func(m []byte) bool {
 			if len(m) >= messageSize {
+				// The offsets are those of idiag_src, idiag_sport, idiag_dst, idiag_dport, idiag_rqueue, idiag_uid and
+				// idiag_inode, in this order; see sock_diag(7).
 				all = append(all, socket{
 					local: endpoint(m[8:], m[4:]), remote: endpoint(m[24:], m[6:]),
 					queued: number(m[56:]), uid: number(m[64:]), inode: number(m[68:]),
@@ -111,6 +113,7 @@ func procSockets(states uint32) (all []socket, err error) {
 		}
 		lines := bufio.NewScanner(file)
 		for lines.Scan() {
+			// The columns are: 1 local address, 2 remote address, 3 state, 4 tx_queue:rx_queue, 7 uid, 9 inode.
 			f := strings.Fields(lines.Text())
 			if len(f) < 10 || states&(1<<number(f[3], 16)) == 0 {
 				continue
