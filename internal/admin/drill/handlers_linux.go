@@ -41,7 +41,7 @@ func (h Handlers) Run(ctx context.Context, in Request) (api.Drill, error) {
 		return rpc.Confirm(ctx, rpc.Question{Plan: Lines(d.Drill),
 			Text: "This interrupts " + d.Service + ". Continue?"})
 	})
-	if d.run == nil {
+	if d.run == nil { // The drill was refused before its first step.
 		return opened.Drill, err
 	}
 	return d.report(d.run.Operation()), err
@@ -69,7 +69,8 @@ func (h Handlers) Stop(ctx context.Context, _ rpc.None) (out rpc.None, err error
 		return out, errors.New("no drill is in progress")
 	}
 	if err == nil {
-		_, err = h.Operations.Abort(ctx, o, false)
+		const force = false // The undo has to run, because it puts the service back.
+		_, err = h.Operations.Abort(ctx, o, force)
 	}
 	return out, err
 }

@@ -1,4 +1,6 @@
-// This file checks a drill before it begins, and chooses its service, nodes, steps and client.
+// This file checks a drill before it begins, and chooses its service, nodes, steps and client. A drill tests the
+// cluster with real faults: it moves a service, kills its processes, and fences its node (the victim). Meanwhile a
+// client sends requests to the service, to measure each outage. The leader is the process that runs the drill.
 
 package drill
 
@@ -99,9 +101,13 @@ func open(ctx context.Context, env platform.Env, r Request) (drill, error) {
 	return d, nil
 }
 
-// requestKill asks a node what it has of the service, and may have that killed.
-func (d *drill) requestKill(ctx context.Context, node string, kill bool) (t api.KillTargets, err error) {
-	r := api.KillRequest{Service: d.FullName, Kill: kill}
+// listTargets returns the processes and addresses that the service has on a node.
+func (d *drill) listTargets(ctx context.Context, node string) (api.KillTargets, error) {
+	return d.requestKill(ctx, node, api.KillRequest{Service: d.FullName})
+}
+
+// requestKill sends r to a node, which lists the processes and addresses of the service. With r.Kill it ends them.
+func (d *drill) requestKill(ctx context.Context, node string, r api.KillRequest) (t api.KillTargets, err error) {
 	if node == d.local {
 		t, err = d.daemons.KillService(ctx, r)
 	} else {
@@ -143,8 +149,9 @@ func chooseService(st *api.Status, name string) (string, error) {
 	return st.FullName(wanted[0]), nil
 }
 
-// obstacle returns the worst problem that forbids a step, or nil. A drill that has failed is none: only another one
-// ends that. Nor is a certificate that still works, or a node on which a service has failed: each step checks its own.
+// obstacle returns the worst problem that forbids a step, or nil. Three kinds do not count: an earlier drill that
+// failed, because only a new drill clears that; a certificate that is about to expire; and a lack of redundancy,
+// because each step checks the nodes that it needs.
 func obstacle(p *statuspage.Page) *api.Problem {
 	harmless := []api.ProblemKind{
 		statuspage.KindDrillFailed, statuspage.KindCertificateExpires, statuspage.KindNoRedundancy,
@@ -159,16 +166,17 @@ func obstacle(p *statuspage.Page) *api.Problem {
 
 // healthy returns the page of a cluster that has no problem. It waits only for problems that pass by themselves.
 func (d *drill) healthy(ctx context.Context) (p *statuspage.Page, err error) {
-	wanted := []api.ProblemKind{statuspage.KindNodeStandby, statuspage.KindServiceFrozen, statuspage.KindLocked}
+	const thorough = true
+	setByOperator := []api.ProblemKind{statuspage.KindNodeStandby, statuspage.KindServiceFrozen, statuspage.KindLocked}
 	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
-		if p, err = status.Page(ctx, d.env, true); err != nil {
+		if p, err = status.Page(ctx, d.env, thorough); err != nil {
 			return true, err
 		}
 		x := obstacle(p)
 		if x == nil {
 			return true, nil
 		}
-		return x.Level == api.LevelBad || slices.Contains(wanted, x.Kind),
+		return x.Level == api.LevelBad || slices.Contains(setByOperator, x.Kind),
 			fmt.Errorf("the cluster is not healthy: %s", x.Line())
 	})
 	return p, err
@@ -254,7 +262,7 @@ func (d *drill) planService(ctx context.Context) error {
 	if d.away == d.Home {
 		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.Home })]
 	}
-	targets, err := d.requestKill(ctx, d.Home, false)
+	targets, err := d.listTargets(ctx, d.Home)
 	if err != nil {
 		return err
 	}

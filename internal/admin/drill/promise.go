@@ -1,3 +1,7 @@
+// This file judges the drill of a site, in which all nodes of the site are switched off. The "promise" is the
+// prediction that "haobox status" makes for that loss: which nodes survive, how the lost ones are fenced, and where
+// each service goes. The drill passes if the cluster does at least that well.
+
 package drill
 
 import (

@@ -1,4 +1,6 @@
-// This file runs the steps of a drill, judges each, and puts the service back.
+// This file runs the steps of a drill, judges each, and puts the service back on its first node (Home). Each step is a
+// real fault: a move, a kill of the service's processes, or the fencing of its node (the Victim). A step passes if the
+// service then serves again, as the cluster and an optional client see it. A "look" is one poll of the cluster.
 
 package drill
 
@@ -198,8 +200,8 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 // failed returns a failure.
 func failed(format string, args ...any) error { return failure{fmt.Errorf(format, args...)} }
 
-// awaitWell waits until the service has been serving on one node for steadyTime, and returns that node.
-// lacks says what else is missing while it runs there. c may be nil.
+// awaitWell waits until the service has been serving on one node for steadyTime, and returns that node. If c is not
+// nil, that client must be served too. If lacks is not nil, it is a further check of the service on its node.
 func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner string) error) (owner string, err error) {
 	var watch verify.Watch
 	err = d.await(ctx, d.Limit, func() (bool, error) {
@@ -290,13 +292,13 @@ func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
 	}
 	sayf(ctx, "Killing %s on %s.", d.Service, g.OwnerName)
 	d.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionKill, Node: g.OwnerName, Service: g.Name})
-	killed, err := d.requestKill(ctx, g.OwnerName, true)
+	killed, err := d.requestKill(ctx, g.OwnerName, api.KillRequest{Service: d.FullName, Kill: true})
 	if err != nil {
 		return "", err
 	}
 	// The status cannot tell whether the repair is over: it does not change if a resource is restarted in place.
 	owner, err := d.awaitWell(ctx, c, func(owner string) error {
-		now, err := d.requestKill(ctx, owner, false)
+		now, err := d.listTargets(ctx, owner)
 		if err != nil {
 			return err
 		}
@@ -396,7 +398,8 @@ func (d *drill) awaitReturn(ctx context.Context, victims ...string) error {
 	}
 	sayf(ctx, "Waiting until %s %s back (up to %v).", phrase.Names(victims), verb, phrase.Duration(d.Limit))
 	return d.await(ctx, d.Limit, func() (bool, error) {
-		page, err := status.Page(ctx, d.env, false)
+		const thorough = false
+		page, err := status.Page(ctx, d.env, thorough)
 		if err != nil {
 			return false, err
 		}

@@ -1,5 +1,9 @@
-// This file is the drill of a whole site. It switches the site's nodes off, and leaves fenced only the methods that
-// would work after a real loss.
+// This file is the drill of a whole site. It tests the "promise", which is what "haobox status" predicts for the loss
+// of that site:
+//  1. Restrict fenced on the surviving nodes to the fence methods that would still work after a real loss.
+//  2. Switch the site's nodes off, without telling fenced.
+//  3. Check that fenced proves them off, and that the services recover as predicted.
+//  4. Switch the nodes on, and move the services back.
 
 package drill
 
@@ -49,8 +53,9 @@ func (d siteDrill) steps() []longop.Step {
 	}
 }
 
-// promise asks what status says about the site now, and refuses unless the cluster survives its loss.
-func (d siteDrill) promise(ctx context.Context) (*api.Status, error) {
+// loadPromise asks what status predicts for the loss of the site now, and stores that in d.Site. It refuses unless the
+// cluster survives the loss.
+func (d siteDrill) loadPromise(ctx context.Context) (*api.Status, error) {
 	if _, err := d.healthy(ctx); err != nil {
 		return nil, err
 	}
@@ -73,7 +78,7 @@ func (d siteDrill) canHold(node string) bool { return method.CanHoldOff(d.conf, 
 
 // plan chooses the clients, and puts the drill into words.
 func (d siteDrill) plan(ctx context.Context) error {
-	st, err := d.promise(ctx)
+	st, err := d.loadPromise(ctx)
 	if err == nil {
 		err = d.chooseTargets(ctx, st)
 	}
@@ -135,7 +140,7 @@ func (d siteDrill) chooseTargets(ctx context.Context, st *api.Status) error {
 // quorum, which the fault may have cost.
 func (d siteDrill) lose(ctx context.Context) error {
 	agreed := d.Site
-	if _, err := d.promise(ctx); err != nil {
+	if _, err := d.loadPromise(ctx); err != nil {
 		return err
 	}
 	sameFault := slices.Equal(agreed.nodes(), d.Site.nodes()) && maps.Equal(agreed.Only, d.Site.Only)
@@ -251,7 +256,7 @@ func (d siteDrill) restrict(ctx context.Context) (lift func(), err error) {
 			}
 			lifting, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewEvery)
 			defer cancel()
-			_ = d.sendRestriction(lifting, survivors[i], api.FenceRestriction{}) // Otherwise it runs out.
+			_ = d.sendRestriction(lifting, survivors[i], api.FenceRestriction{}) // If this fails, its lease expires.
 		})
 		return nil
 	})...)

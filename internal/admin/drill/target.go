@@ -1,3 +1,6 @@
+// This file decides where the client of a drill or a rolling update sends its requests, and sends one. The best target
+// is the service's health check; the fallbacks are its web page, its TCP ports, and a ping.
+
 package drill
 
 import (
@@ -76,7 +79,8 @@ func TryURL(ctx context.Context, text string) (*Target, error) {
 	return t, nil
 }
 
-// try is the first Ask. If a page without a health check gives no error now, it must give none later.
+// try sends the first request, and sets t.Status. A page without a health check has no configured statuses. If it
+// gives a good status now, later requests must get one too. Otherwise anyAnswer is accepted.
 func (t *Target) try(ctx context.Context) error {
 	if t.Status != anyAnswer || !strings.HasPrefix(t.URL, "http") {
 		return t.Ask(ctx)

@@ -1,4 +1,6 @@
-// This file brings an edit into force, with the secrets that it needs.
+// This file applies an edit of a fence device to the cluster. Passwords are not kept in cluster.conf: each new one
+// becomes a named secret, to which the file refers. The edit therefore runs twice, first as a check with the passwords
+// in plain text, and then for real with the secrets.
 
 package fencedevice
 
@@ -69,6 +71,7 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 	}
 	if only != nil {
 		only.By, only.Force = c.Options.By, c.Options.Force
+		// The check has counted on a new version of cluster.conf, but there will be none.
 		result = api.Change{Changed: true, Version: result.Version - 1}
 		result.Notes = []string{"the secret " + only.Name + " has the new password"}
 		return result, c.Secrets.Change(ctx, *only)
@@ -110,7 +113,8 @@ func (c *change) edit(doc *xmldoc.Document) (fresh []password, err error) {
 	return fresh, checkTargets(config.Decode(doc), e.Name)
 }
 
-// onlySecret returns the change of a secret that does all that an edit does, or nil. That secret keeps its name.
+// onlySecret handles an edit that changes nothing but one password, whose secret nothing else uses. It returns the
+// change of that secret, so that cluster.conf can stay as it is. For any other edit it returns nil.
 func onlySecret(before, after *xmldoc.Document, passwords []password) *secrets.Change {
 	if len(passwords) != 1 {
 		return nil

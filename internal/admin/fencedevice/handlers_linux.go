@@ -37,12 +37,14 @@ func (h Handlers) Show(ctx context.Context, in DeviceName) (Info, error) {
 
 // Add defines a device, and gives it to its nodes. One that is already as the input says stays as it is.
 func (h Handlers) Add(ctx context.Context, in DeviceEdit) (DeviceResult, error) {
-	return h.edit(ctx, in, true)
+	const add = true
+	return h.edit(ctx, in, add)
 }
 
 // Set changes a device, or how its nodes use it.
 func (h Handlers) Set(ctx context.Context, in DeviceEdit) (DeviceResult, error) {
-	return h.edit(ctx, in, false)
+	const add = false
+	return h.edit(ctx, in, add)
 }
 
 // Remove calls Operator.Remove.
@@ -136,8 +138,8 @@ func (s *Spec) missingPasswords(user string) (all []MissingPassword) {
 	return all
 }
 
-// runAndProve makes the change. The preflight has asked the device from only one node, so the members then prove it
-// as they would use it.
+// runAndProve makes the change, and then has the members prove the device: they test that it could fence each node,
+// without fencing. The check before the change has asked the device from only one node.
 func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) {
 	out.Change, err = c.run(ctx)
 	if err != nil {
@@ -169,7 +171,8 @@ func (c *change) prove(ctx context.Context) (rows []clusterops.FenceRow, err err
 	if err != nil || !conf.FenceDaemon.Prove {
 		return nil, err
 	}
-	proofs, err := c.Cluster.ProveFencing(ctx, "", false)
+	const allNodes, insist = "", false
+	proofs, err := c.Cluster.ProveFencing(ctx, allNodes, insist)
 	if err != nil {
 		return nil, fmt.Errorf("it is not proven: %w", err)
 	}

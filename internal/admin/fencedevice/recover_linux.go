@@ -111,7 +111,8 @@ func (r recovery) check(ctx context.Context, next *config.Config) error {
 			return errors.New(sign.Text + ", and has quorum: make the change there, and this node fetches it")
 		}
 	}
-	// With only its own guest corrected, a cloned guest would start, and fence the other nodes of the original.
+	// This machine may be a clone of a node. If the edit corrected only its own guest name, it would start, miss the
+	// other nodes, and fence the guests of the original cluster. So the edit must name all nodes of the device.
 	named := func(node string) bool {
 		return slices.ContainsFunc(r.spec.Nodes, func(u Use) bool { return u.Node == node })
 	}

@@ -1,4 +1,6 @@
-// This file has the checks of the cluster that a roll makes between its steps.
+// This file has the checks of the cluster that a roll makes between its steps. A roll updates one node at a time. It
+// must not take the next node out while the cluster is weakened, so each step waits until one of these checks passes.
+// "Standby" has two meanings here: a node on standby gets no services, and the standby of a database is its replica.
 
 package roll
 
@@ -24,8 +26,8 @@ type snapshot struct {
 	page *statuspage.Page
 }
 
-// harmless reports whether a kind of problem says nothing about how the cluster survives the loss of a node. An
-// update of haobox causes the first one, and a reboot ends it.
+// harmless reports whether a roll may go on despite a kind of problem, because the problem does not affect how the
+// cluster survives the loss of a node. For example, updating haobox causes KindProgramReplaced until the reboot.
 func harmless(kind api.ProblemKind) bool {
 	return slices.Contains([]api.ProblemKind{
 		statuspage.KindProgramReplaced, statuspage.KindRolling, statuspage.KindRollStopped, statuspage.KindNodeStandby,
@@ -144,7 +146,8 @@ func (s snapshot) joined(node string) error {
 	return nil
 }
 
-// needs reports whether a service is down only because nodes are on standby, and this is one of them.
+// needs reports whether a node is on standby, while some service is down only because nodes are on standby. Ending the
+// standby of the node may then bring that service back.
 func (s snapshot) needs(r *Roll, node string) bool {
 	n := s.st.Node(node)
 	if n == nil || !n.RGManager {

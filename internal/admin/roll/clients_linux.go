@@ -1,4 +1,6 @@
-// This file has the clients that send requests to the services during a roll, as their users would.
+// This file has the clients that send requests to the services during a roll, as their users would. The roll goes on
+// only while they get answers, and it reports the outage that each has seen. A "row" is an entry of Roll.Services: a
+// service, or a URL that the administrator has given.
 
 package roll
 
@@ -42,6 +44,9 @@ func (l *leader) unserved(s snapshot) map[int]error {
 	return all
 }
 
+// stopClients stops all clients, and adds their counts to the record of the roll.
+func (l *leader) stopClients(ctx context.Context) { l.restartClients(ctx, 0) }
+
 // served returns one of the errors of unserved, or nil.
 func (l *leader) served(s snapshot) error {
 	for _, err := range l.unserved(s) {
@@ -53,7 +58,7 @@ func (l *leader) served(s snapshot) error {
 // target returns what the client of a row asks, or nil. A service may have got another check since the roll began.
 func (l *leader) target(row Service) *drill.Target {
 	if row.Name == "" {
-		t, _ := drill.ParseURL(row.URL) // Check has passed.
+		t, _ := drill.ParseURL(row.URL) // Check has parsed this URL before the roll began.
 		t.Status = cmp.Or(row.Status, t.Status)
 		return t
 	}
@@ -72,9 +77,9 @@ func (l *leader) target(row Service) *drill.Target {
 	return all[i]
 }
 
-// watch replaces the clients by those with another pause between their requests, or by none if that is 0. What the
-// old ones have seen is added to the record.
-func (l *leader) watch(ctx context.Context, pause time.Duration) {
+// restartClients replaces all clients by new ones that wait pause between two requests. With a pause of 0 it starts
+// none. It adds the counts of the old clients to the record of the roll.
+func (l *leader) restartClients(ctx context.Context, pause time.Duration) {
 	old := l.clients
 	l.clients = clients{}
 	for i, g := range l.roll.Services {
@@ -95,7 +100,8 @@ func (l *leader) watch(ctx context.Context, pause time.Duration) {
 	}
 }
 
-// clientFaults returns, by the full name of each service with a client, why that has not been served for servedFor.
+// clientFaults has an entry for each service with a client, by its full name. The entry is nil if the client has been
+// served for servedFor, and otherwise says what went wrong.
 func (l *leader) clientFaults() map[string]error {
 	all := map[string]error{}
 	for i, c := range l.clients {

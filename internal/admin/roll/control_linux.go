@@ -1,4 +1,6 @@
-// This file has the operations of a roll, their handlers, and the checks before a roll begins.
+// This file has the operations of a roll (a rolling update), their handlers, and the checks before a roll begins. A
+// roll takes one node after the other: it drains the node (moves its services away), runs a command there, and may
+// reboot it. Package longop holds the lock and keeps the record of the roll; Kind is the roll's entry point to it.
 
 package roll
 
@@ -50,8 +52,10 @@ var (
 // StartRequest is the input of Preview and Start.
 type StartRequest struct {
 	Request
-	// Resume continues the roll that has stopped. The two times of the request count then: SettleSeconds unless
-	// Adaptive is set, and TimeoutSeconds unless KeepTimeout is. Interrupt is added to that of the roll.
+	// Resume continues the roll that has stopped, with its recorded command and nodes. The request changes only this:
+	//   - TimeoutSeconds replaces the recorded value, unless KeepTimeout is set.
+	//   - SettleSeconds replaces the recorded value, unless Adaptive is set.
+	//   - Interrupt is added to the recorded list.
 	Resume      bool `json:"resume,omitempty"`
 	KeepTimeout bool `json:"keep_timeout,omitempty"`
 }
@@ -60,8 +64,11 @@ type StartRequest struct {
 func (q StartRequest) Target() string { return strings.Join(q.Only, ",") }
 
 func (q StartRequest) check() error {
-	q.Reboot = q.Reboot || q.Resume
-	if err := Check(q.Request); err != nil {
+	check := Check
+	if q.Resume {
+		check = checkValues // The record says what to do on each node, so the request need not.
+	}
+	if err := check(q.Request); err != nil {
 		return rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	return nil
@@ -117,7 +124,8 @@ func (h Handlers) plan(ctx context.Context, q StartRequest, r *Roll) (Plan, erro
 	r.Interrupt = append(r.Interrupt, q.Interrupt...)
 	drains := map[string]whatif.Answer{}
 	for _, n := range r.Nodes {
-		drains[n.Name], _ = askDrain(ctx, h.Node.Env, n.Name) // The leader asks again, and judges.
+		// The answer only adds warnings to the plan. The leader asks again before each drain, and stops on an error.
+		drains[n.Name], _ = askDrain(ctx, h.Node.Env, n.Name)
 	}
 	return Plan{r, Describe(r, s.st, drains)}, s.checkNames(q.Interrupt)
 }
@@ -145,6 +153,10 @@ func checkDrains(ctx context.Context, env platform.Env, s snapshot, r *Roll) (ma
 }
 
 // Start is the handler of the operation Start. The result has no ID if the roll was refused.
+//
+// An error of Kind.Start or Kind.Resume means either that the roll was refused, or that it ran and failed. The record
+// tells these apart, because a roll that has begun has a new ID or a new attempt. In that case the record also has the
+// outcome, which another node may have written after it took over as the leader.
 func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
 	err := q.check()
 	if err == nil && q.Resume {
@@ -153,13 +165,13 @@ func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	var before *api.Operation
+	var before *api.Operation // This is the record before the start. It stays nil if no plan could be made.
 	confirm := func(ctx context.Context, r *Roll) error {
 		p, err := h.plan(ctx, q, r)
 		if err != nil {
 			return err
 		}
-		last, _, _ := Kind.Last(h.Node.Env) // There may be none.
+		last, _, _ := Kind.Last(h.Node.Env) // The first roll of a cluster gets the zero value.
 		before = &last
 		return rpc.Confirm(ctx, rpc.Question{
 			Plan: strings.Split(p.String(), "\n"), Text: "Each service that moves is briefly interrupted. Continue?",
@@ -170,10 +182,10 @@ func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
 	} else {
 		_, err = Kind.Start(ctx, h.Node, "the rolling update", confirm)
 	}
-	o, r, _ := Kind.Last(h.Node.Env) // Without a record, it has not begun.
 	if before == nil {
 		return Result{}, err
 	}
+	o, r, _ := Kind.Last(h.Node.Env)
 	if o.ID == before.ID && o.Attempt == before.Attempt { // It was refused after the plan was made.
 		return Result{}, err
 	}
@@ -194,7 +206,8 @@ func (h Handlers) Abort(ctx context.Context, _ rpc.None) (Result, error) {
 	}
 	err = rpc.Confirm(ctx, rpc.Question{ID: "abort-" + o.ID, Text: question + " Abort the rolling update?"})
 	if err == nil {
-		_, err = longop.Member{Node: h.Node, Kinds: []longop.AnyKind{Kind}}.Abort(ctx, o, false)
+		const force = false // The undo has to run, because it ends the standby.
+		_, err = longop.Member{Node: h.Node, Kinds: []longop.AnyKind{Kind}}.Abort(ctx, o, force)
 	}
 	if err == nil {
 		o, r, err = Kind.Last(h.Node.Env)
@@ -211,6 +224,7 @@ func Last(ctx context.Context, env platform.Env) (api.Operation, error) {
 	return o, err
 }
 
+// unfinished returns the roll that is running or has stopped, or else ErrNoRoll.
 func unfinished(ctx context.Context, env platform.Env) (api.Operation, *Roll, error) {
 	o, err := Last(ctx, env)
 	if err != nil {
@@ -271,22 +285,24 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 	return Plan{r, Describe(r, s.st, drains)}, err
 }
 
-// awaitHealthy waits only for problems that pass by themselves.
+// awaitHealthy waits briefly until the cluster is healthy. It fails at once for a serious problem, and for a state
+// that an operator has set, because waiting would end neither.
 func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error) {
-	wanted := []api.ProblemKind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindMaintenance}
+	setByOperator := []api.ProblemKind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindMaintenance}
 	err = retry(ctx, env.Clock, briefLimit, func() (err error) {
 		s, err = takeSnapshot(ctx, env)
 		if err != nil {
 			return fatal{err}
 		}
+		err = s.healthy()
 		x := s.obstacle()
 		if x == nil {
-			return s.healthy()
+			return err
 		}
-		if x.Level == api.LevelBad || slices.Contains(wanted, x.Kind) {
-			return fatal{s.healthy()}
+		if x.Level == api.LevelBad || slices.Contains(setByOperator, x.Kind) {
+			return fatal{err}
 		}
-		return s.healthy()
+		return err
 	})
 	return s, err
 }
@@ -342,8 +358,9 @@ func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status)
 	return nil
 }
 
-// prepareResume checks the roll that has stopped. The leader checks the rest, because the node whose turn it is may
-// still be on its way back.
+// prepareResume checks that a stopped roll can continue. It also resets the failures in r, and drops the nodes that
+// have been removed from the cluster. The leader makes the other checks later, because the node whose turn it is may
+// still be rebooting.
 func prepareResume(ctx context.Context, node clusterops.Local, r *Roll) error {
 	s, err := takeSnapshot(ctx, node.Env)
 	if err != nil {

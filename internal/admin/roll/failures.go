@@ -1,4 +1,8 @@
-// This file decides which services have failed during a roll, and to which nodes they can go back.
+// This file decides which services have failed during a rolling update, and to which nodes they can go back. The
+// update may be the cause of a failure, so a failed service should return to a node that has not been updated yet.
+//
+// There are two sources of evidence: the cluster's status, which package verify judges, and the roll's own clients,
+// which send requests to the services. The leader polls both; one poll is called a "look".
 
 package roll
 
@@ -17,7 +21,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// failure says why some services, which it has by their full names, count as failed.
+// failure is an error together with the full names of the services that it blames.
 type failure struct {
 	error
 	services []string
@@ -48,7 +52,8 @@ func (m *monitor) lasts(symptom string, limit time.Duration) bool {
 	return m.now.Sub(m.current[symptom]) > limit
 }
 
-// patienceFor gives errors less time than the default grace period, because a node that works is at hand.
+// patienceFor returns the limits for a service. Unless its check sets a grace period, wrong answers get less time than
+// silence, because the service can go back to a node on which it is known to work.
 func (m *monitor) patienceFor(g *api.Service) patience {
 	top := m.set.ByID(g.ConfiguredName())
 	if top == nil {
@@ -161,8 +166,9 @@ func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []f
 	return []failure{{fmt.Errorf("%w (%s)", fault, graceHint(row.Name)), services}}
 }
 
-// behind returns the services that may be answering a client. For a URL at which no service has its address, these
-// are all that have moved, and the instances on a node that has just rejoined.
+// behind returns the services that may be answering the client of a row. Usually that is one service. If no service
+// owns the address of the row's URL, it returns all that the roll may have broken: those that have moved or are not
+// started, and the clone instances on the node that is rejoining.
 func (m *monitor) behind(s snapshot, r *Roll, row Service) (all []*api.Service) {
 	name := cmp.Or(row.Name, m.serviceAt(row.URL))
 	for i := range s.st.Services {
@@ -224,8 +230,8 @@ func updated(r *Roll, node string) bool {
 	return n.Step != StepPending && n.Step != StepDrain
 }
 
-// mustLeave reports whether a service should leave its node if it has failed: that node is updated, or the service has
-// just come from one that is not.
+// mustLeave reports whether a service should leave its node if it fails. That is so if the node has been updated, or
+// if the service has just come from a node that has not been updated, where it worked.
 func mustLeave(r *Roll, g *api.Service) bool {
 	if g.Owner == 0 {
 		return false
@@ -235,8 +241,9 @@ func mustLeave(r *Roll, g *api.Service) bool {
 	return updated(r, g.OwnerName) || cameFromOldNode
 }
 
-// fallbacks returns the nodes to which a service that must leave could go: they are not updated, and no person has put
-// them on standby. The one that it has come from is the first.
+// fallbacks returns the nodes to which a failed service could go: those that are not updated, and that no
+// administrator has put on standby. The node that the service came from is the first. Other nodes count only if the
+// service is on an updated node now.
 func (m *monitor) fallbacks(s snapshot, r *Roll, g *api.Service) (all []string) {
 	top, home := m.set.ByID(g.ConfiguredName()), r.Service(g.Name).Home
 	for _, n := range s.st.Nodes {

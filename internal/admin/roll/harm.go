@@ -1,4 +1,9 @@
-// This file decides whether a drain would do harm that the person has not accepted.
+// This file decides whether the roll may drain a node, which means to put it on standby so that its services move
+// away. Package whatif predicts the result. Its answer lists effects (which service goes where) and gaps (reasons why
+// the cluster would not get through unharmed).
+//
+// A plain move is always allowed. Any other stop or restart of a service is a "harm". The administrator accepts harms
+// with --interrupt; otherwise the roll refuses.
 
 package roll
 
@@ -48,12 +53,13 @@ func (s snapshot) checkNames(services []string) error {
 	return nil
 }
 
-// canLose checks what status promises for the sudden loss of a node, apart from the services that may be interrupted.
+// canLose checks that the cluster would survive the sudden loss of a node, as "haobox status" predicts it. It ignores
+// the services that the administrator allows to be interrupted.
 func (s snapshot) canLose(r *Roll, node string) error {
 	return s.checkLoss(node, func(g whatif.Gap) bool { return !s.accepted(r, g.Service) })
 }
 
-// canFence is canLose apart from all services, for a node that the roll does not drain again.
+// canFence is canLose, but ignores all services. It is for a node whose turn is over.
 func (s snapshot) canFence(node string) error {
 	return s.checkLoss(node, func(g whatif.Gap) bool { return g.Topic != whatif.OfService })
 }
@@ -75,7 +81,8 @@ func (s snapshot) checkLoss(node string, counts func(whatif.Gap) bool) error {
 // unaccepted is the refusal of a drain that the person could allow.
 type unaccepted struct{ error }
 
-// mayDrain judges the answer about the standby of a node.
+// mayDrain returns nil if the predicted drain of a node is safe. The error is an unaccepted if --interrupt would allow
+// the drain.
 func (s snapshot) mayDrain(r *Roll, drain whatif.Answer) error {
 	if gap := drain.Gap(whatif.OfState, whatif.OfSpread, whatif.OfQuorum); gap != nil {
 		return fmt.Errorf("the cluster cannot lose %s: %s", drain.Subject, gap.Text)

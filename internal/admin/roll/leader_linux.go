@@ -1,4 +1,8 @@
-// This file has the leader of a roll: how it plans the turns, and how it watches the cluster while it waits.
+// This file has the leader of a rolling update: the process that takes each node through its "turn" (drain, command,
+// reboot, rejoin). The leader never runs on the node whose turn it is; it hands the roll over to another node first.
+//
+// While it waits, the leader polls the cluster; one poll is a "look". A look that finds a failed service or a lost
+// node ends the wait with a fatal error. Package longop then calls windDown, which brings the roll to a safe stop.
 
 package roll
 
@@ -57,7 +61,7 @@ type leader struct {
 	daemons api.Client
 	// limit bounds each wait.
 	limit time.Duration
-	// seen is the last look at which rgmanager has answered, and found what monitor has found in it.
+	// seen is the last snapshot in which rgmanager answered. found is what the monitor concluded from it.
 	seen    snapshot
 	found   findings
 	monitor monitor
@@ -66,7 +70,7 @@ type leader struct {
 	begun bool
 	// lastMove is when a service was last seen to arrive on another node.
 	lastMove time.Time
-	// stopping is nil until the roll winds down. From then on a doubt no longer ends a wait.
+	// stopping is nil until windDown begins. From then on, a failed service or a lost node no longer ends a wait.
 	stopping *fallback
 }
 
@@ -109,7 +113,9 @@ func (l *leader) turn(ctx context.Context, node string) error {
 	case best != l.run.Operation().Leader:
 		return longop.HandOver{To: best}
 	}
-	if !l.begun && l.roll.Node(node).Step == StepPending { // In mid-turn, they may have just moved.
+	// Services that are running before the first turn need not prove themselves again. A leader that begins in the
+	// middle of a turn cannot assume that, because the services may have just moved.
+	if !l.begun && l.roll.Node(node).Step == StepPending {
 		l.monitor.watch.Trust(s.st)
 	}
 	l.begun = true
@@ -130,7 +136,7 @@ func (l *leader) turn(ctx context.Context, node string) error {
 // release ends the standby that the roll has begun; an update cannot be undone. It refuses while the command runs,
 // because the node would get services in the middle of it.
 func (l *leader) release(ctx context.Context, node string) error {
-	l.watch(ctx, 0)
+	l.stopClients(ctx)
 	if !l.roll.Node(node).Standby {
 		return nil
 	}
@@ -192,8 +198,8 @@ func retry(ctx context.Context, clock platform.Clock, limit time.Duration, try f
 	return timeout{fmt.Errorf("after %v, %w", phrase.Duration(limit), err)}
 }
 
-// await is retry for a check of the cluster. It says what it waits for. Before each check it looks for a reason to
-// stop, so no step follows one.
+// await is retry for a check of the cluster, and reports what it is waiting for. It calls observe before each check,
+// so the roll cannot go on to its next step after a service has failed.
 func (l *leader) await(ctx context.Context, limit time.Duration, check func(snapshot) error) error {
 	began, reminder := l.env.Clock.Now(), remindEvery
 	return retry(ctx, l.env.Clock, limit, func() error {
@@ -240,8 +246,8 @@ func (l *leader) whileLooking(ctx context.Context, request func(context.Context)
 	return <-done
 }
 
-// observe looks at the cluster, and returns a fatal error if there is a reason to stop. If the roll is stopping
-// already, it moves the services back that have failed.
+// observe takes a snapshot, updates the record of moves, and notes the services that have failed. A failed service or
+// a lost node is a fatal error. If the roll is already stopping, observe instead moves the failed services back.
 func (l *leader) observe(ctx context.Context) (snapshot, error) {
 	if ctx.Err() != nil {
 		return snapshot{}, fatal{context.Cause(ctx)}
@@ -278,7 +284,7 @@ func (l *leader) follow(ctx context.Context, s snapshot) error {
 			return err
 		}
 		l.monitor.set, l.seen = set, s
-		l.watch(ctx, idlePause)
+		l.restartClients(ctx, idlePause)
 	}
 	l.seen = s
 	starting := slices.ContainsFunc(s.st.Services, func(g api.Service) bool {

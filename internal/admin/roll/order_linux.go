@@ -1,4 +1,7 @@
-// This file has the orders that the leader of a roll sends to a node, and how that node carries them out.
+// This file has the orders that the leader of a rolling update sends to a node, and how that node carries them out. A
+// reply can be lost, and the update may restart our daemons, so each order must be safe to repeat:
+//   - The command runs in a systemd unit of its own. CommandFile records which roll and attempt started it.
+//   - An order to reboot names the boot that it is meant for, so a node does not reboot twice.
 
 package roll
 
@@ -174,8 +177,9 @@ func (m machine) serve(ctx context.Context, q Order) (Report, error) {
 	return answer, nil
 }
 
-// inspect returns the state of the machine, and its last job. It asks for the unit before it reads the result, because
-// the unit ends after it has written that.
+// inspect returns the state of the machine, and its last job. The unit writes its result and then exits. inspect
+// therefore asks systemd first and reads the file second. In the other order, it could miss the result of a unit that
+// exits in between.
 func (m machine) inspect(ctx context.Context, id string) (answer Report, last job, err error) {
 	system, err := m.ctl().Show(ctx, "", "SystemState", "UserspaceTimestampMonotonic")
 	answer.BootID, answer.ShuttingDown = system["UserspaceTimestampMonotonic"], system["SystemState"] == "stopping"

@@ -1,4 +1,5 @@
-// This file checks a request, and decides the order of the nodes, where the services go, and who leads.
+// This file checks the request for a rolling update, and plans it. The nodes are updated one at a time, each in its
+// "turn". The plan decides the order of the turns, where the services go, and which node leads the roll meanwhile.
 
 package roll
 
@@ -29,9 +30,15 @@ const (
 
 // Check returns what is wrong with a request, whatever the cluster.
 func Check(r Request) error {
-	switch {
-	case len(r.Command) == 0 && !r.Reboot:
+	if len(r.Command) == 0 && !r.Reboot {
 		return errors.New("give a command after --, or --reboot, or both")
+	}
+	return checkValues(r)
+}
+
+// checkValues is Check for a request that may lack both a command and a reboot.
+func checkValues(r Request) error {
+	switch {
 	case len(r.Command) > 0 && r.Command[0] == "":
 		return errors.New("the name of the program is empty")
 	case len(r.Command) > 0 && isRelativePath(r.Command[0]):

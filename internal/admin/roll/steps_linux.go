@@ -1,4 +1,11 @@
-// This file has the steps of one node's turn: drain it, run the command, reboot it, and let it rejoin.
+// This file has the steps of one node's turn in a rolling update:
+//  1. drain puts the node on standby, and waits until its services work on other nodes.
+//  2. runCommand and reboot update the node.
+//  3. rejoin ends the standby once the node works and can be fenced.
+//
+// They run on the leader, which is another node. The leader records each step before it acts, so that a stopped roll
+// can be resumed. A node is "done" when its turn is over. A move has "held" when the service has kept working for a
+// while.
 
 package roll
 
@@ -36,7 +43,7 @@ func (l *leader) rollNode(ctx context.Context, node string) error {
 	turn := slices.IndexFunc(r.Nodes, func(n Node) bool { return n.Name == node })
 	l.run.Sayf("%s (%d of %d)", node, turn+1, len(r.Nodes))
 	steps := []func(context.Context, string) error{
-		l.findProgress, l.retryStranded, l.drain, l.runCommand, l.reboot, l.rejoin,
+		l.skipFinishedReboot, l.retryStranded, l.drain, l.runCommand, l.reboot, l.rejoin,
 	}
 	for _, step := range steps {
 		err := step(ctx, node)
@@ -45,7 +52,7 @@ func (l *leader) rollNode(ctx context.Context, node string) error {
 		}
 	}
 	l.run.Sayf("  %s is done.", node)
-	l.watch(ctx, 0)
+	l.stopClients(ctx)
 	r.Nodes[turn].Step = StepDone
 	return nil
 }
@@ -71,8 +78,8 @@ func (l *leader) ask(ctx context.Context, node string, v verb) (Report, error) {
 	return answer, err
 }
 
-// findProgress finds out whether a node that was told to reboot in an earlier attempt has done so.
-func (l *leader) findProgress(ctx context.Context, node string) error {
+// skipFinishedReboot skips to the step rejoin if an earlier attempt told the node to reboot, and the node has done so.
+func (l *leader) skipFinishedReboot(ctx context.Context, node string) error {
 	before := l.roll.Current()
 	if before.Step != StepReboot || before.BootID == "" {
 		return nil
@@ -117,13 +124,14 @@ func askDrain(ctx context.Context, env platform.Env, node string) (whatif.Answer
 	return a, err
 }
 
-// mayDrain checks that the standby of a node would do no harm that the person has not accepted, and notes the rest.
-func (l *leader) mayDrain(ctx context.Context, s snapshot, node string) error {
+// approveDrain checks that the standby of a node would do no harm that the administrator has not accepted. It stores
+// the services that are expected to stop in Node.Stops.
+func (l *leader) approveDrain(ctx context.Context, s snapshot, node string) error {
 	drain, err := askDrain(ctx, l.env, node)
 	if err == nil {
 		err = s.mayDrain(l.roll, drain)
 	}
-	if errors.As(err, new(unaccepted)) && s.healthy() == nil { // Otherwise it may pass.
+	if errors.As(err, new(unaccepted)) && s.healthy() == nil { // In an unhealthy cluster, the harm may be temporary.
 		return fatal{err}
 	}
 	if err == nil && !s.st.Node(node).Standby {
@@ -135,13 +143,14 @@ func (l *leader) mayDrain(ctx context.Context, s snapshot, node string) error {
 // move is a service and the node that it is sent to.
 type move struct{ service, to string }
 
-// retryStranded moves services to a node that is done, if only an earlier failure keeps them from going there. No
-// forecast of a drain counts on that node until they have run there again, but whoever resumes a roll has repaired it.
+// retryStranded handles a resumed roll in which a service failed earlier on a node that is done. Predictions rule that
+// node out until the service has run there again, so the drain would be refused forever. The administrator who resumes
+// the roll is assumed to have repaired the node, so retryStranded tries the move explicitly.
 func (l *leader) retryStranded(ctx context.Context, node string) error {
 	if l.past(StepDrain) {
 		return nil
 	}
-	drain, _ := askDrain(ctx, l.env, node) // The next step asks again, and judges.
+	drain, _ := askDrain(ctx, l.env, node) // The step drain asks again, and reports an error.
 	for _, service := range stranded(drain) {
 		err := l.await(ctx, min(l.limit, briefLimit), snapshot.healthy)
 		if err != nil {
@@ -152,7 +161,7 @@ func (l *leader) retryStranded(ctx context.Context, node string) error {
 			continue
 		}
 		l.run.Sayf("  Trying %s on %s again.", status.Short(service), m.to)
-		l.watch(ctx, drill.RequestEvery)
+		l.restartClients(ctx, drill.RequestEvery)
 		to := l.seen.st.Node(m.to)
 		err = l.whileLooking(ctx, func(ctx context.Context) error {
 			return l.requestMove(ctx, moveAction(m.service), m.service, to)
@@ -193,12 +202,13 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	}
 	var member api.Node
 	err := l.await(ctx, min(l.limit, briefLimit), func(s snapshot) error {
-		err := l.mayDrain(ctx, s, node)
+		err := l.approveDrain(ctx, s, node)
 		if err != nil {
 			return err
 		}
 		member = *s.st.Node(node)
-		if member.Standby && l.roll.Current().Standby { // Its instances are stopped, which is a problem.
+		// An earlier attempt has drained the node. Its clone instances are stopped, so healthy would always fail.
+		if member.Standby && l.roll.Current().Standby {
 			return nil
 		}
 		return s.healthy()
@@ -219,10 +229,10 @@ func (l *leader) drain(ctx context.Context, node string) error {
 		return err
 	}
 	l.run.Sayf("  The cluster can lose %s. Putting it on standby.", node)
-	l.watch(ctx, drill.RequestEvery)
+	l.restartClients(ctx, drill.RequestEvery)
 	err = l.steer(ctx, node)
 	if err == nil { // Those moves have changed what the standby does.
-		err = l.await(ctx, min(l.limit, briefLimit), func(s snapshot) error { return l.mayDrain(ctx, s, node) })
+		err = l.await(ctx, min(l.limit, briefLimit), func(s snapshot) error { return l.approveDrain(ctx, s, node) })
 	}
 	if err == nil {
 		err = l.run.Save(ctx)
@@ -231,7 +241,8 @@ func (l *leader) drain(ctx context.Context, node string) error {
 		return err
 	}
 	err = l.whileLooking(ctx, func(ctx context.Context) error {
-		_, err := l.drainer().Drain(ctx, &member, false)
+		const temporary = false // The standby must outlast the reboot.
+		_, err := l.drainer().Drain(ctx, &member, temporary)
 		return err
 	})
 	if err != nil {
@@ -240,8 +251,9 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	return l.settle(ctx, func(s snapshot) error { return s.drained(l.roll, node) })
 }
 
-// steer moves those services to a node that is done which the standby would send to one that is not. It leaves a
-// service to the scheduler if a move of its own would cost another service an interruption.
+// steer saves services a second move. The standby might send a service to a node whose turn is still to come, so steer
+// first moves that service to a node that is done. It leaves a service to rgmanager if moving it alone would interrupt
+// another service.
 func (l *leader) steer(ctx context.Context, node string) error {
 	tried := map[string]bool{}
 	for {
@@ -338,7 +350,7 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 	}
 	defer func() {
 		if err == nil { // Otherwise services may have to move back.
-			l.watch(ctx, idlePause)
+			l.restartClients(ctx, idlePause)
 		}
 	}()
 	err = l.await(ctx, l.limit, well)
@@ -389,7 +401,8 @@ func (l *leader) runCommand(ctx context.Context, node string) error {
 	err = l.await(ctx, l.limit, func(snapshot) (err error) {
 		now, err = l.ask(ctx, node, next)
 		if err == nil && now.Running {
-			next = verbLook // It may be that of an earlier attempt, whose result counts then.
+			// The running command may belong to an earlier attempt. Its result counts, so do not start another.
+			next = verbLook
 			err = fmt.Errorf("the command is still running on %s", node)
 		}
 		return err
@@ -483,7 +496,7 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 		return err
 	}
 	l.run.Sayf("  %s is a member, and its fencing is proven. Waiting until the cluster is healthy.", node)
-	l.watch(ctx, drill.RequestEvery)
+	l.restartClients(ctx, drill.RequestEvery)
 	err = l.endStandby(ctx, node)
 	if err != nil {
 		return err
@@ -504,7 +517,8 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 func (l *leader) proveFencing(ctx context.Context, node string) error {
 	return l.await(ctx, min(l.limit, briefLimit), func(snapshot) error {
 		err := l.whileLooking(ctx, func(ctx context.Context) error {
-			_, err := l.run.Node.ProveFencing(ctx, node, false)
+			const insist = false // Repeating a refused password could lock the account.
+			_, err := l.run.Node.ProveFencing(ctx, node, insist)
 			return err
 		})
 		if err != nil {
@@ -524,8 +538,7 @@ func (l *leader) endStandby(ctx context.Context, node string) error {
 		return nil
 	}
 	err := retry(ctx, l.env.Clock, briefLimit, func() error {
-		_, err := maintenance.SetStandby(ctx, l.env, node, false, 0)
-		return err
+		return maintenance.EndStandby(ctx, l.env, node)
 	})
 	if err != nil {
 		return fmt.Errorf("end the standby of %s: %w", node, err)

@@ -1,4 +1,7 @@
-// This file brings a roll to a safe stop after a failure.
+// This file brings a rolling update to a safe stop after a failure. The update may be the cause, so the leader moves
+// each failed service back to a node that has not been updated. If the service would return to the updated node by
+// itself, the leader puts that node back on standby. It does this step by step, each time it polls the cluster (a
+// "look").
 
 package roll
 
@@ -22,7 +25,8 @@ import (
 // fallback is what a leader that is stopping has done about the services that have failed. Each move and each standby
 // happens once, so that nothing goes back and forth.
 type fallback struct {
-	// underWay has the channel for the result of each service's way back. It is nil once that has ended.
+	// underWay has an entry for each service whose move back has begun. The entry is the channel for the result, or
+	// nil once the result has been read.
 	underWay map[string]chan error
 	// excluded are the nodes that were put back on standby.
 	excluded map[string]bool
@@ -30,11 +34,13 @@ type fallback struct {
 	unfinished error
 }
 
-// windDown leaves the cluster with all services serving, as far as it can. It runs no command and reboots nothing.
-// Each of its looks calls fallBack. The node comes off standby if the roll has not touched it, if it has come back
-// from its reboot, or if a service can run nowhere else. Otherwise nobody knows in what state it is.
+// windDown leaves the cluster with all services serving, as far as it can. It runs no command and reboots nothing. Its
+// waits call fallBack, by way of observe.
+//
+// The node whose turn it is comes off standby only if its update has not begun, if it is back from the update, or if a
+// service can run nowhere else. In all other cases the node may be half updated, so it must not get services.
 func (l *leader) windDown(ctx context.Context, fault error) {
-	defer l.watch(ctx, 0)
+	defer l.stopClients(ctx)
 	n := l.roll.Current()
 	if n == nil || ctx.Err() != nil {
 		return
@@ -200,7 +206,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error
 	if nodes == nil {
 		return nil
 	}
-	if !s.st.Node(nodes[0]).Standby { // Otherwise that is about to end.
+	if !s.st.Node(nodes[0]).Standby { // Otherwise wait until windDown has ended that standby.
 		done := make(chan error, 1)
 		l.stopping.underWay[g.Name] = done
 		back := drain.Return{Service: g.Name, Nodes: nodes, Terms: verify.Terms{Unreached: true, Partial: true}}

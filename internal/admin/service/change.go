@@ -18,7 +18,11 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// change edits the configuration. With check it only finds out what would happen.
+// These are the values for the parameter check of change.
+const checkOnly, applyChange = true, false
+
+// change edits the configuration. With check it only finds out what would happen. If the edit needs files copied to a
+// shared disk, it asks the user and repeats itself with their consent.
 func (o Operator) change(
 	ctx context.Context, spec *Spec, check bool, edit func(*xmldoc.Document) error,
 ) (api.Change, error) {
@@ -75,7 +79,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	o, name := h.editor(ctx, in), in.Service
 	st, err := o.status(ctx)
 	if err == nil && !o.Options.Check {
-		err = hindrance(st, nil, true)
+		err = hindrance(st, nil, withStart)
 	}
 	if err != nil {
 		return Result{}, err
@@ -105,9 +109,9 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	case s.Up(), s.State == api.ServiceFailed, change.Changed && s.Reason != "":
 		result, err = o.proveNew(ctx, added, change.Changed)
 	default:
-		err = o.enable(ctx, s.Name, 0)
+		err = o.enable(ctx, s.Name, anyNode)
 		if err == nil {
-			result, err = o.proveNew(ctx, added, true)
+			result, err = o.proveNew(ctx, added, didChange)
 		}
 	}
 	if err == nil {
@@ -133,7 +137,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 func (o Operator) proveNew(ctx context.Context, d definition, changed bool) (Result, error) {
 	top := config.Decode(d.doc).Set(resource.Builtin()).ByID(d.id())
 	if top == nil { // Only the nodes know its agents.
-		return o.proveRunning(ctx, d.id(), 0, changed)
+		return o.proveRunning(ctx, d.id(), anyNode, changed)
 	}
 	if err := o.awaitPorts(ctx, top); err != nil {
 		return Result{}, err
@@ -150,10 +154,10 @@ func (o Operator) proveNew(ctx context.Context, d definition, changed bool) (Res
 
 // bringUp starts a service unless it runs, and proves that it runs.
 func (o Operator) bringUp(ctx context.Context, id string) (Result, error) {
-	if err := o.enable(ctx, id, 0); err != nil {
+	if err := o.enable(ctx, id, anyNode); err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, id, 0, true)
+	return o.proveRunning(ctx, id, anyNode, didChange)
 }
 
 // revision is one call of Set.
@@ -197,7 +201,7 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 		return Result{}, err
 	}
 	r := &revision{Operator: o, spec: spec, service: s}
-	plan, err := o.change(ctx, spec, true, r.edit)
+	plan, err := o.change(ctx, spec, checkOnly, r.edit)
 	if err != nil {
 		return Result{}, err
 	}
@@ -207,7 +211,7 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 		return result, nil
 	}
 	if len(plan.Interruptions) > 0 {
-		if err := hindrance(st, s, true); err != nil {
+		if err := hindrance(st, s, withStart); err != nil {
 			return Result{}, err
 		}
 		if err := o.Confirm("Change "+shortName(s.Name)+"?", plan.Interruptions...); err != nil {
@@ -226,10 +230,11 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	return result, err
 }
 
-// carryOut makes the change. The cluster takes it back if the service served, and does not with the change. If it did
-// not serve, only a change that mayRepair it waits for its health.
+// carryOut makes the change, and waits for the service. If the service served before and does not with the change, the
+// cluster rolls the change back. If it did not serve before, carryOut waits for its health only with mayRepair, which
+// says that the change could have fixed it.
 func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result, change api.Change, err error) {
-	change, err = r.change(ctx, r.spec, false, r.edit)
+	change, err = r.change(ctx, r.spec, applyChange, r.edit)
 	if err != nil {
 		return Result{}, change, err
 	}
@@ -253,7 +258,7 @@ func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result,
 		r.Progress("warning: " + shortName(now.Name) +
 			` no longer listens on any port; "haobox config undo" rolls the change back`)
 	}
-	return resultOf(now, true), change, nil
+	return resultOf(now, didChange), change, nil
 }
 
 // Remove asks, stops a service, and takes it out of the configuration. A service that cannot be stopped stays in it.
@@ -273,13 +278,13 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 		ids, err = d.remove()
 		return err
 	}
-	change, err := o.change(ctx, new(Spec), true, edit)
+	change, err := o.change(ctx, new(Spec), checkOnly, edit)
 	result := Result{Name: shortName(name), Changed: true, Change: &change}
 	if err != nil || o.Options.Check {
 		return result, err
 	}
 	s := st.Summary(name) // It is nil if rgmanager has left the service out for a fault.
-	if err := hindrance(st, s, false); err != nil {
+	if err := hindrance(st, s, withoutStart); err != nil {
 		return Result{}, err
 	}
 	question := fmt.Sprintf("Remove %s? Its data stays on the disks.", result.Name)
@@ -302,7 +307,8 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 		}
 		unclean = unclean || err != nil
 	}
-	change, err = o.change(ctx, new(Spec), false, edit)
+	change, err = o.change(ctx, new(Spec), applyChange, edit)
+	// If the removal has failed, start again what was running.
 	for _, id := range slices.Backward(stopped) {
 		if was := st.Summary(id); err != nil && was.State.Running() {
 			o.Progress("starting " + shortName(id) + " again")

@@ -1,4 +1,6 @@
-// This file has what differs for clones, and for the services that promote their instances.
+// This file has what differs for clones. A clone is a service that runs on several nodes at once, as one "instance" on
+// each. A "role" is a service with <promote>: it makes the instance on its node the primary, as for a replicated
+// database.
 
 package service
 
@@ -49,10 +51,10 @@ func (o Operator) startInstances(ctx context.Context, st *api.Status, id, node s
 	if changed {
 		o.Progress("starting the instances of " + shortName(id))
 	}
-	if err := o.enable(ctx, id, 0); err != nil {
+	if err := o.enable(ctx, id, anyNode); err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, id, 0, changed)
+	return o.proveRunning(ctx, id, anyNode, changed)
 }
 
 // restartInstances restarts one instance after the other, and the promoted ones last.
@@ -61,7 +63,7 @@ func (o Operator) restartInstances(ctx context.Context, st *api.Status, id strin
 		if err := o.restartRolling(ctx, id, role.Name); err != nil {
 			return Result{}, err
 		}
-		return o.proveRunning(ctx, id, 0, true)
+		return o.proveRunning(ctx, id, anyNode, didChange)
 	}
 	for _, promoted := range []bool{false, true} {
 		for _, c := range st.Instances(id) {
@@ -73,7 +75,7 @@ func (o Operator) restartInstances(ctx context.Context, st *api.Status, id strin
 			}
 		}
 	}
-	return o.proveRunning(ctx, id, 0, true)
+	return o.proveRunning(ctx, id, anyNode, didChange)
 }
 
 // missingInstance returns an error if an instance of a clone should run and does not.
@@ -115,7 +117,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	if node == "" {
 		return Result{}, rpc.Errorf(rpc.Invalid, "name the node that should become the primary")
 	}
-	st, s, err := o.lookToAct(ctx, name, true)
+	st, s, err := o.lookToAct(ctx, name, withStart)
 	if err != nil {
 		return Result{}, err
 	}
@@ -133,7 +135,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case s.Owner == target:
-		return o.proveRunning(ctx, s.Name, target, false)
+		return o.proveRunning(ctx, s.Name, target, noChange)
 	case s.Owner != 0:
 		return Result{}, fmt.Errorf(`%s is %v on %s; for a switchover, run "haobox service move %[1]s %[4]s"`,
 			name, s.State, s.OwnerName, node)
@@ -158,7 +160,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, s.Name, target, true)
+	return o.proveRunning(ctx, s.Name, target, didChange)
 }
 
 func (o Operator) promote(ctx context.Context, p api.Promote) (api.Answer, error) {

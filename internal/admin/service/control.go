@@ -1,4 +1,6 @@
-// This file starts, stops and moves services, and waits for the proof.
+// This file starts, stops and moves services for an administrator. Each command sends a request to rgmanager, and then
+// polls the status (one poll is a "look") until that proves the result: the service has reached its state, and serves.
+// A service is "at rest" when the cluster is neither starting nor stopping it.
 
 package service
 
@@ -29,6 +31,17 @@ const (
 	lookPause = 100 * time.Millisecond
 	// quietTime is how long a command waits for the health of a service before it says so. Our choice.
 	quietTime = 2 * time.Second
+)
+
+// anyNode leaves the choice of the node to the cluster.
+const anyNode cluster.NodeID = 0
+
+// These constants name the boolean arguments of this package's functions.
+const (
+	// withStart and withoutStart say whether an action includes the start of a service.
+	withStart, withoutStart = true, false
+	// didChange and noChange become Result.Changed.
+	didChange, noChange = true, false
 )
 
 // Operator acts on the services of a cluster for a person.
@@ -150,7 +163,7 @@ func hindrance(st *api.Status, s *api.Service, starts bool) error {
 	return nil
 }
 
-// lookToAct is serviceStatus for a service that nothing hinders.
+// lookToAct is serviceStatus, but fails if the cluster would not act on the service now (see hindrance).
 func (o Operator) lookToAct(ctx context.Context, name string, starts bool) (*api.Status, *api.Service, error) {
 	st, s, err := o.serviceStatus(ctx, name)
 	if err == nil {
@@ -196,9 +209,10 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 		case early:
 			continue
 		case a.Code == api.ResultFail && a.Reason == api.ReasonOwnerGone:
+			// The service's node left during the request. Wait for the recovery, and then send the request again.
 			_, err = o.settle(ctx, r.Service)
 			if err != nil || slices.Contains([]string{"relocate", "migrate", "restart"}, r.Action) {
-				return err // These must not be done twice. The caller looks at what has come of them.
+				return err // These actions must not be done twice. The caller checks their result.
 			}
 			continue
 		case a.Code == api.ResultWarning && r.Force:
@@ -349,7 +363,8 @@ func (o Operator) gaveUp(ctx context.Context, id, what string) error {
 	return o.timedOut(id, what)
 }
 
-// proveRunning waits until a service is at rest, and fails unless all of it runs and serves, on node if that is not 0.
+// proveRunning waits until a service is at rest, and fails unless all of it is running and serves. It must be on node,
+// unless that is anyNode. changed becomes Result.Changed.
 func (o Operator) proveRunning(ctx context.Context, id string, node cluster.NodeID, changed bool) (Result, error) {
 	s, err := o.proveStarted(ctx, id)
 	switch {
@@ -385,7 +400,7 @@ func undecided(s *api.Service) string {
 	return ""
 }
 
-// enable has a service started, on node if that is not 0.
+// enable has a service started on node, which may be anyNode.
 func (o Operator) enable(ctx context.Context, id string, node cluster.NodeID) error {
 	return o.request(ctx, api.Request{Service: id, Action: "enable", Target: node, ByDomain: node == 0})
 }
@@ -409,7 +424,7 @@ func nodeID(st *api.Status, name string) (cluster.NodeID, error) {
 
 // Start starts a service, on node unless that is "". It asks before it clears a failed one.
 func (o Operator) Start(ctx context.Context, name, node string) (Result, error) {
-	st, s, err := o.lookToAct(ctx, name, true)
+	st, s, err := o.lookToAct(ctx, name, withStart)
 	if err != nil {
 		return Result{}, err
 	}
@@ -428,7 +443,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 		err = fmt.Errorf(`%s is running on %s; to move it, run "haobox service move %[1]s %[3]s"`,
 			name, s.OwnerName, node)
 	case s.Wait.For == api.WaitForHealth: // Another request would end that wait.
-		return o.proveRunning(ctx, s.Name, target, false)
+		return o.proveRunning(ctx, s.Name, target, noChange)
 	case runs && partial:
 		o.Progress("starting the part of " + name + " that has failed")
 		err = o.request(ctx, api.Request{Service: s.Name, Action: "convalesce"})
@@ -485,7 +500,7 @@ func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
 
 // Stop stops a service, and keeps it stopped until somebody starts it. It asks first if others stop with it.
 func (o Operator) Stop(ctx context.Context, name string) (Result, error) {
-	_, s, err := o.lookToAct(ctx, name, false)
+	_, s, err := o.lookToAct(ctx, name, withoutStart)
 	if err == nil {
 		err = o.ConfirmOthers(ctx, "disable", s.Name)
 	}
@@ -497,7 +512,7 @@ func (o Operator) Stop(ctx context.Context, name string) (Result, error) {
 
 // stop is Stop for a caller that has asked its own question.
 func (o Operator) stop(ctx context.Context, name string) (Result, error) {
-	_, s, err := o.lookToAct(ctx, name, false)
+	_, s, err := o.lookToAct(ctx, name, withoutStart)
 	if err != nil {
 		return Result{}, err
 	}
@@ -507,7 +522,8 @@ func (o Operator) stop(ctx context.Context, name string) (Result, error) {
 	if err := o.disable(ctx, s.Name, o.Options.Force); err != nil {
 		return Result{}, err
 	}
-	if st, err := o.status(ctx); err == nil && st.Summary(s.Name) == nil { // Only a failed stop had kept it.
+	// A service that is no longer in cluster.conf stays in the status only while its stop has failed.
+	if st, err := o.status(ctx); err == nil && st.Summary(s.Name) == nil {
 		return Result{Name: shortName(s.Name), Changed: true, State: "removed"}, nil
 	}
 	after, err := o.settle(ctx, s.Name)
@@ -522,7 +538,7 @@ func (o Operator) stop(ctx context.Context, name string) (Result, error) {
 
 // lookRunning is lookToAct for a service that has to run.
 func (o Operator) lookRunning(ctx context.Context, name string) (*api.Status, *api.Service, error) {
-	st, s, err := o.lookToAct(ctx, name, true)
+	st, s, err := o.lookToAct(ctx, name, withStart)
 	if err == nil {
 		s, err = o.settle(ctx, s.Name)
 	}
@@ -566,7 +582,7 @@ func (o Operator) restartOne(ctx context.Context, s *api.Service) (Result, error
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "restart", Force: o.Options.Force}); err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, s.Name, 0, true)
+	return o.proveRunning(ctx, s.Name, anyNode, didChange)
 }
 
 // Move brings a service to a node, or to the best other one if node is "". A virtual machine migrates to a node that
@@ -580,7 +596,7 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 		return Result{}, err
 	}
 	if node != "" && node == s.OwnerName {
-		return o.proveRunning(ctx, s.Name, s.Owner, false)
+		return o.proveRunning(ctx, s.Name, s.Owner, noChange)
 	}
 	r := api.Request{Service: s.Name, Action: "relocate", Force: o.Options.Force}
 	if r.Target, err = nodeID(st, node); err != nil {
@@ -598,7 +614,7 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	if err := o.request(ctx, r); err != nil {
 		return Result{}, err
 	}
-	result, err := o.proveRunning(ctx, s.Name, r.Target, true)
+	result, err := o.proveRunning(ctx, s.Name, r.Target, didChange)
 	if err == nil && result.Node == s.OwnerName {
 		err = fmt.Errorf(`%s is on %s again; "haobox why %[1]s" says why`, result.Name, result.Node)
 	}

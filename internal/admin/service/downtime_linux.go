@@ -1,4 +1,6 @@
-// This file has what a restore and an upgrade share. Both stop a database, and promote other data on one node.
+// This file has what the restore and the upgrade of a replicated PostgreSQL share. Both stop the database, put other
+// data in place on one node, and promote that. A database is two services: the clone, whose instances are the servers,
+// and the role, which makes one of them the primary. The leader is the process that runs the operation's steps.
 
 package service
 
@@ -84,14 +86,14 @@ func (d *downtime) startAgain(ctx context.Context) error {
 		return err
 	}
 	for _, id := range d.Running {
-		err = errors.Join(err, o.enable(ctx, id, 0))
+		err = errors.Join(err, o.enable(ctx, id, anyNode))
 	}
 	if d.Owner == "" {
 		return err
 	}
 	o.Progress("starting " + d.name() + " again with its old data")
 	if n := st.Node(d.Owner); n != nil {
-		_ = o.enable(ctx, d.Role, n.ID) // It is only preferred.
+		_ = o.enable(ctx, d.Role, n.ID) // If the old node refuses, bringUp starts it on another one.
 	}
 	if _, down := o.bringUp(ctx, d.Role); down != nil {
 		return fmt.Errorf("start %s with its old data: %w", d.name(), cmp.Or(err, down))
@@ -99,8 +101,8 @@ func (d *downtime) startAgain(ctx context.Context) error {
 	return nil
 }
 
-// checkPrimary fails if a node other than this one runs the role, or was promoted after the node former. Its commits
-// would be lost with the promotion of this node.
+// checkPrimary fails if another node has become the primary since the stop: it runs the role now, or it was promoted
+// last. former is the primary from before the stop. Promoting this node would lose the commits of that other primary.
 func (d *downtime) checkPrimary(ctx context.Context, former string) error {
 	_, role, err := d.lookAtRole(ctx)
 	if err != nil {
@@ -113,6 +115,7 @@ func (d *downtime) checkPrimary(ctx context.Context, former string) error {
 	return nil
 }
 
+// rivalOf returns a node other than own that is the primary, or has been since former was, or else "".
 func rivalOf(role *api.Service, own, former string) string {
 	switch last := role.Replication.Primary; {
 	case role.OwnerName != "" && role.OwnerName != own:

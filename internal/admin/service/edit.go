@@ -1,4 +1,6 @@
-// This file edits the XML of a service. It keeps all that it was not told to change.
+// This file edits the XML of a service, as a Spec (the user's options) says. It keeps all that it was not told to
+// change. A "use" is the element of a resource below a service. It either has the resource's attributes itself, or
+// refers with ref= to a shared definition under <resources>.
 
 package service
 
@@ -217,6 +219,8 @@ func (s *Spec) editDependencies(d definition) error {
 
 // replace makes the resources in have those in wanted. Each keeps its name, other attributes and children.
 func (d definition) replace(have, wanted []*xmldoc.Element) error {
+	// Pair each wanted resource with an existing one: first with one that has the same key, such as its address, and
+	// then with any that is left of its type. Existing resources without a partner are removed.
 	partners := make([]*xmldoc.Element, len(wanted))
 	for _, sameKey := range []bool{true, false} {
 		for i, w := range wanted {

@@ -1,4 +1,7 @@
-// This file offers to open the ports of a service. It only edits open_ports; the nodes do the rest.
+// This file offers to open the ports of a service in firewalld. It only edits the service's attribute open_ports; each
+// node then changes its own firewall. The ports are not configured: the cluster learns them from the running service,
+// and each node reports whether its firewall lets them through. A "peer" is another node that tries to reach the
+// service.
 
 package service
 
@@ -179,9 +182,14 @@ func (o Operator) accepts(offer *Offer) bool {
 	return o.OpenFirewall || o.Confirm(offer.Question) == nil
 }
 
-// carryOutWithPorts is carryOut for a change that may move the service to ports that firewalld blocks. Nobody knows
-// them beforehand, so the cluster rolls such a change back, and clients are served while the person decides. If they
-// have agreed in advance, the change is made again with the ports. before are the ports that the service had.
+// carryOutWithPorts is carryOut for a change that may move the service to ports that firewalld blocks. The new ports
+// are known only once the service runs with the change, so this happens:
+//  1. The change is made, while a goroutine notes the blocked ports.
+//  2. The other nodes cannot reach the service, so the cluster rolls the change back, and clients are served again.
+//  3. If the user has agreed in advance, the change is repeated with those ports open. Otherwise the result offers
+//     that.
+//
+// before are the ports that the service had.
 func (r *revision) carryOutWithPorts(
 	ctx context.Context, mayRepair bool, before []uint16,
 ) (Result, api.Change, error) {
@@ -201,7 +209,7 @@ func (r *revision) carryOutWithPorts(
 			if !hasFirewalld(st) {
 				return
 			}
-			// The rollback follows the verdict of the other nodes at once, so that may never be seen here.
+			// The rollback begins as soon as the peers report a failure, so this loop may never see HealthFailing.
 			unreached := s.Health.Peer == api.HealthPending || s.Health.Peer == api.HealthFailing
 			if all := reportsOn(st, s.Name); unreached && all.allClosedOn(s.OwnerName) {
 				ports = cmp.Or(strings.Join(all.offered(before), ","), ports)
@@ -242,7 +250,7 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 		var more Spec
 		_ = more.OpenPort(ports) // They are numbers.
 		id := d.id()
-		_, err = o.change(ctx, &more, false, func(doc *xmldoc.Document) (err error) {
+		_, err = o.change(ctx, &more, applyChange, func(doc *xmldoc.Document) (err error) {
 			d, err = find(doc, id)
 			if err != nil {
 				return err

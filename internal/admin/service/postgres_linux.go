@@ -1,4 +1,6 @@
-// This file turns a PostgreSQL server of this node into a replicated service.
+// This file turns a PostgreSQL server of this node into a replicated database. That consists of two services: a clone,
+// which runs one server (an "instance") on each node, and a "role", which promotes one instance to the primary and has
+// the address for the clients. This node's server becomes the first primary, and the others copy its data.
 
 package service
 
@@ -71,7 +73,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	}
 	st, err := o.status(ctx)
 	if err == nil {
-		err = hindrance(st, nil, true)
+		err = hindrance(st, nil, withStart)
 	}
 	if err == nil {
 		err = CheckName(name + cloneSuffix)
@@ -94,7 +96,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 		return Result{}, err
 	}
 	defer a.server.Close()
-	change, err := o.change(ctx, spec, true, a.edit)
+	change, err := o.change(ctx, spec, checkOnly, a.edit)
 	if err != nil || o.Options.Check {
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
@@ -106,7 +108,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 		err = a.prepareLogin(ctx)
 	}
 	if err == nil && change.Changed {
-		change, err = o.change(ctx, spec, false, a.edit)
+		change, err = o.change(ctx, spec, applyChange, a.edit)
 	}
 	if err == nil {
 		err = a.promoteFirst(ctx)
@@ -120,7 +122,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	if err != nil {
 		return Result{Offer: a.offer}, err
 	}
-	result, err := o.proveRunning(ctx, a.id(), 0, change.Changed || a.acted)
+	result, err := o.proveRunning(ctx, a.id(), anyNode, change.Changed || a.acted)
 	result.Change, result.Offer = &change, a.offer
 	return result, err
 }
@@ -215,7 +217,8 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	if unit := cmp.Or(a.server.Unit, usual); unit != usual {
 		server.SetAttr("systemd_unit", unit)
 	}
-	if len(secrets.Missing(a.env.FS, []string{a.secret()})) == 0 { // The check comes before the secret.
+	// The first edit is only a check, and runs before prepareLogin has created the secret.
+	if len(secrets.Missing(a.env.FS, []string{a.secret()})) == 0 {
 		server.SetAttr("password", secrets.Prefix+a.secret())
 	}
 	server.SetAttr("rebuild", "1")
@@ -378,7 +381,7 @@ func (a *adoption) missingStandbys(
 		}
 		tried[c.InstanceOn] = true
 		a.acted = true
-		_ = a.enable(ctx, c.Name, 0) // The next look has the reason.
+		_ = a.enable(ctx, c.Name, anyNode) // If this fails, the next call finds it stopped, and says why.
 	}
 	return missing, nil
 }

@@ -1,3 +1,6 @@
+// This file has what the long operations on a replicated database share: rolling restart, restore and upgrade. Such a
+// database is two services. The clone runs a server on each node, and the role promotes one of them to the primary.
+
 package service
 
 import (
@@ -49,6 +52,6 @@ func (p *procedure) lookAtRole(ctx context.Context) (*api.Status, *api.Service, 
 
 // proveRole is the check that the role runs and serves.
 func (p *procedure) proveRole(ctx context.Context) (err error) {
-	p.result, err = p.operator(ctx).proveRunning(ctx, p.Role, 0, true)
+	p.result, err = p.operator(ctx).proveRunning(ctx, p.Role, anyNode, didChange)
 	return err
 }

@@ -136,7 +136,7 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 	settings := []Setting{{"health", p.url}, {"health-status", p.status}, {"health-ca", p.ca}}
 	spec, err := parseSpec(settings) // It refuses an empty URL.
 	if err == nil {                  // The preflight tries it where it would run.
-		_, err = o.change(ctx, spec, true, (&revision{spec: spec, service: s}).edit)
+		_, err = o.change(ctx, spec, checkOnly, (&revision{spec: spec, service: s}).edit)
 	}
 	o.Progress(fmt.Sprintf("%s listens on port %s. It has no health check, so it is not recovered if it hangs.",
 		in.Service, strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Health.Ports), "[]"), " ", ", ")))

@@ -1,4 +1,8 @@
-// This file replaces the data of a standby with the primary's.
+// This file replaces the data of a standby with the primary's. A database is two services: the clone runs a server (an
+// "instance") on each node, and the role promotes one of them to the primary.
+//
+// The command copies nothing itself. It sets a node attribute, the "request". The instance's resource agent then makes
+// the copy, and rgmanager removes the attribute when the data has been replaced.
 
 package service
 
@@ -89,12 +93,12 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 	if err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, r.id(), 0, true)
+	return o.proveRunning(ctx, r.id(), anyNode, didChange)
 }
 
 // examine returns the state of the role, or why the instance cannot be rebuilt now.
 func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, error) {
-	st, role, err := r.lookToAct(ctx, r.role, true)
+	st, role, err := r.lookToAct(ctx, r.role, withStart)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -111,7 +115,7 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	case role.Owner == 0 || role.Replication == nil:
 		err = fmt.Errorf(`%s has no primary to copy the data from; see "haobox why %[1]s"`, name)
 	default:
-		err = hindrance(st, own, true)
+		err = hindrance(st, own, withStart)
 	}
 	return st, role, err
 }
@@ -151,13 +155,14 @@ func streams(role *api.Service, node string) bool {
 	return slices.ContainsFunc(role.Replication.Followers, func(f resource.Follower) bool { return f.Node == node })
 }
 
-// run makes the request, and leaves none behind.
+// run sets the request, and waits until the standby streams. If the copy fails, it withdraws the request.
 func (r rebuilding) run(ctx context.Context) error {
 	_, _, err := r.examine(ctx)
 	if err != nil {
 		return err
 	}
-	err = r.setRequest(ctx, true)
+	const place, withdraw = true, false
+	err = r.setRequest(ctx, place)
 	if err == nil {
 		err = r.awaitData(ctx)
 	}
@@ -169,7 +174,7 @@ func (r rebuilding) run(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackLimit)
 	defer cancel()
-	if stays := r.setRequest(limited, false); stays != nil {
+	if stays := r.setRequest(limited, withdraw); stays != nil {
 		return fmt.Errorf("rebuild %s: %w; the request remains pending until %s boots: %w",
 			shortName(r.id()), err, r.node, stays)
 	}
@@ -206,7 +211,7 @@ func (r rebuilding) requested(ctx context.Context) (bool, error) {
 func (r rebuilding) awaitData(ctx context.Context) error {
 	// An instance may still fail for its old data, in an action that began before the request.
 	const maxStarts = 2
-	starts, told := 0, time.Duration(0)
+	starts, told := 0, time.Duration(0) // told is when the next line of progress is due, or 0 before the first.
 	for spent := range r.poll(ctx) {
 		open, err := r.requested(ctx)
 		if err != nil {

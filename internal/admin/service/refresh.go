@@ -1,4 +1,7 @@
-// This file has the commands that begin and end a time in which the cluster leaves services alone.
+// This file has the commands that begin and end a time in which the cluster leaves services alone: freeze, thaw and
+// maintenance mode. An administrator may have started or stopped a service by hand meanwhile. So the cluster then does
+// a "refresh": it probes all nodes for the service, and takes over what it finds. A "role" is a service that promotes
+// an instance of a clone, as for a replicated database.
 
 package service
 
@@ -29,12 +32,14 @@ func withInstances(st *api.Status, s *api.Service) (all []api.Service) {
 
 // Freeze makes the cluster leave a service as it is. A role takes its instances along.
 func (h Handlers) Freeze(ctx context.Context, in Request) (Result, error) {
-	return h.operator(ctx, in).setFrozen(ctx, in.Service, true)
+	const freeze = true
+	return h.operator(ctx, in).setFrozen(ctx, in.Service, freeze)
 }
 
 // Thaw ends a Freeze, and waits until the cluster has taken over what it finds.
 func (h Handlers) Thaw(ctx context.Context, in Request) (Result, error) {
-	return h.operator(ctx, in).setFrozen(ctx, in.Service, false)
+	const freeze = false
+	return h.operator(ctx, in).setFrozen(ctx, in.Service, freeze)
 }
 
 func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Result, error) {
@@ -134,14 +139,14 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	shouldRun := s.State != api.ServiceDisabled && hindrance(st, s, true) == nil
+	shouldRun := s.State != api.ServiceDisabled && hindrance(st, s, withStart) == nil
 	switch {
 	case shouldRun && s.State != api.ServiceStarted:
 		return Result{}, notRunning(s, s.Wait.Text)
 	case verify.Check(s).State == verify.Unhealthy:
 		return Result{}, unhealthy(s, "")
 	}
-	return resultOf(s, true), nil
+	return resultOf(s, didChange), nil
 }
 
 // Undecided returns an error for each service that is not frozen, and that the cluster has not taken over.

@@ -51,6 +51,7 @@ func (x Setting) Relevance(line, service string) int {
 	}
 	namesCheck := s.ChoosesCheck() && strings.Contains(strings.ToLower(line), "health check")
 	namesValue = namesValue || slices.ContainsFunc(s.depend, has)
+	// The clues are ordered from the weakest to the strongest, and weigh 1 to 4.
 	relevance := 0
 	for i, found := range []bool{namesValue, namesCheck, quotesValue, namesResource} {
 		if found {

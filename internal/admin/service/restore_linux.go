@@ -1,4 +1,6 @@
-// This file puts a replicated PostgreSQL back to an earlier state.
+// This file puts a replicated PostgreSQL back to an earlier state. It recovers a backup in a separate folder on this
+// node while the database keeps running, and asks the user to accept the loss of all later commits. It then stops the
+// database, exchanges the data, and promotes this node. The "role" is the service that makes one server the primary.
 
 package service
 
@@ -61,9 +63,11 @@ var RestoreKind = longop.Kind[restoration]{
 	},
 }
 
-// PostgresRestore recovers a backup on this node while the service goes on. Then it asks, and makes that the primary.
-// Only the recovery can tell what is lost. So without an answer in advance, it is an operation of its own, and nobody
-// holds the lock while the person thinks.
+// PostgresRestore recovers a backup on this node, asks the user, and makes the recovered data the primary's.
+//
+// Only the recovery shows what would be lost, and the cluster's lock must not be held while the user thinks. So there
+// are usually two calls. The first only recovers, and ends with the question. The second has the answer, and runs all
+// steps with the data that the first has recovered. If the user has agreed in advance, one call does both.
 func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Result, error) {
 	if err := in.Check(); err != nil {
 		return Result{}, err
@@ -104,7 +108,7 @@ func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Resul
 // prepare has the checks, and finds what the last restore has recovered on this node.
 func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest) error {
 	o := h.operator(ctx, Request{Waiting: in.Waiting})
-	st, s, err := o.lookToAct(ctx, in.Service, true)
+	st, s, err := o.lookToAct(ctx, in.Service, withStart)
 	if err != nil {
 		return err
 	}

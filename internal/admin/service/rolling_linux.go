@@ -1,4 +1,7 @@
-// This file restarts the instances of a synchronous resource, while its primary stays available.
+// This file restarts all servers of a replicated database one at a time, so that it stays available. The servers are
+// the instances of a clone, and the "role" is the service that promotes one of them to the primary. An instance is
+// "pending" if one of its settings still needs a restart. A "limit" is a setting such as max_connections, which
+// PostgreSQL does not allow to be lower on a standby than on the primary.
 
 package service
 
@@ -20,8 +23,8 @@ type rollingRestart struct {
 	id, role string
 }
 
-// RestartKind is the rolling restart as a long operation. A standby cannot have a lower limit than its primary, so it
-// holds on to the old one, and restarts once more after the primary. Nothing has to be undone: each restart is one
+// RestartKind is the rolling restart as a long operation. If a limit is being lowered, the standbys keep the old value
+// at their first restart, and need a second one after the primary's. Nothing has to be undone: each restart is one
 // request, which rgmanager completes by itself.
 var RestartKind = longop.Kind[procedure]{
 	Policy: longop.Policy{
@@ -55,12 +58,18 @@ func (o Operator) restartRolling(ctx context.Context, clone, role string) error 
 	return err
 }
 
-func (r rollingRestart) restartAll(ctx context.Context) error { return r.restartStandbys(ctx, false) }
-func (r rollingRestart) restartPending(ctx context.Context) error {
-	return r.restartStandbys(ctx, true)
+func (r rollingRestart) restartAll(ctx context.Context) error {
+	const onlyPending = false
+	return r.restartStandbys(ctx, onlyPending)
 }
 
-// restartPrimary uses a switchover. To lower a limit, it restarts the primary in place.
+func (r rollingRestart) restartPending(ctx context.Context) error {
+	const onlyPending = true
+	return r.restartStandbys(ctx, onlyPending)
+}
+
+// restartPrimary restarts the primary's instance, which causes a switchover. If a standby is still pending after its
+// restart, a limit is being lowered. A switchover would not help then, so the role is restarted in place.
 func (r rollingRestart) restartPrimary(ctx context.Context) error {
 	st, err := r.awaitStandby(ctx)
 	if err != nil {

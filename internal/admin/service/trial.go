@@ -1,4 +1,5 @@
-// This file tries a new service on each node that may run it.
+// This file tries a new service on each node that may run it. It moves the service to each of them and back, so that a
+// node which lacks something shows up now, and not during a failover.
 
 package service
 

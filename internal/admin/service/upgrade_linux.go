@@ -1,4 +1,6 @@
-// This file takes a replicated PostgreSQL to a new major version.
+// This file takes a replicated PostgreSQL to a new major version. It stops all servers, converts a copy of the
+// primary's data on this node, points cluster.conf at the copy, promotes that, and rebuilds the standbys from it. The
+// "role" is the service that makes one server the primary, and the leader is the process that runs the steps.
 
 package service
 
@@ -15,8 +17,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// upgrading is the recorded state of an upgrade. A person may start either version by hand while it is interrupted.
-// So the new data are promoted only if the old ones are unchanged, and removed only if they are unchanged themselves.
+// upgrading is the recorded state of an upgrade. While it is interrupted, an administrator may start either version by
+// hand, and clients may commit to it. So the new data is promoted only if the old data is unchanged since the
+// conversion, and the new data is removed only if it is itself unchanged.
 type upgrading struct {
 	downtime
 	Version string `json:"version"`
@@ -79,7 +82,7 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 		return fmt.Errorf("the primary of %s is on %s; run this there", u.name(), role.OwnerName)
 	}
 	for _, c := range st.Instances(db.clone) {
-		if err := hindrance(st, &c, true); err != nil {
+		if err := hindrance(st, &c, withStart); err != nil {
 			return err
 		}
 		if c.InstanceOn == u.Node {
@@ -219,7 +222,7 @@ func (u *upgrading) configureOld(ctx context.Context, files *postgres.Upgrade) e
 func (u *upgrading) configure(ctx context.Context, values map[string]string) error {
 	o := u.operator(ctx)
 	o.Options.Force = true // What a standby lacks must not keep the primary down. Its rebuild reports that.
-	_, err := o.change(ctx, new(Spec), false, func(doc *xmldoc.Document) error {
+	_, err := o.change(ctx, new(Spec), applyChange, func(doc *xmldoc.Document) error {
 		clone, use, err := sharedServer(doc, u.Clone)
 		if err != nil {
 			return err
@@ -236,7 +239,8 @@ func (u *upgrading) configure(ctx context.Context, values map[string]string) err
 	return err
 }
 
-// promote makes the new data the primary. They have a new system identifier, which takes a person's word.
+// promote makes the new data the primary's. The new data has another system identifier, so the cluster would not
+// promote it by itself; promoteOwn forces that.
 func (u *upgrading) promote(ctx context.Context, files *postgres.Upgrade) error {
 	if err := u.checkCurrent(ctx, files); err != nil {
 		return fmt.Errorf("%w; %s", err, giveUp)

@@ -191,7 +191,7 @@ func AddNode(doc *xmldoc.Document, e Entry, inviter string) (Passwords, error) {
 			continue
 		}
 		own := node.Append(model.Elem.Child(way).Clone())
-		own.RemoveAttr("delay") // It lets one node win a fence race.
+		own.RemoveAttr("delay") // A delay decides a fence race only if just one node has it.
 		own.Walk(func(use *xmldoc.Element) {
 			if use.Name == "device" {
 				e.adapt(conf, use, passwords)
@@ -222,12 +222,14 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 	}
 	own := shared.Name + "-" + e.Name
 	for i, a := range slices.Concat(args, e.Trust[shared.Name]) {
-		// Trust goes into a device, because that is where "haobox fence trust" adds to it.
+		// An option goes into the node's <device> if the shared device lacks it. The options of e.Trust never do: they
+		// go into a <fencedevice>, because "haobox fence trust" adds to them there.
 		if valueOf(shared.Args, a.Name) == "" && i < len(args) {
 			passwords.set(use, a, secretName(own))
 			continue
 		}
-		// What a fence device says wins over its use, so the node gets a device of its own.
+		// An option of a <fencedevice> overrides that of a node's <device>, so the node needs its own copy of the
+		// <fencedevice>.
 		devices := shared.Elem.Parent.ChildrenNamed("fencedevice")
 		k := slices.IndexFunc(devices, func(d *xmldoc.Element) bool { return d.Get("name") == own })
 		if k < 0 {

@@ -1,3 +1,6 @@
+// This file is "haobox init", which makes this machine the first node of a new cluster. It builds cluster.conf in
+// memory, and tries the fence device with it. Only then does it write the files and start the cluster.
+
 package setup
 
 import (
@@ -72,7 +75,8 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 		return Result{}, err
 	}
 	m.Sayf("writing the key and cluster.conf: node %s has the address %s", name, conf.Node(name).Host())
-	err = rekey.WriteFirst(ctx, m.Env, true)
+	const force = true // CheckVacant has found no cluster, so an existing key is a leftover.
+	err = rekey.WriteFirst(ctx, m.Env, force)
 	if err == nil {
 		err = f.Write(ctx, m.Env)
 	}
@@ -80,7 +84,7 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 		m.announceCertificates(ctx, conf)
 	}
 	if err != nil || p.NoStart {
-		return ResultOf(conf, name, false), err
+		return ResultOf(conf, name, NotStarted), err
 	}
 	err = m.Start(ctx)
 	if err != nil {
@@ -103,7 +107,7 @@ func (m Machine) proveFirst(ctx context.Context, conf *config.Config, name strin
 	if len(conf.Node(name).Methods) > 0 {
 		m.Sayf("proving that %s can be fenced", name)
 	}
-	return ResultOf(conf, name, true), Prove(ctx, m.Env, conf, name)
+	return ResultOf(conf, name, Started), Prove(ctx, m.Env, conf, name)
 }
 
 // resume completes an earlier Init with the same plan.
@@ -137,7 +141,7 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 	}
 	m.Sayf("cluster %s already exists; its settings and password are unchanged", own.Name)
 	if p.NoStart {
-		return ResultOf(own, node.Name, false), nil
+		return ResultOf(own, node.Name, NotStarted), nil
 	}
 	err := m.Start(ctx)
 	if err != nil {

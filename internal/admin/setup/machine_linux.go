@@ -81,6 +81,12 @@ type Options struct {
 	NoStart bool
 }
 
+// These are the values for the parameter started of ResultOf.
+const (
+	Started    = true
+	NotStarted = false
+)
+
 // ResultOf describes a node of conf. If it has started, its fencing must have been proven.
 func ResultOf(conf *config.Config, name string, started bool) Result {
 	n := conf.Node(name)
@@ -224,7 +230,8 @@ func (m Machine) address(ctx context.Context, o Options, hostname string, peer n
 
 // sourceOf returns the address from which this machine would send to another, or zero. It sends nothing.
 func sourceOf(to netip.Addr) netip.Addr {
-	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, 9)))
+	const discardPort = 9 // Any port would do.
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, discardPort)))
 	if err != nil {
 		return netip.Addr{}
 	}
@@ -246,7 +253,8 @@ func (m Machine) Start(ctx context.Context) error {
 	m.Sayf("starting the cluster, now and at every boot")
 	ctx, cancel := context.WithTimeout(ctx, StartLimit)
 	defer cancel()
-	// systemd reads all its units again for this, while the sample cluster takes its time to end.
+	// Enabling makes systemd reload all its units, which is slow. It runs in parallel with prepareCorosync, which may
+	// have to end the sample cluster that the corosync package has started.
 	enabled := make(chan error, 1)
 	go func() { enabled <- m.systemctl(context.WithoutCancel(ctx), "enable", clusterUnit) }()
 	prepareErr := m.prepareCorosync(ctx)
@@ -342,8 +350,8 @@ func failedUnit(ctx context.Context) string {
 	return ""
 }
 
-// Enable has systemd start the cluster on this node, now and at each boot. It does not wait for the daemons.
-// On a node that stays out, it waits for a new verdict.
+// Enable has systemd start the cluster on this node, now and at each boot. It does not wait for the daemons. If the
+// node's last start has refused to join (it "stays out"), Enable waits until that has been checked again.
 func (m Machine) Enable(ctx context.Context) error {
 	m.openFirewall(ctx)
 	if stayout.Current(m.Env.FS) != nil {

@@ -1,4 +1,6 @@
-// This file tries the fencing of a new node, with files that need not be on its disk yet.
+// This file tries the fencing of a new node, with files that need not be on its disk yet. A "guest" is the name of a
+// machine at its hypervisor. To "try" or "prove" a fence device is to ask it for the node's state, without fencing.
+// Only Prove reports the answer to fenced.
 
 package setup
 
@@ -58,7 +60,7 @@ func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
 	switch {
 	case err != nil:
 		return err
-	case verdict.Err() != nil && !verdict.Moved: // Its start refuses a move, and the remedy then has the files.
+	case verdict.Err() != nil && !verdict.Moved: // A machine that has moved is refused later, at its start.
 		return fmt.Errorf("%s: correct the device, or omit --guest", verdict.Fault)
 	}
 	if guest := GuestOf(conf, conf.Node(name)); guest != "" {

@@ -146,8 +146,8 @@ func collect(env platform.Env) (*Archive, error) {
 	if err := a.addRecord(env.FS, now); err != nil {
 		return nil, err
 	}
-	// With these locations, a restore under the same guest names on another z/VM system knows that it is not the
-	// original, whose guests its fence devices would switch off.
+	// Save where each node runs. If the backup is restored on another z/VM system with the same guest names, the
+	// machine can then tell that it is not the original. Otherwise it would fence the guests of the original cluster.
 	nodes := ondemand.LoadIdentities(env.FS, conf.Name)
 	locations := machineid.Load(env.FS).Export(conf, func(n string) config.Machine { return nodes.Of(n).Machine })
 	if locations != nil {

@@ -1,8 +1,10 @@
 // This file restores a backup on a node on which the cluster is not running.
 //
-// An old backup may have fewer nodes than the cluster, and give this node quorum beside them. Then their services
-// would run twice. So the node starts with the configuration of any other node that runs, and it refuses if it hears
-// one that does not answer. Silence proves nothing: a person must confirm that the others are off.
+// The danger is a split brain. An old backup may have fewer nodes than the cluster has now, so this node could get
+// quorum while the others have it too, and services would run twice. So the restore first searches for running nodes:
+//   - If one answers, this node starts with that node's configuration, and not with the backup's.
+//   - If one is heard on the network but does not answer, the restore refuses.
+//   - If all are silent, that proves nothing, so an administrator must confirm that they are off.
 
 package backup
 
@@ -236,7 +238,8 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 	if err != nil || r.Mode == Rejoin {
 		return err
 	}
-	// The quorum disk may know of a later version than the backup.
+	// The quorum disk may record a later version than the backup's, which would keep this node from joining. Declare
+	// that this node's configuration counts.
 	return r.local.Choose(configapply.Choice{From: r.node, Overrule: true})
 }
 

@@ -1,3 +1,8 @@
+// This file gathers the report for a support case. The report leaves the site, so it must contain no secret. The
+// collector therefore first learns every password that it can find, in configurations, secret files and password
+// scripts. It then removes these from all that it gathers. If a file with passwords cannot be read, there is no
+// report.
+
 package report
 
 import (

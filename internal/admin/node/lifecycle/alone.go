@@ -1,7 +1,13 @@
 //go:build linux
 
-// This file lets a part of the cluster go on without the missing nodes. It gets quorum only after each of them is
-// known to be off: by its fence device, or else by a person's word.
+// This file lets a part of the cluster go on without the missing nodes. If a missing node were still running, both
+// sides would run the same services and destroy their data. So the order is:
+//  1. Start this node, and give the others time to join.
+//  2. Refuse if a missing node shows that it is at work. A "sign" is such evidence of life, like an answer on the
+//     network.
+//  3. Make sure that each missing node is off: its fence device says so, it is fenced, or an administrator confirms
+//     it.
+//  4. Only then lower the expected votes, which gives this part quorum, and tell fenced which nodes are off.
 
 package lifecycle
 
@@ -124,7 +130,7 @@ func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (miss
 	if missing == nil {
 		return nil, nil
 	}
-	// The other signs count only after the start, because a node may just be waiting for this one.
+	// Pass no signs of life yet. A running node may just be waiting for this one, and join once it has started.
 	if err := j.refuseActive(ctx, missing, statuspage.Signs{}); err != nil {
 		return nil, err
 	}
@@ -135,9 +141,12 @@ func (j job) confirmAlone(ctx context.Context, in AloneRequest, r *Result) (miss
 			"that kills the services that are running there.")
 }
 
-// refuseActive fails if the cluster may be at work on one of the missing nodes. A node that says itself that it has no
-// quorum may be fenced, and so may one that only has power, unless it says that its fence devices control another
-// machine. Silence proves nothing.
+// refuseActive fails if the cluster may be at work on one of the missing nodes. It refuses if such a node:
+//   - is the master of the quorum disk, or answers that it has quorum;
+//   - answers that its fence devices control another machine;
+//   - does not answer, but shows another sign of cluster activity.
+//
+// A nil result only allows fencing. It does not prove that a node is off.
 func (j job) refuseActive(ctx context.Context, missing []string, signs statuspage.Signs) error {
 	if err := status.RefuseDiskMaster(ctx, j.Env, missing...); err != nil {
 		return fmt.Errorf("no node was fenced: %w", err)
@@ -165,8 +174,8 @@ func (j job) refuseActive(ctx context.Context, missing []string, signs statuspag
 	})...)
 }
 
-// awaited returns the other nodes that must be off. Without quorum these are all that are missing: one that has left
-// in order may have started since.
+// awaited returns the other nodes that must be known to be off. With quorum, these are the nodes that fenced has yet
+// to fence. Without quorum they are all missing nodes, because one that left cleanly may have started again since.
 func (j job) awaited(ctx context.Context, engine cluster.Status) (names []string) {
 	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, it is not established.
 	for _, n := range j.conf.Nodes {
@@ -239,8 +248,9 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	return confirmed, nil
 }
 
-// believeOff checks the word of a fence device that a node is off. If only its address answers, another machine may
-// have taken that, as after a new installation. Then a person has to agree with the device.
+// believeOff checks a fence device's report that a node is off against the node's signs of life. If the cluster is
+// active there, the report is wrong. If only the node's address answers, another machine may have taken that address,
+// as after a new installation; an administrator then has to confirm the report.
 func (j job) believeOff(ctx context.Context, name string, in AloneRequest) (evidence, error) {
 	switch sign := status.SignsOf(ctx, j.Env, name).Strongest(name); {
 	case sign.Node == "" || sign.Liveness < statuspage.Answering:
@@ -308,8 +318,9 @@ func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bo
 	return true, nil
 }
 
-// reportOff tells fenced which of its victims were fenced or confirmed to be off in a ring. It returns what this node
-// still lacks. fenced sees for itself that a node was found to be off.
+// reportOff tells the daemon fenced which of the nodes that it waits for were fenced by us, or confirmed to be off.
+// That evidence holds only for the membership ring in which it was gathered. fenced needs no report about a node that
+// was found off, because it sees that itself. The result says what this node is still waiting for, or is "".
 func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
 	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, this node lacks something.
 	engine, _ := membership(ctx, j.Env)
@@ -329,6 +340,6 @@ func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence
 	if what != "" {
 		return what, nil
 	}
-	page, _ := j.localPage(ctx) // lack takes nil.
-	return j.lack(page, here), nil
+	page, _ := j.localPage(ctx) // After an error, page is nil, and counts as not ready.
+	return j.whyNotReady(page, here), nil
 }

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file ends a whole cluster.
+// This file destroys a whole cluster. To "wipe" a node is to remove its configuration, key, secrets and history; the
+// data of the services stays. The order keeps services from failing over and nodes from being fenced: make a backup,
+// stop all services, stop the daemons everywhere, wipe the other nodes, and wipe this node last.
 
 package lifecycle
 
@@ -94,7 +96,8 @@ func (j job) destroySteps(run *longop.Run, others attendance, r *Retirement) []l
 			return nil
 		}},
 		{Name: "the stop of the daemons", NoReturn: true, Do: func(ctx context.Context) error {
-			// All votes stay until the last fenced has left. Each wipe tries again, and reports a failure.
+			// corosync keeps running, so quorum lasts until the last fenced has left. Errors are ignored here, because
+			// the wipe of each node repeats the stop and reports a failure.
 			sayf(ctx, "Stopping the daemons on all members (up to %v).", phrase.Duration(stopLimit))
 			j.leave(ctx, daemonsOnly, &r.Notes, others.reached...)
 			j.leave(ctx, daemonsOnly, &r.Notes, here)

@@ -25,8 +25,10 @@ const watchPause = 5 * time.Second
 // silence says how it is known that corosync hangs.
 var silence = "corosync has not answered for " + phrase.Duration(localnode.CallLimit)
 
-// stopHung is the stop of a node for a job whose corosync hangs. It takes no lock, because that needs corosync.
-// The handler runs again after the answer to the question, so corosync has been silent until just before its end.
+// stopHung kills a corosync that hangs, and stops this node. It takes no lock, because the lock needs corosync.
+//
+// j.hung is not stale after the question: the whole handler runs again with the user's answer, and tests corosync
+// again.
 func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, err error) {
 	local := j.ownName(ctx)
 	notKillable := localnode.StackOf(j.Env).CheckKillable()

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file has what all operations of the package share.
+// This file has what all operations of the package share. Each call of a handler makes a job. Starts and stops run as
+// long operations (package longop): the node that got the request is the leader, holds the cluster's lock, and calls
+// the other nodes.
 
 package lifecycle
 
@@ -50,7 +52,7 @@ type job struct {
 	conf *config.Config
 	// limit bounds each wait for nodes and services.
 	limit time.Duration
-	// keepLock says that the person has not asked for the end of a lock on the services.
+	// keepLock keeps awaitServices from unlocking the services, because the user has not asked for that.
 	keepLock bool
 	// hung says that this node's engine did not answer when the job began.
 	hung bool
@@ -71,8 +73,9 @@ func (h Handlers) newJob(ctx context.Context, w clusterops.Waiting) (j job, err 
 	return j, err
 }
 
-// sequence is the state of a start, a stop or the end of a cluster. It has nothing to record, because no other leader
-// continues it: after the loss of a node, its checks and its question no longer hold. It then counts as failed.
+// sequence is the state of a start, a stop or the destruction of a cluster. Nothing of it is recorded, because no
+// other node takes over: once the leader is lost, its checks and the user's confirmation no longer fit the cluster.
+// The operation then counts as failed, and the user repeats the command.
 type sequence struct {
 	steps func(*longop.Run) []longop.Step
 }

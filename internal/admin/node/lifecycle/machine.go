@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file is what a machine does to itself when the leader of an operation asks for it.
+// This file has the operations that a machine carries out on itself: starting the cluster, leaving it, and rebooting.
+// The leader, which is the node that got the administrator's command, calls them over the node API. ricci is the
+// server of that API, and is not among the daemons that are stopped here.
 
 package lifecycle
 

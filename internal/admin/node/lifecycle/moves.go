@@ -58,7 +58,7 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 		before, name := st.Service(e.Service), status.Short(e.Service)
 		for _, gap := range a.Gaps {
 			if gap.Service == e.Service && e.To == "" {
-				e.To = gap.Suspect // No promise counts on that node, but rgmanager will try it.
+				e.To = gap.Suspect // The prediction does not rely on that node, but rgmanager will try it.
 			}
 		}
 		wasDown := before != nil && before.DownAfterFailure()
@@ -99,7 +99,7 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 	return m
 }
 
-// statusOf returns what rgmanager knows on the first of some other nodes that answers, or without any on this one.
+// statusOf returns the status from the first of nodes that answers. If nodes is nil, it asks this node.
 func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err error) {
 	if nodes == nil {
 		return j.Status(ctx)
@@ -113,8 +113,9 @@ func (j job) statusOf(ctx context.Context, nodes []string) (st *api.Status, err 
 	return st, err
 }
 
-// awaitMoves waits until each service has come through on another node. A node that has stopped itself names the
-// members to ask. The caller must not hold the cluster's lock, because the remedy may be to start the node again.
+// awaitMoves waits until each service works on another node. If this node has stopped itself, ask names the members to
+// get the status from. The caller must not hold the cluster's lock, because the administrator may need that to start
+// the node again.
 func (j job) awaitMoves(ctx context.Context, m moves, ask ...string) error {
 	if len(m.Services) == 0 {
 		return nil
@@ -138,9 +139,10 @@ func (j job) moveAway(ctx context.Context, m moves) (undo func(), err error) {
 	if err != nil {
 		return undo, err
 	}
-	lasting := context.WithoutCancel(ctx) // A move that has begun needs its verdict, and its way back.
+	lasting := context.WithoutCancel(ctx) // A move that has begun must be checked, and rolled back if it fails.
 	d := maintenance.Drainer(lasting, j.Env, max(j.limit, service.DefaultWait))
-	_, err = d.Drain(lasting, n, true)
+	const temporary = true // The standby ends when the node's rgmanager stops.
+	_, err = d.Drain(lasting, n, temporary)
 	switch {
 	case errors.Is(err, drain.ErrOldRelease):
 		sayf(ctx, "The services move as %s leaves, and cannot come back to it: %v.", m.From, err)

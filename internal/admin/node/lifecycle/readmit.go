@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file lets one command, typed on one node, bring back all nodes that stay out.
+// This file lets one command, typed on one node, bring back all nodes that "stay out". A node stays out if it refuses
+// to join at its start, because it has booted at a new location, or because its configuration is in doubt. Only an
+// administrator can resolve that. The decision is sent to all nodes, and each checks for itself whether it applies.
 
 package lifecycle
 
@@ -84,7 +86,8 @@ func (h Handlers) Readmit(ctx context.Context, in Decision) (out Readmission, er
 	return out, j.launchWith(ctx, in.Choice)
 }
 
-// launchWith starts this node. A choice ends if that fails. Without one, any that a restore has made stays.
+// launchWith records whose configuration counts, and starts this node. If the start fails, it clears that choice
+// again. With an empty c it leaves the recorded choice alone, because a restore may have made one.
 func (j job) launchWith(ctx context.Context, c configapply.Choice) error {
 	if c == (configapply.Choice{}) {
 		return j.launch(ctx, here)
@@ -106,7 +109,8 @@ func (h Handlers) ConfirmMove(ctx context.Context, by string) (r Result, err err
 	if err != nil {
 		return r, err
 	}
-	err = j.readmitAll(ctx, Decision{Moved: true, By: by}, true, &r)
+	const wait = true
+	err = j.readmitAll(ctx, Decision{Moved: true, By: by}, wait, &r)
 	return r, err
 }
 
@@ -140,6 +144,7 @@ func (j job) readmitAll(ctx context.Context, d Decision, wait bool, r *Result) e
 			rpc.Progress(ctx, "Starting all nodes that stay out.")
 			errs = parallel.Run(len(names), func(i int) (err error) {
 				own := d
+				// names[0] is this node. A choice of configuration comes with "haobox node start" for it.
 				own.Start = i == 0 && !d.Moved
 				answers[i], err = Readmit.Call(ctx, j.machine(ctx, names[i]), own)
 				return err

@@ -1,6 +1,9 @@
 //go:build linux
 
-// This file removes one node, or makes room for another machine in its place.
+// This file removes a node from the cluster for good, or makes room for another machine under the same name. The steps
+// are: move its services away, have it leave and wipe itself (delete the cluster's files), take it out of
+// cluster.conf, and revoke its access, which includes a new cluster key. A replacement skips the change of
+// cluster.conf. They run as a long operation on a node that stays, which is called the leader.
 
 package lifecycle
 
@@ -44,7 +47,8 @@ type removal struct {
 	By string `json:"by,omitempty"`
 	// WasOnStandby says that an undo leaves the node on standby.
 	WasOnStandby bool `json:"was_on_standby,omitempty"`
-	// Trusted are the machines in which the trust has yet to end. A removal takes them over from the one before.
+	// Trusted are the machines whose access has yet to be revoked. They include those that the previous removal could
+	// not revoke.
 	Trusted []string   `json:"trusted,omitempty"`
 	Result  Retirement `json:"result"`
 }
@@ -151,7 +155,7 @@ func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 }
 
 func (s *removal) steps(run *longop.Run) []longop.Step {
-	// A step gets the configuration of its moment. It has nothing to do if the node is no longer in there.
+	// step gives do a job with the current configuration. It skips do if the node is no longer in that.
 	step := func(do func(context.Context, job) error) func(context.Context) error {
 		return func(ctx context.Context) error {
 			j, err := Handlers{run.Node}.newJob(ctx, s.Waiting)
@@ -173,7 +177,7 @@ func (s *removal) steps(run *longop.Run) []longop.Step {
 		{Name: "the move of the services", Do: step(s.moveAway), Undo: step(s.restoreStandby)},
 		{Name: "the change of the votes", NoReturn: true, Do: step(s.dropDevice)},
 		{Name: "the departure of " + s.Node, Do: step(s.depart), Check: step(s.awaitAbsence)},
-		// The standby must not wait for the next machine of that name or id.
+		// A standby that stayed recorded would apply to the next machine with that name or id.
 		{Name: "the end of its standby", Do: step(s.endStandby)},
 		{Name: "the change of the configuration", Do: step(s.dropNode)},
 		{Name: "the revocation of the trust", Do: func(ctx context.Context) error {
@@ -191,7 +195,8 @@ func (s *removal) moveAway(ctx context.Context, j job) error {
 	if d.moves != nil {
 		sayf(ctx, "Moving %s (up to %v).", strings.Join(d.moves, ", "), phrase.Duration(j.limit))
 	}
-	_, err = maintenance.SetStandby(ctx, j.Env, s.Node, true, j.limit)
+	const on = true
+	_, err = maintenance.SetStandby(ctx, j.Env, s.Node, on, j.limit)
 	return err
 }
 
@@ -203,13 +208,13 @@ func (s *removal) restoreStandby(ctx context.Context, j job) error {
 }
 
 func (s *removal) endStandby(ctx context.Context, j job) error {
-	_, err := maintenance.SetStandby(ctx, j.Env, s.Node, false, 0)
-	return err
+	return maintenance.EndStandby(ctx, j.Env, s.Node)
 }
 
 // depart has the node leave and wipe itself. One that is off only gets a note.
 func (s *removal) depart(ctx context.Context, j job) error {
-	d, err := j.examine(ctx, s.Node) // A stop may have failed, or a member with its vote.
+	// Check again: since the first step, a service may have failed to stop, or another member may have left.
+	d, err := j.examine(ctx, s.Node)
 	if err != nil {
 		return err
 	}
@@ -300,8 +305,9 @@ func (s *removal) endTrust(ctx context.Context, node clusterops.Local) error {
 	return r.incomplete()
 }
 
-// lostDevice returns "quorum disk" or "quorum device" if the removal of a node leaves only one, which needs none, and
-// otherwise "". It goes in a change of its own, in which two_node keeps the quorum.
+// lostDevice returns "quorum disk" or "quorum device" if the cluster has one, and the removal leaves a single node,
+// which needs none. Otherwise it returns "". The device is removed first, in a separate change that sets two_node, so
+// that the remaining node keeps quorum when the other leaves.
 func lostDevice(conf *config.Config) string {
 	switch {
 	case len(conf.Nodes) == 2 && conf.Quorumd != nil:

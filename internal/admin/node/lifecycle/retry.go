@@ -1,7 +1,8 @@
 //go:build linux
 
-// This file follows each start of a node until it has quorum. No daemon may be running meanwhile, so this is what
-// repeats the start and sends the alerts.
+// This file follows each start of a node until the node has quorum. A node may "stay out": a check at its start
+// refuses to join, and records why. No daemon is running then, so this code repeats the start, and sends an alert if
+// the problem lasts.
 
 package lifecycle
 
@@ -70,7 +71,7 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 	defer retries.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var turns atomic.Int64
+	var turns atomic.Int64 // It is odd while retryStart is making an attempt.
 	retries.Go(func() { retryStart(ctx, env, &turns) })
 	alerts := daemon.NewNodeAlerts(ctx, env, warn)
 	defer alerts.Close()
@@ -86,7 +87,8 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 		}
 		node, turn := localnode.DisplayName(ctx, env, conf), turns.Load()
 		f := lookAtStart(ctx, env, conf, node)
-		// Between its two steps, an attempt of retryStart looks like a stop.
+		// Between the two systemctl calls of retryStart no unit is starting, as if somebody had stopped the node. So
+		// the node counts as busy if an attempt has overlapped with this look.
 		retrying := turn%2 == 1 || turn != turns.Load()
 		f.busy = f.busy || retrying
 		kind, over := f.problem()
@@ -144,7 +146,8 @@ func (f startFacts) describe(ctx context.Context, env platform.Env, kind api.Pro
 	if f.refusal != nil {
 		return api.Problem{Kind: kind, Text: f.refusal.Problem(), Remedy: f.refusal.Remedy}
 	}
-	if page, err := status.Page(ctx, env, true); err == nil {
+	const thorough = true
+	if page, err := status.Page(ctx, env, thorough); err == nil {
 		for _, p := range page.Problems {
 			if p.Kind == kind {
 				return p

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file starts nodes, and waits until they and the services are running.
+// This file starts nodes, and waits until they and the services are running. A "page" is the status that "haobox
+// status" shows, with its list of problems. The name here ("") stands for this node.
 
 package lifecycle
 
@@ -40,7 +41,7 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 		look = func(ctx context.Context) (*statuspage.Page, error) { return j.pageOf(ctx, name) }
 	}
 	r.Text = "The cluster is running on " + nameOf(name) + "."
-	if page, _ := look(ctx); j.lack(page, name) == "" { // lack takes nil.
+	if page, _ := look(ctx); j.whyNotReady(page, name) == "" { // After an error, page is nil, and counts as not ready.
 		if name == here {
 			err = j.launch(ctx, here) // It may not be enabled at boot.
 		}
@@ -124,11 +125,11 @@ func (j job) launchAll(ctx context.Context, r *Result) (names []string, errs []e
 	page, _ := j.localPage(ctx) // Without it, no node is known to be running.
 	names = []string{here}
 	for _, n := range j.conf.Nodes {
-		if !j.isHere(ctx, n.Name) && j.lack(page, n.Name) != "" {
+		if !j.isHere(ctx, n.Name) && j.whyNotReady(page, n.Name) != "" {
 			names = append(names, n.Name)
 		}
 	}
-	r.Changed = len(names) > 1 || j.lack(page, here) != ""
+	r.Changed = len(names) > 1 || j.whyNotReady(page, here) != ""
 	rpc.Progress(ctx, "Starting the cluster on all nodes, now and at every boot.")
 	return names, parallel.Run(len(names), func(i int) error { return j.launch(ctx, names[i]) })
 }
@@ -165,8 +166,9 @@ func (j job) awaitMembers(
 		}
 	}
 	if !page.Quorate {
-		if thorough, err := status.Page(ctx, j.Env, true); err == nil && !thorough.Quorate {
-			page = thorough // It knows whether the missing nodes are alive.
+		const thorough = true
+		if detailed, err := status.Page(ctx, j.Env, thorough); err == nil && !detailed.Quorate {
+			page = detailed // It knows whether the missing nodes are alive.
 		}
 		return nil, left, errors.New(absence(page, here))
 	}
@@ -183,7 +185,8 @@ func (j job) launch(ctx context.Context, name string) error {
 }
 
 func (j job) localPage(ctx context.Context) (*statuspage.Page, error) {
-	return status.Page(ctx, j.Env, false)
+	const thorough = false
+	return status.Page(ctx, j.Env, thorough)
 }
 
 // pageOf returns the cluster as another node sees it.
@@ -232,8 +235,8 @@ func problemOf(page *statuspage.Page, kinds ...api.ProblemKind) string {
 	return `the daemons are starting; see "haobox status"`
 }
 
-// lack says why a node is not a member that fences and takes services, or returns "". page may be nil.
-func (j job) lack(page *statuspage.Page, name string) string {
+// whyNotReady says why a node is not yet a member that fences and takes services, or returns "". page may be nil.
+func (j job) whyNotReady(page *statuspage.Page, name string) string {
 	if page == nil {
 		return "the state of the cluster is unknown"
 	}
@@ -257,9 +260,9 @@ func (j job) awaitNodes(
 	ctx context.Context, look func(context.Context) (*statuspage.Page, error), names ...string,
 ) error {
 	return j.await(ctx, j.limit, func() (what string, _ error) {
-		page, _ := look(ctx) // lack takes nil.
+		page, _ := look(ctx) // After an error, page is nil, and counts as not ready.
 		for i := 0; what == "" && i < len(names); i++ {
-			what = j.lack(page, names[i])
+			what = j.whyNotReady(page, names[i])
 		}
 		return what, nil
 	})

@@ -1,6 +1,11 @@
 //go:build linux
 
-// This file stops the cluster on one node or on all, until somebody starts it again.
+// This file stops the cluster on one node or on all, until somebody starts it again. The node that got the request
+// leads: it checks, asks the user, and tells each node to leave. An extent says how far a node leaves: only the
+// daemons (daemonsOnly), corosync too (untilBoot), or also after a boot (untilStart).
+//
+// Two locks occur here. The cluster's lock keeps other long operations out, and needs corosync. The lock on the
+// services keeps rgmanager from starting any.
 
 package lifecycle
 
@@ -268,8 +273,9 @@ func (j job) mayRunServices(ctx context.Context, engine cluster.Status) bool {
 	return engine.Quorate && len(domain.Victims) == 0 && !j.conf.RM.Disabled
 }
 
-// quorumLoss says how the departure costs other members their quorum, or returns "". It asks with the facts of
-// corosync, which are there while the daemons are broken, and with those of the daemons, which know who has the disk.
+// quorumLoss says how the departure would cost the other members their quorum, or returns "". It makes two
+// predictions. The first uses only corosync's votes, so it works while the daemons are broken. The second asks the
+// daemons, which also know which nodes can use the quorum disk.
 func (d departure) quorumLoss(ctx context.Context, env platform.Env) string {
 	c := whatif.Cluster{Layout: d.conf.Layout(), States: map[string]whatif.State{}}
 	c.Quorum, c.Arbiter.Votes = d.engine.Needed, d.deviceVotes()
@@ -476,7 +482,7 @@ func (j job) requestForEach(ctx context.Context, st *api.Status, action string) 
 			}
 			turns <- struct{}{}
 			all.Go(func() {
-				_, _ = client.Request(ctx, api.Request{Service: s.Name, Action: action}) // The caller looks.
+				_, _ = client.Request(ctx, api.Request{Service: s.Name, Action: action}) // The caller checks.
 				<-turns
 			})
 		}

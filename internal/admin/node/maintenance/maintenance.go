@@ -65,8 +65,16 @@ func SetStandby(
 	if !on {
 		return d.SetStandby(ctx, n, api.Standby{})
 	}
-	r, err := d.Drain(ctx, n, false)
+	const temporary = false // The standby lasts until somebody ends it.
+	r, err := d.Drain(ctx, n, temporary)
 	return r.Unsaved, standbyError(n, r, err)
+}
+
+// EndStandby lets a node run services again. It ignores that rgmanager may have failed to save the decision.
+func EndStandby(ctx context.Context, env platform.Env, name string) error {
+	const on = false
+	_, err := SetStandby(ctx, env, name, on, 0)
+	return err
 }
 
 // standbyError says in what state a drain has left its node. It is nil if that is empty, and all services came

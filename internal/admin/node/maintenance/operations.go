@@ -96,7 +96,7 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 			return out, err
 		}
 	}
-	// A move that has begun needs its verdict and its way back, even if the person leaves.
+	// Even if the client disconnects, a move that has begun must be checked, and rolled back if it fails.
 	unsaved, err := SetStandby(context.WithoutCancel(ctx), h.Node.Env, in.Node, !in.Off, o.Wait)
 	if err == nil {
 		out = StandbyResult{Node: in.Node, Standby: !in.Off}
@@ -129,7 +129,7 @@ type IdleRequest struct {
 // Target implements rpc.Targeted.
 func (in IdleRequest) Target() string { return in.Node }
 
-// Idle passes the person's word on to rgmanager.
+// Idle tells rgmanager that an administrator has confirmed that a member without rgmanager runs no services.
 func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out clusterops.Confirmation, err error) {
 	n, err := FindNode(ctx, h.Node.Env, in.Node)
 	switch {

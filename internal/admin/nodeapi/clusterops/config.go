@@ -178,10 +178,9 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 		change.NotStarted[0])
 }
 
-// applyFile makes a whole file the configuration. The config_version of the file says from which version it was
-// made. If somebody else has changed the configuration since, the error wraps ErrOutdated, and the Change has what
-// the file would do. A file without a version replaces whatever is in force, and so does any file with force.
-// o.Reason names the file as HOST:PATH, if it has a name.
+// applyFile makes a whole file the configuration. The file's config_version says which version it was made from. If
+// somebody else has changed the configuration since, the error wraps ErrOutdated, and the Change has what the file
+// would do. That check is skipped with force, and for a file without a version.
 func applyFile(
 	ctx context.Context, c Local, file *xmldoc.Document, o api.ApplyOptions, force bool,
 ) (api.Change, error) {
@@ -198,7 +197,8 @@ func applyFile(
 			if err != nil {
 				return api.Change{}, err
 			}
-			// Somebody who applies the same file again and again loses nothing, and need not update its version.
+			// If the last change came from the same user and the same file, no change of anybody else is lost.
+			// o.Reason names the file as HOST:/PATH, so without ":/" the text has no name and cannot be recognized.
 			sameFile := last.From == from && last.By == o.By && last.Command == o.Reason &&
 				strings.Contains(o.Reason, ":/")
 			if !sameFile && last.Version != from {

@@ -1,4 +1,5 @@
-// This file shows and proves that nodes can be fenced, and takes a person's word that one is off.
+// This file shows whether nodes can be fenced, and lets an administrator confirm that a node is off. A "proof" is the
+// recorded result of asking a node's fence devices for its state, without fencing it. fenced keeps the proofs.
 
 package clusterops
 

@@ -1,3 +1,6 @@
+// This file "proves" the fencing of nodes: it asks their fence devices for their state, without fencing them. fenced
+// records the answers as proofs, and shares them with all members.
+
 package clusterops
 
 import (
@@ -50,8 +53,9 @@ func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, e
 	return FenceList{rows}, err
 }
 
-// ProveFencing asks the fence devices now about a node, or with "" about all, and returns the proofs. Another member
-// proves the fencing of this node, because that one would do it. insist sends a password however often it was refused.
+// ProveFencing asks the fence devices now about a node, or with "" about all, and returns the proofs. It has another
+// member ask about this node, because in a real failure another member would have to fence it. insist sends a password
+// however often it was refused.
 func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]api.ProofStatus, error) {
 	env := l.Env
 	conf, err := localnode.RunningConfig(env)

@@ -17,8 +17,9 @@ type SecretStore interface {
 	Change(ctx context.Context, c secrets.Change) error
 }
 
-// NewSecrets are the named secrets that one change of cluster.conf has created. No existing secret gets another value:
-// its user must keep the old one until the change is active, and "haobox config undo" must bring it back.
+// NewSecrets are the named secrets that one change of cluster.conf has created. It never gives an existing secret
+// another value. The active configuration needs the old value until the change is active, and again after "haobox
+// config undo".
 type NewSecrets struct{ names []string }
 
 // Add gives a secret to all members, and returns how cluster.conf refers to it. If the name has another value or is

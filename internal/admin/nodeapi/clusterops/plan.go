@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file answers "haobox plan", which predicts what an event would do. Two predictions are combined: package whatif
+// says which nodes keep quorum and whether fencing works (the "promise"), and rgmanager says where the services go.
+
 package clusterops
 
 import (

@@ -1,4 +1,9 @@
-// This file has the decisions. It does no I/O and reads no clock.
+// This file has the decisions about long operations, such as a rolling update. It does no I/O and reads no clock.
+//
+// One process, the leader, runs the steps of an operation while it holds the cluster's lock. Every member keeps a copy
+// of the record, which has the latest operation of each kind, so that another node can take over from a lost leader.
+// Three counters say which copy is newer: Generation grows with each operation, Term with each leader, and Serial with
+// each change. An "interrupted" operation waits until an administrator resumes or cancels it.
 
 package longop
 
@@ -46,7 +51,7 @@ type Policy struct {
 	Name string
 	// Version must grow when a release can no longer continue the operations of the one before.
 	Version int
-	// Permission is that of the row that starts it. With access.Root no console may resume or cancel it, and with
+	// Permission is what a user needs to start it. With access.Root no console may resume or cancel it, and with
 	// access.Root or access.Administer no console sees its progress in the record.
 	Permission access.Permission
 	// OnLoss says what happens if the leader dies.
@@ -72,7 +77,8 @@ func (p Policy) stuck() api.OperationState {
 	return api.OperationInterrupted
 }
 
-// cancels reports whether what has been asked of an operation ends its step.
+// cancels reports whether a request to halt (Ctrl-C or a cancel) ends the running step. After the point of no return
+// (Committed), none does.
 func (p Policy) cancels(o api.Operation) bool {
 	if o.Committed {
 		return false
@@ -130,8 +136,9 @@ func (r record) merge(offered ...api.Operation) (merged record, changed bool) {
 	return merged, changed
 }
 
-// nextGeneration returns the generation of a new operation. The time lets a node that has missed some operations, and
-// starts one while it is alone, still win over those.
+// nextGeneration returns the generation of a new operation. It is based on the time, and not only on the record. A
+// node that was down may have missed operations, and may start one while it is alone; a plain counter would then make
+// its new operation look older than those.
 func (r record) nextGeneration(now time.Time) int64 {
 	if len(r) == 0 {
 		return now.UnixMilli()
@@ -139,8 +146,11 @@ func (r record) nextGeneration(now time.Time) int64 {
 	return max(now.UnixMilli(), r[0].Generation+1)
 }
 
-// admit says why the holder of the lock may not start an operation. One that is running then is between two leaders.
-// Without quorum it will get none, and it must not keep a person from stopping or starting the cluster.
+// admit returns an error if a recorded operation keeps the holder of the lock from starting one with policy p.
+//
+// The caller has the lock, so an operation that is recorded as running has no leader at the moment. With quorum it
+// will get a new one, and has priority. Without quorum it will not, so it must not block a Repeatable operation, such
+// as stopping or starting the cluster.
 func (r record) admit(p Policy, quorate bool) error {
 	for _, o := range r {
 		getsLeader := quorate && !o.Unlocked

@@ -1,4 +1,6 @@
-// This file has the kinds of operations, and how a handler starts or resumes one.
+// This file has the kinds of long operations, and how a handler starts or resumes one. The process that runs the steps
+// is the leader. It holds the cluster's lock, and copies its progress (the record) to all members. Each start or
+// resume by an administrator is a new attempt; each change of the leader begins a new term.
 
 package longop
 
@@ -150,7 +152,9 @@ func (k Kind[S]) Start(
 		return state, err
 	}
 	defer t.release()
-	if k.Repeatable && k.OnLoss == Wait { // Nobody would continue the one before, whose leader is lost.
+	// We hold the lock, so an earlier operation of this kind has no leader, and no node would take it over. Count it
+	// as failed in our copy of the record, so that it does not block its own repetition.
+	if k.Repeatable && k.OnLoss == Wait {
 		for i := range t.known {
 			if t.known[i].Kind == k.Name {
 				t.known[i].State = api.OperationFailed
@@ -262,7 +266,8 @@ func (k Kind[S]) Available(env platform.Env) error {
 	if err != nil {
 		return err
 	}
-	return known.admit(k.Policy, true)
+	const quorate = true // This is the stricter case, in which every running operation is in the way.
+	return known.admit(k.Policy, quorate)
 }
 
 // Last returns the latest operation of this kind that this node knows of, and its state. The error is ErrNone if there

@@ -1,4 +1,9 @@
-// This file has the leader of an operation: it runs the steps, and keeps the members' record up to date.
+// This file has the leader of a long operation: the process that holds the cluster's lock and runs the steps. Before
+// each step it copies the operation to the members' record, so that another node can take over. The time in which one
+// process leads is a term.
+//
+// Two contexts control a term. "forward" ends on a cancel, and stops only the steps; the undo still runs. "leading"
+// ends when this process is deposed (it has lost the lock, or has seen a later term), and stops everything.
 
 package longop
 
@@ -165,7 +170,8 @@ func (r *Run) replicaNames() []string {
 	return slices.Sorted(maps.Keys(r.replicas))
 }
 
-// heed acts on what others have written into the record, and reports whether this process is still the leader.
+// heed acts on what other nodes have written into the record: it cancels the steps after a request to halt, and
+// deposes this process if there is a later term or the lock is lost. It reports whether this process still leads.
 func (r *Run) heed(known record) (leading bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -270,7 +276,7 @@ func (r *Run) work(leading, forward context.Context) (api.OperationState, error)
 // advance runs the steps that are not completed, unless an earlier leader has left a fault.
 func (r *Run) advance(ctx context.Context) error {
 	if fault := r.Operation().Fault; fault != "" {
-		_ = r.publish(ctx) // The old leader is outdated from now on, and this takeover counts.
+		_ = r.publish(ctx) // This tells the members of the new term. Save reports errors before any undo.
 		return errors.New(fault)
 	}
 	for _, step := range r.plan.Steps {

@@ -1,3 +1,10 @@
+// This file has the lock that allows only one long operation in the cluster at a time. It has two parts:
+//  1. A file lock keeps out the other processes and calls of this node.
+//  2. A corosync process group keeps out the other nodes. A process joins it, and has the lock once all earlier
+//     members have left. The holder sends its title to each newcomer, which then gives up.
+//
+// A view is corosync's list of the group's members. A ring is one membership of nodes.
+
 package longop
 
 import (
@@ -191,7 +198,7 @@ func awaitTurn(ctx context.Context, here nodeView, self cluster.Member, events <
 			case cluster.Message:
 				return busy(string(ev.Payload), here.name(ev.From.Node))
 			case cluster.View:
-				if q.first(self, ev) {
+				if q.advance(self, ev) {
 					return nil
 				}
 				stop()
@@ -208,14 +215,14 @@ type queue struct {
 	ahead   []cluster.Member
 }
 
-// first takes a view, and reports whether nobody is ahead. A new ring may bring the holder of another partition, so
-// everybody counts as ahead then.
-func (q *queue) first(self cluster.Member, v cluster.View) bool {
+// advance updates the queue with a view, and reports whether no process is ahead of self. A new ring may merge two
+// partitions that each had a holder, so all other members of the group count as ahead then.
+func (q *queue) advance(self cluster.Member, v cluster.View) bool {
 	if v.Transitional {
 		return false
 	}
 	if !q.entered || v.Ring != q.ring {
-		*q = queue{true, v.Ring, slices.Clone(v.Members)}
+		*q = queue{entered: true, ring: v.Ring, ahead: slices.Clone(v.Members)}
 	}
 	q.ahead = slices.DeleteFunc(q.ahead, func(m cluster.Member) bool { return m == self || !v.Has(m) })
 	return len(q.ahead) == 0

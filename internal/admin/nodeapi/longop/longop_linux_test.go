@@ -217,16 +217,16 @@ func TestQueue(t *testing.T) {
 	t.Parallel()
 	holder, self, later := cluster.Member{Node: 3}, cluster.Member{Node: 2}, cluster.Member{Node: 1}
 	var q queue
-	if q.first(self, cluster.View{Members: []cluster.Member{self}, Transitional: true}) ||
-		q.first(self, cluster.View{Members: []cluster.Member{self, holder}}) {
+	if q.advance(self, cluster.View{Members: []cluster.Member{self}, Transitional: true}) ||
+		q.advance(self, cluster.View{Members: []cluster.Member{self, holder}}) {
 		t.Error("it has got the lock beside its holder")
 	}
 	merged := q
 	merged.ahead = slices.Clone(q.ahead)
-	if merged.first(self, cluster.View{Members: []cluster.Member{later, self}, Ring: cluster.RingID{Seq: 4}}) {
+	if merged.advance(self, cluster.View{Members: []cluster.Member{later, self}, Ring: cluster.RingID{Seq: 4}}) {
 		t.Error("it has got the lock beside a process of another partition")
 	}
-	if !q.first(self, cluster.View{Members: []cluster.Member{later, self}}) {
+	if !q.advance(self, cluster.View{Members: []cluster.Member{later, self}}) {
 		t.Error("it waits for one who waits for it")
 	}
 }

@@ -63,11 +63,11 @@ type CancelRequest struct {
 
 // InterruptRequest is the input of Interrupt.
 type InterruptRequest struct {
-	// Call is the word that the client has sent with the call that started the operation.
+	// Call is the token that the client sent with the call that started the operation.
 	Call string `json:"call"`
 }
 
-// Target implements rpc.Targeted. The word is no target, because whoever knows it can interrupt the operation.
+// Target implements rpc.Targeted. It hides the token, because whoever knows that can interrupt the operation.
 func (InterruptRequest) Target() string { return "" }
 
 // Interruption is the output of Interrupt.

@@ -1,4 +1,6 @@
-// This file reads and writes this node's record of operations, and exchanges it with the members.
+// This file reads and writes this node's record of operations, and exchanges it with the members. The record has the
+// latest long operation of each kind. Every member has a copy, and nodes merge their copies by keeping the newer
+// version of each operation. So the record survives the loss of the leader, which is the process that runs the steps.
 
 package longop
 
@@ -157,7 +159,9 @@ func (s nodeView) announce(ctx context.Context, o api.Operation) error {
 
 // answer is the other side of share.
 func (s nodeView) answer(in Offer) (Holding, error) {
-	out := Holding{Busy: lockedHere(s.env)} // This comes first, because a leader writes before it unlocks.
+	// Test the lock before reading the record. A leader writes its result and then unlocks. In the other order we
+	// could report an operation as running without a lock, and the caller would take its leader for lost.
+	out := Holding{Busy: lockedHere(s.env)}
 	own, err := s.store(in.Operations...)
 	for _, o := range own {
 		asked := in.Kind == "" || in.Kind == o.Kind

@@ -1,3 +1,8 @@
+// This file notices that the leader of a long operation (the process that runs its steps) is lost, and takes over. The
+// supervisor on each node reads its own copy of the record. While an operation is running, it asks the leader's node
+// whether a process there still holds the lock. If none does, the supervisor tries to get the lock and lead the next
+// term.
+
 package longop
 
 import (
@@ -24,6 +29,7 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 	var logger sync.WaitGroup
 	defer logger.Wait()
 	logger.Go(func() { audit(ctx, env, log) })
+	// due is when to ask other nodes next, and confirmed is when the leader was last known to be alive.
 	var due, confirmed time.Duration
 	var watched api.Operation
 	awake := func() {}
@@ -60,12 +66,15 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 	here := locate(ctx, m.Node.Env)
 	mayAnswer := here.member(o.Leader) || o.Unlocked
 	if o.Leader != here.local && mayAnswer {
-		known, answers, _ := here.share(ctx, []string{o.Leader}, Offer{record{o}, o.Kind}) // It has read the answer.
+		// The error only says that this node could not store the record. The answers are valid all the same.
+		known, answers, _ := here.share(ctx, []string{o.Leader}, Offer{record{o}, o.Kind})
 		if answers[o.Leader].Busy || compare(known.of(o.Kind), o) != 0 {
 			return true
 		}
 	}
-	if o.Leader == here.local { // The others may have taken over. To learn that under the lock would refuse a person.
+	// The lost leader was on this node, and another node may have taken over since. Find that out before taking the
+	// lock, because holding it even briefly could make an administrator's command fail.
+	if o.Leader == here.local {
 		if known, err := here.refresh(ctx); err == nil && compare(known.of(o.Kind), o) != 0 {
 			return true
 		}
@@ -116,7 +125,8 @@ func (m Member) lead(ctx context.Context, t lockedView, o api.Operation) (api.Op
 	return r.lead(ctx)
 }
 
-// unfenced reports whether a node that has left may still be at work. In a cluster of two, it even has quorum.
+// unfenced reports whether a node has left, but may still be running because it has not been fenced. In a cluster of
+// two, such a node even has quorum. If fenced is running and does not answer, the result is true.
 func unfenced(ctx context.Context, here nodeView, node string) bool {
 	if here.member(node) {
 		return false

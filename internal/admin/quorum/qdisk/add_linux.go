@@ -1,4 +1,6 @@
-// This file has the checks and the steps of "haobox quorum disk add".
+// This file has the checks and the steps of "haobox quorum disk add". It formats the disk with a unique label, and has
+// every node find that label, which proves that they share the disk. It then adds the disk to cluster.conf, and waits
+// until the disk votes. After a failure, both steps are rolled back.
 
 package qdisk
 
@@ -135,7 +137,8 @@ func (a *addition) preflight(ctx context.Context) (plan []string, err error) {
 	return plan, nil
 }
 
-// describe must not name the new label, which is another one when the handler runs again with the answer.
+// describe returns the plan for the user. It must not name the new label: the handler runs again with the user's
+// answer, and makes a new random label then.
 func (a *addition) describe(next *config.Config) (plan []string) {
 	q := next.Quorumd
 	if a.Label == "" {
@@ -202,7 +205,7 @@ func (a *addition) edit(doc *xmldoc.Document) (was before, err error) {
 			`run "haobox quorum device remove" first, which interrupts no service`)
 	case len(conf.Nodes) < 2:
 		return was, errors.New(`a quorum disk needs at least two nodes; add one with "haobox node invite" first`)
-	case (conf.Quorumd == nil) == (a.Label == ""):
+	case (conf.Quorumd == nil) == (a.Label == ""): // preflight makes a label only if there is no disk yet.
 		return was, errors.New("somebody else has just changed the quorum disk; run the command again")
 	}
 	if err := conf.CheckSiteName(a.Site); err != nil && a.Site != "" {

@@ -120,5 +120,6 @@ func (c Cluster) runningConfig() (*config.Config, error) {
 	return localnode.RunningConfig(c.Env)
 }
 
-// isRunning reports whether a process holds the lock of a daemon. That daemon must not ask: it would lose its lock.
+// isRunning reports whether a process holds the lock file of a daemon. A daemon must not call this about itself,
+// because it would lose its own lock.
 func (c Cluster) isRunning(name string) bool { return daemon.LockHolder(c.Env, name) != 0 }

@@ -37,6 +37,8 @@ func ReleaseDatabases(env platform.Env) (notes []string) {
 	return notes
 }
 
+// endedAsPrimary reports whether a server may take writes after its release. It must have all commits, and both its
+// instance and its synchronous standby must be disabled, so that no failover can have happened since.
 func endedAsPrimary(settings state.Settings, x postgres.Guarded) bool {
 	pair := settings.Pair("service:" + x.Service)
 	disabled := func(node string) bool {

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file collects from all members which clients they trust, and which revocations they have. A member "holds" a
+// client if that client, such as luci, runs on it with its certificate. The holder matters because removing a node
+// must also revoke its clients. "The record" is the cluster's shared record of keys and secrets.
+
 package clustertrust
 
 import (
@@ -119,8 +123,8 @@ func (s *inventory) heldBy(nodes []string) (ids []string) {
 	return ids
 }
 
-// find returns the whole ID that begins with start. A whole one need not be known
-// if not all nodes have answered.
+// find returns the full ID that begins with start. If some nodes have not answered, it accepts any full ID, because
+// only those nodes may know it.
 func (s *inventory) find(start string) (string, error) {
 	var all []string
 	for _, x := range s.Trusts {

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file writes to the cluster's record of keys and secrets, and reads from it what a node has had.
+// This file writes to the cluster's record of keys and secrets, and reads from it what a node has had. The record is
+// shared by all members. It has the revocations, and the holder of each client: the node on which that client's
+// certificate is kept. When a node is removed, its clients are revoked with it.
 
 package clustertrust
 

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file locks a removed node out of the cluster. That machine knows corosync's key, and may have the certificates
+// of trusted clients such as luci. So the cluster changes the key, and revokes those clients. On request it first
+// "wipes" the machine, which means that the machine deletes its copies of the cluster's secrets.
+
 package clustertrust
 
 import (
@@ -59,7 +63,8 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 		}
 	}
 	for _, id := range what.IDs {
-		// A removed machine names its own certificates, so it must not get to name an authority.
+		// Some of the IDs come from the removed machine itself. Accept only those of clients, or that machine could
+		// make us revoke a certificate authority.
 		if id != what.Keep &&
 			!slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }) {
 			ends = append(ends, trust.Revocation{ID: id})

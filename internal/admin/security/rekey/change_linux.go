@@ -1,4 +1,8 @@
-// This file is the leader's part in a change of the key.
+// This file is the leader's part in changing corosync's key on a running cluster. Nodes with different keys cannot
+// talk to each other, so the change has three steps:
+//  1. Stage the new key on all members, next to the active one.
+//  2. "Pause" the cluster: block changes of cluster.conf, and turn maintenance mode on so that no node is fenced.
+//  3. Install the key everywhere, reload corosync, and wait until all members are in one ring (membership) again.
 
 package rekey
 
@@ -74,7 +78,7 @@ var Changing = longop.Kind[rotation]{
 	Unblock: endLostPause,
 }
 
-// Change makes a key for corosync. A running cluster switches to it without a pause.
+// Change makes a new key for corosync. A running cluster switches to it without downtime.
 func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 	conf, err := h.runningCluster(ctx)
 	mayNeedCopy := conf == nil || in.Force
@@ -266,9 +270,9 @@ func switchLimit(env platform.Env) (time.Duration, error) {
 	return 4*(conf.Totem.Token+conf.Totem.Consensus) + 2*margin, nil
 }
 
-// pause keeps changes of cluster.conf away, which would reload corosync while the key files differ. It also turns
-// maintenance mode on: each corosync begins to send with the new key, and drops the old one, without waiting for the
-// others. One lost packet then cuts a node off until the token is lost.
+// pause blocks changes of cluster.conf, which would reload corosync while the key files differ. It also turns
+// maintenance mode on. Each corosync switches keys without waiting for the others, so one lost packet can cut a
+// healthy node off until the token times out. Without maintenance mode, that node would be fenced.
 func (s *rotation) pause(ctx context.Context) error {
 	limit, err := switchLimit(s.run.Node.Env)
 	if err != nil || s.resume != nil {

@@ -1,5 +1,6 @@
-// This file tells a node that has failed during the switch from one that the switch has cut off. Only the second is a
-// reason to stay in maintenance mode.
+// During a change of corosync's key, the cluster is in maintenance mode (the "pause"), so that a node which the switch
+// cuts off is not fenced. But a node that has really failed must be fenced. This file tells the two apart: a node that
+// is only cut off is missing from corosync's membership (the ring), and still answers over the node API.
 
 package rekey
 

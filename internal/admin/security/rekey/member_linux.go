@@ -1,4 +1,6 @@
-// This file is each member's part in a change of the key.
+// This file is each member's part in a change of corosync's key. The leader of the change calls Stage on all members,
+// then Install, then reloads corosync, and calls Await. If the change fails before Install, it calls Discard. A ring
+// is corosync's current membership.
 
 package rekey
 

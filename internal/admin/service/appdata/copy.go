@@ -71,7 +71,8 @@ func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
 	}
 	// Each step has its own mount, so that the verification reads the disk and not the cache.
 	for _, step := range steps {
-		err := in.Visit(ctx, n.Env, machine(), true, func(root string) error { return step(ctx, root) })
+		const writable = true
+		err := in.Visit(ctx, n.Env, machine(), writable, func(root string) error { return step(ctx, root) })
 		if err != nil {
 			return c.notes, err
 		}
@@ -134,7 +135,8 @@ func (c *copier) finishRoot(root string) error {
 	return treeAt(root).Sync()
 }
 
-// makeRoom deletes our earlier copies. It looks at the disk again, because Inspect ignores the journal.
+// makeRoom deletes our earlier copies, and fails if the disk has other data. It examines the disk again, because
+// Inspect has mounted it without replaying the file system's journal, and may have missed files.
 func (c *copier) makeRoom(ctx context.Context, root string) error {
 	disk, staging := treeAt(root), root+"/"+stagingName
 	if err := os.RemoveAll(staging); err != nil {

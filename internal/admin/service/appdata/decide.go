@@ -1,5 +1,12 @@
 //go:build linux
 
+// This file decides what happens to an application's files when a change mounts a shared disk over their folder. The
+// mount would hide them, so they are copied to the disk, or the user is warned, or the change is refused.
+//
+// Each node has sent a Report about its own folder. The "source" is the node whose files are the real data; the user
+// can name it with --data-from. An "abandoned" copy is one that an earlier, failed change has left on the disk. A
+// wrong guess would start the service with the wrong data, so the change is refused when in doubt.
+
 package appdata
 
 import (
@@ -236,8 +243,8 @@ func (p *planner) warnOfLink(m Mount) {
 	}
 }
 
-// hide says which files stay below a mount.
-func (p *planner) hide(m Mount, why string) {
+// warnOfHiding adds a warning that a mount hides files which are not copied.
+func (p *planner) warnOfHiding(m Mount, why string) {
 	if holders := p.holders(m); len(holders) > 0 {
 		p.warnf("%s hides the files in %s on %s while it is mounted; they are not copied, because %s",
 			m.Source(), m.Dir, names(holders), why)
@@ -255,7 +262,7 @@ func (p *planner) decideMount(m Mount) error {
 	case m.Replaces != "":
 		return p.decideReplacement(m)
 	case p.choice.From == confchange.FromDisk:
-		p.hide(m, "you chose the data on the disk")
+		p.warnOfHiding(m, "you chose the data on the disk")
 		return nil
 	case p.named() && p.unsure != nil:
 		return fmt.Errorf("cannot copy %s: %w; name another node with --data-from", m.Dir, p.unsure)
@@ -273,8 +280,10 @@ func (p *planner) decideMount(m Mount) error {
 	case disk.Entries == 0:
 		return p.addCopy(CopyRequest{Mount: m}, disk.Room)
 	case folder.Files > 0 && p.hasAbandoned(m, disk.Digest):
+		// The disk has exactly our abandoned copy, so deleting that loses nothing.
 		return p.addCopy(CopyRequest{Mount: m, Discard: disk.Digest}, disk.Room+disk.Bytes)
 	case folder.Files > 0 && p.hasAbandoned(m, usedMark+disk.Digest):
+		// The service has written to our abandoned copy, so that is kept.
 		return p.addCopy(CopyRequest{Mount: m, SetAside: true}, disk.Room)
 	}
 	return p.decideUsedDisk(m, disk)
@@ -287,7 +296,7 @@ func (p *planner) decideUnknownDisk(m Mount, why error) error {
 		return fmt.Errorf("%s would hide the data in %s, and cannot be examined: %w; "+
 			"to use the disk as it is, add --data-from disk", m.Source(), m.Dir, why)
 	}
-	p.hide(m, identical)
+	p.warnOfHiding(m, identical)
 	return nil
 }
 
@@ -303,11 +312,11 @@ func (p *planner) decideUsedDisk(m Mount, disk Disk) error {
 	case p.named() && folder.Files > 0:
 		return p.addCopy(CopyRequest{Mount: m, SetAside: true}, disk.Room)
 	case p.named():
-		p.hide(m, p.source.Node+" has none")
+		p.warnOfHiding(m, p.source.Node+" has none")
 	case !p.hasData(m):
-		p.hide(m, identical)
+		p.warnOfHiding(m, identical)
 	case folder.Digest == disk.Digest && p.unsure == nil:
-		p.hide(m, "the disk already has those of "+p.source.Node)
+		p.warnOfHiding(m, "the disk already has those of "+p.source.Node)
 	default:
 		var found []string
 		for _, r := range p.holders(m) {
@@ -346,10 +355,10 @@ func (p *planner) addCopy(r CopyRequest, room uint64) error {
 			`"haobox config apply --data-from %s FILE" to copy them, or with --data-from disk to start without them`,
 			r.Source(), from, p.source.Node)
 	case cannotAsk && folder.Files > 0:
-		p.hide(r.Mount, identical)
+		p.warnOfHiding(r.Mount, identical)
 		return nil
 	case !folder.Exists:
-		p.hide(r.Mount, p.source.Node+" has none")
+		p.warnOfHiding(r.Mount, p.source.Node+" has none")
 		return nil
 	case folder.Bytes > room:
 		return fmt.Errorf("%s needs %s, but %s has room for only %s; use a larger disk",

@@ -1,5 +1,12 @@
 //go:build linux
 
+// This file runs on the node that leads a change of the configuration. When the change puts a running application
+// under the cluster's control, its files may have to be copied to a shared disk. Plan asks all nodes and decides, Copy
+// copies, Place makes the service start where the application was, and End cleans up.
+//
+// The copying node keeps a record with the digest of each copy until the change has succeeded. After a rollback, that
+// record lets the next attempt recognize the copy on the disk as ours.
+
 package appdata
 
 import (
@@ -66,7 +73,8 @@ func Plan(ctx context.Context, env platform.Env, c configapply.Candidate) *Hando
 	return h
 }
 
-// survey asks all nodes about a service. It fails if one has tried in vain to look at a mount point.
+// survey asks all nodes about a service. It fails if a node has answered that it could not examine a mount point. A
+// node that cannot be reached only sets f.doubt.
 func (h *Handover) survey(ctx context.Context, s service) (f facts, err error) {
 	f = facts{service: s, choice: h.choice}
 	f.local, f.doubt = localnode.LocalName(ctx, h.peers.Env, h.peers.Conf)
@@ -146,7 +154,12 @@ func (h *Handover) checkFree(ctx context.Context, s plannedService, m Mount) err
 }
 
 // Place implements configapply.Handover.
-func (h *Handover) Place(ctx context.Context) { h.markFirstNodes(ctx, true) }
+func (h *Handover) Place(ctx context.Context) { h.markFirstNodes(ctx, setMark) }
+
+// These are the values for the parameter on of markFirstNodes.
+const setMark, clearMark = true, false
+
+// markFirstNodes sets or clears the node attribute that makes each new service start on the node that had its data.
 
 func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
 	for _, s := range h.services {
@@ -162,7 +175,7 @@ func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
 // End implements configapply.Handover. Its failures are safe: a disk that differs from its record counts as one with
 // data.
 func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []string) {
-	h.markFirstNodes(ctx, false)
+	h.markFirstNodes(ctx, clearMark)
 	for _, s := range h.services {
 		if o.RolledBack {
 			warnings = append(warnings, h.abandon(ctx, s)...)

@@ -1,5 +1,10 @@
 //go:build linux
 
+// This file is each node's part in moving an application's files to a shared disk. The node that leads the change of
+// the configuration calls these operations: Survey describes the local folders, Inspect the disk, and Copy copies.
+// Record keeps the digest of a copy until the change has succeeded, so that a later attempt can tell our copy from
+// real data.
+
 package appdata
 
 import (
@@ -199,7 +204,8 @@ func (n Node) examineFolder(ctx context.Context, dir string) (f Folder, err erro
 
 // Inspect is the handler of the operation Inspect.
 func (n Node) Inspect(ctx context.Context, m Mount) (d Disk, err error) {
-	err = m.Visit(ctx, n.Env, machine(), false, func(root string) (err error) {
+	const writable = false
+	err = m.Visit(ctx, n.Env, machine(), writable, func(root string) (err error) {
 		size, free, spaceErr := treeAt(root).Space()
 		d.Summary, err = treeAt(root).Summarize(ctx)
 		d.Room = free

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file reads from two configurations what a change hands over.
+// This file compares two configurations, to find the applications that a change hands over to the cluster: new
+// services with systemd units, and services that get a new mount, which may hide their present files.
 
 package appdata
 

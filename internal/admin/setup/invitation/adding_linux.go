@@ -1,4 +1,6 @@
-// This file adds the entry of a new node to cluster.conf, and withdraws it if the node does not come.
+// This file adds the entry of a new node to cluster.conf, and withdraws it if the node does not come. It runs on the
+// inviting node, as a long operation. The "guest" is the machine that joins. The leader is the process that runs the
+// operation; if that is lost, a later leader on any member only withdraws the entry.
 
 package invitation
 

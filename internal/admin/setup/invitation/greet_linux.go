@@ -1,5 +1,7 @@
-// This file has how a new node shows its token. A token on a command line is visible to every user of the machine, so
-// the node also proves with a privileged source port that root runs it.
+// This file is how a new node connects to the inviting node and shows its token. A token on a command line is visible
+// to every user of the machine, so there are two more protections. The node connects from a privileged source port,
+// which proves that root runs it. It also "claims" the token with a value that only root on this machine can compute;
+// after that, the token works only together with this claim.
 
 package invitation
 
@@ -45,7 +47,7 @@ func (j Joiner) Claim(ctx context.Context, env platform.Env) {
 	if j.hasJoined(ctx, own) {
 		return
 	}
-	_, _, _ = j.greet(ctx)
+	_, _, _ = j.greet(ctx) // Join greets again, and reports the error.
 }
 
 // claim returns what shows that a later attempt comes from this machine. Each token gets another one.

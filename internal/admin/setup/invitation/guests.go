@@ -1,4 +1,6 @@
-// This file is the part of a join that runs in ricci's listener, which has no privileges.
+// This file is the part of a join that runs in ricci's listener, which faces the network and has no privileges. It
+// passes calls on to ricci's worker, which runs as root. A "guest" is a machine that wants to join; until it has shown
+// a valid token it is a "stranger". Calls for strangers are made one at a time, so that they cannot flood the worker.
 
 package invitation
 
@@ -61,7 +63,8 @@ type guest struct {
 // Call implements rpc.Endpoint. Until the token has proved valid, the worker gets nothing but the token and the claim.
 func (g guest) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	var v Visit
-	if json.Unmarshal(r.Input, &v) != nil || !g.from.IsValid() { // Without an address it would pass for root.
+	// The address must be valid, because the worker would take a call without one for that of root.
+	if json.Unmarshal(r.Input, &v) != nil || !g.from.IsValid() {
 		return rpc.Refuse(rpc.Errorf(rpc.Invalid, "this is not the request of an invited machine")), nil
 	}
 	origin := rpc.Origin{Guest: g.from}

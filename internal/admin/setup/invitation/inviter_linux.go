@@ -1,4 +1,7 @@
-// This file has the handlers with which the inviting node serves a machine that joins.
+// This file has the handlers with which the inviting node serves a machine that joins, the "guest". The guest calls:
+//  1. Claim, which binds the token to that machine, and Offer, which returns cluster.conf for its checks.
+//  2. Enter, which adds the guest to cluster.conf, and returns only when it is a member or has been withdrawn again.
+//  3. While Enter is waiting: Fetch for its files, and Report to say whether it has started.
 
 package invitation
 
@@ -133,7 +136,8 @@ func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err er
 		return none, fmt.Errorf("the token is for node %s", v.guest.Node)
 	}
 	if in.Known && in.NoStart {
-		return v.handOver(ctx, name, true)
+		const final = true
+		return v.handOver(ctx, name, final)
 	}
 	arrive := func(step context.Context) error { return s.awaitArrival(ctx, step, v, in) }
 	if in.Known {
@@ -160,7 +164,8 @@ func (s *Inviter) awaitArrival(call, step context.Context, v *visit, in Visit) (
 	defer cancel()
 	defer context.AfterFunc(step, cancel)()
 	a := &attempt{secret: in.Secret, id: in.Attempt, gaveUp: make(chan bool, 1)}
-	a.files, err = v.handOver(call, in.Entry.Name, false)
+	const final = false // The node still needs the token for Fetch and Report.
+	a.files, err = v.handOver(call, in.Entry.Name, final)
 	if err != nil {
 		return err
 	}
@@ -335,7 +340,8 @@ func (v *visit) handOver(ctx context.Context, node string, final bool) (none set
 	return f, nil
 }
 
-// checkAbsent fails for this node, and for one that is or may be a member: whoever asks for its files is not it.
+// checkAbsent refuses the name of this node, and of a node that is or may be a member. A machine that asks for the
+// files of a running node cannot be that node.
 func (v *visit) checkAbsent(ctx context.Context, node string) error {
 	member, err := isMember(ctx, v.Env, node)
 	stopped := errors.Is(err, cluster.ErrNotRunning) || errors.Is(err, corosync.ErrNotRunning)

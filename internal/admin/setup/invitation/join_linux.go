@@ -1,4 +1,8 @@
-// This file is the new machine's part in a join.
+// This file is the new machine's part in a join. It calls the inviting node in this order:
+//  1. Claim and Offer show the token, and get cluster.conf. The machine checks itself and tries the fence devices.
+//  2. Enter adds the machine to cluster.conf. This call stays open in the background until the end.
+//  3. Fetch gets the files, with the key. The machine writes them and starts the cluster.
+//  4. Report says whether that has worked. If not, the inviting node withdraws the entry.
 
 package invitation
 
@@ -110,7 +114,7 @@ func (j Joiner) copyFiles(ctx context.Context, way route, v Visit) (setup.Result
 		return setup.Result{}, err
 	}
 	j.warnOfLayout(conf)
-	return setup.ResultOf(conf, v.Entry.Name, false), f.Write(ctx, j.Env)
+	return setup.ResultOf(conf, v.Entry.Name, setup.NotStarted), f.Write(ctx, j.Env)
 }
 
 // configWith returns the configuration of f, which must have a node.
@@ -202,7 +206,8 @@ func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode 
 	if err != nil {
 		done, fault := j.Retreat(ctx, f)
 		if done {
-			reportErr := e.report(context.WithoutCancel(ctx), true)
+			const gaveUp = true
+			reportErr := e.report(context.WithoutCancel(ctx), gaveUp)
 			fault = cmp.Or(reportErr, fault)
 		}
 		if fault != nil {
@@ -213,7 +218,8 @@ func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode 
 	if len(conf.Node(name).Methods) > 0 {
 		j.Sayf("proving that %s and %s can fence each other", name, inviter)
 	}
-	return j.prove(ctx, conf, name, e.report(ctx, false))
+	const gaveUp = false
+	return j.prove(ctx, conf, name, e.report(ctx, gaveUp))
 }
 
 // prove proves the fencing of all nodes from this one, unless there is an earlier fault.
@@ -226,7 +232,7 @@ func (j Joiner) prove(ctx context.Context, conf *config.Config, name string, err
 			name, err)
 	}
 	j.warnOfLayout(conf)
-	return setup.ResultOf(conf, name, true), nil
+	return setup.ResultOf(conf, name, setup.Started), nil
 }
 
 // warnOfLayout says what the cluster still lacks to survive the loss of a site, a host or a link.
@@ -359,6 +365,7 @@ func (j Joiner) addTo(ctx context.Context, f *setup.Files, conf *config.Config, 
 	if err := add(); err != nil {
 		return err
 	}
+	// SettleTrust needs the node in f, and may change e. So the node is added once more afterwards.
 	if err := j.SettleTrust(ctx, *f, j.Trust, e); err != nil {
 		return err
 	}
