@@ -185,9 +185,18 @@ func (h Handlers) Start(ctx context.Context, q StartRequest) (Result, error) {
 	if before == nil {
 		return Result{}, err
 	}
-	o, r, _ := Kind.Last(h.Node.Env)
+	return startResult(h.Node.Env, *before, err)
+}
+
+// startResult reads from the record what has come of a start. before is the record from before the start, and startErr
+// the error of Kind.Start or Kind.Resume.
+func startResult(env platform.Env, before api.Operation, startErr error) (Result, error) {
+	o, r, err := Kind.Last(env)
+	if err != nil {
+		return Result{}, cmp.Or(startErr, err)
+	}
 	if o.ID == before.ID && o.Attempt == before.Attempt { // It was refused after the plan was made.
-		return Result{}, err
+		return Result{}, startErr
 	}
 	return resultOf(o, r), longop.Outcome(o.OperationSummary)
 }
