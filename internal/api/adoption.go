@@ -1,3 +1,6 @@
+// An adoption takes over the running services of another cluster manager without stopping them ("haobox config
+// import"). The cluster is in maintenance mode until the administrator finishes or cancels the adoption.
+
 package api
 
 import (

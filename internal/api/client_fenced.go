@@ -53,7 +53,8 @@ func (c Client) ReportFenced(ctx context.Context, f ExternalFence) error {
 	return send(ctx, c, Fenced, "/v1/external", f)
 }
 
-// AckFenced gives a person's word that a victim is off. The error has the status 404 if the node is no victim.
+// AckFenced passes on an administrator's confirmation that a victim is off. The error has the status 404 if the node
+// is not a victim.
 func (c Client) AckFenced(ctx context.Context, node string) error {
 	return send(ctx, c, Fenced, "/v1/ack", Ack{Name: node})
 }

@@ -33,7 +33,7 @@ func (c Client) Lock(ctx context.Context, l Lock) (locked bool, err error) {
 	return out.Locked, err
 }
 
-// AssumeIdle gives a person's word that a member without rgmanager runs no services.
+// AssumeIdle passes on an administrator's confirmation that a member without rgmanager runs no services.
 func (c Client) AssumeIdle(ctx context.Context, i Idle) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/idle"), i)
 }

@@ -49,14 +49,16 @@ func (s *Status) Summary(name string) *Service {
 	if all == nil {
 		return s.Service(name)
 	}
+	const unneeded ServiceState = 0 // No real state has this number.
+	order := []ServiceState{ServiceFailed, ServiceStarted, ServiceStopped, unneeded, ServiceDisabled}
 	rank := func(g Service) int {
 		if s.Unneeded(&g) {
-			return 3
+			return slices.Index(order, unneeded)
 		}
 		if g.Wait.For == WaitForAgent {
-			return -1
+			return -1 // It is changing, like an instance whose state is not in order.
 		}
-		return slices.Index([]ServiceState{ServiceFailed, ServiceStarted, ServiceStopped, 0, ServiceDisabled}, g.State)
+		return slices.Index(order, g.State)
 	}
 	sum := slices.MinFunc(all, func(a, b Service) int { return rank(a) - rank(b) })
 	sum.Health = worstHealth(all)

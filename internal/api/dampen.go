@@ -1,3 +1,6 @@
+// This file has the dampening of node attributes. A change of a dampened attribute takes effect only after the
+// attribute has been steady for a delay, so that a value that flaps does not move services back and forth.
+
 package api
 
 import "context"

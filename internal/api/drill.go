@@ -1,3 +1,7 @@
+// This file has the types of "haobox drill". A drill tests a failover with real faults: it moves a service, kills its
+// processes, or has its node fenced. Meanwhile a client keeps sending requests to the service, and measures the
+// outage.
+
 package api
 
 import (
@@ -127,8 +131,8 @@ func (c Client) KillService(ctx context.Context, s KillRequest) (KillTargets, er
 	return post[KillTargets](ctx, c, RGManager, "/v1/strike", s)
 }
 
-// RestrictionLease is how long a FenceRestriction lasts unless it is repeated. Our choice: it is the most that a
-// drill which has died can keep fenced from beginning an attempt with all methods.
+// RestrictionLease is how long a FenceRestriction lasts unless the drill repeats it. So if the drill dies, fenced may
+// use all fence methods again after this time. The value is our choice.
 const RestrictionLease = 15 * time.Second
 
 // FenceRestriction is the body of POST /v1/restrict on fenced's control socket.

@@ -1,3 +1,8 @@
+// This file has the types of fenced's control socket. The "fence domain" is the group of the fence daemons of all
+// nodes. A member that fails becomes a "victim", and one daemon, the "master", fences it. A "ring" is one membership
+// of corosync, and its number grows with each change. "The original" is fenced of the Red Hat cluster suite, whose
+// numbers and words scripts rely on.
+
 package api
 
 import (
@@ -126,10 +131,9 @@ type FenceState string
 
 // These are the states of a node, as rgmanager reads them.
 const (
-	// NodeMember is in the fence domain, and has been through a whole change. Only
-	// then may anything run on the node that relies on fencing: until then there
-	// may be nodes that run and were not heard of, and if the node is cut off now,
-	// it comes back as one that did nothing.
+	// NodeMember is in the fence domain, and a change of the domain's membership has been completed with it. Only then
+	// may the node run anything that relies on fencing. Before that, nodes that nobody has heard from may still be
+	// running. And if the node were cut off, the others would treat it as one that has run nothing.
 	NodeMember FenceState = "member"
 	// NodeVictim is to be fenced.
 	NodeVictim FenceState = "victim"
@@ -147,9 +151,8 @@ type FenceNode struct {
 	ID    cluster.NodeID `json:"id"`
 	Name  string         `json:"name"`
 	State FenceState     `json:"state"`
-	// Ring is the last ring whose consequences are in State; 0 while this node
-	// does not know the state of the domain. Of a node that was off and came
-	// back to the cluster without its daemon it is a ring before that.
+	// Ring is the last ring whose consequences are in State. It is 0 while this node does not know the state of the
+	// domain. If the node was off and has rejoined corosync without its fenced, Ring is a ring before that return.
 	Ring uint64 `json:"ring"`
 	// LastOffRing is the ring in which the node was last known to be off, or 0. It survives the node's return, so that
 	// ondemand.AwaitOff notices a fencing even if it has missed NodeOff. rgmanager does not read it.
@@ -293,7 +296,7 @@ type ExternalFence struct {
 	Ring uint64 `json:"ring"`
 }
 
-// Ack is the body of POST /v1/ack: a person's word that a victim is off.
+// Ack is the body of POST /v1/ack: an administrator's confirmation that a victim is off.
 type Ack struct {
 	// Name is compared without regard to case.
 	Name string `json:"name"`

@@ -1,3 +1,8 @@
+// This file has the types with which the nodes find out whether an application is installed alike on all of them. An
+// inventory lists the files, accounts and packages of one service on one node. To keep messages small, the items are
+// divided into buckets by their names. A node sends a hash of each bucket, and lists the items only of the buckets
+// that differ. The hashes of files are made with a key, so that nobody can test a guess of a file's content.
+
 package api
 
 import (

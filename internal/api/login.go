@@ -1,3 +1,8 @@
+// This file has the types with which fenced rations logins to fence devices. z/VM and the HMC lock an account after a
+// few wrong passwords, and then no node can be fenced. So whoever wants to send a password first asks fenced for a
+// "turn", and reports afterwards whether the device has accepted the password. All nodes learn of a refusal. The
+// "urge" of a login decides whether it waits for its turn, and whether it may try a refused password again.
+
 package api
 
 // LoginUrge says how much a login is wanted.

@@ -41,11 +41,14 @@ func (d Maintenance) Check() error {
 }
 
 // SetMaintenance begins or ends maintenance mode in both rgmanager and fenced. Fencing stops last and resumes first,
-// so that no service waits for a node that nobody fences. If fenced cannot enter maintenance mode, rgmanager leaves
-// it again.
+// so that no service waits for a node that nobody fences:
 //
-// unsaved has the Answer.Unsaved of each daemon that has taken the decision but could not save it.
-// err has one line for each step that has failed.
+//   - To begin, it tells rgmanager and then fenced. If fenced fails, rgmanager leaves maintenance mode again.
+//   - To end, it tells fenced and then rgmanager, even if fenced has failed.
+//   - During an adoption of another cluster's services, it always tells rgmanager first, which may refuse.
+//
+// unsaved has the Answer.Unsaved of each daemon that has taken the decision but could not save it. err has one line
+// for each step that has failed.
 func (c Client) SetMaintenance(ctx context.Context, d Maintenance) (unsaved []string, err error) {
 	note := func(a Answer) {
 		if a.Unsaved != "" {

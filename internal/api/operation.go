@@ -1,3 +1,7 @@
+// This file has the record of a long operation, such as a rolling update ("roll") or a drill. One node, the leader,
+// runs its steps, and every member keeps a copy of the record. If the leader fails, another member takes over, which
+// begins a new "term". If a person resumes or cancels an interrupted operation, that begins a new "attempt".
+
 package api
 
 import (

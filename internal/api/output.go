@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// shownOutputs is how many failures Why gives the output of. Ours: a failure, a restart, and a try on another node.
+// shownOutputs is how many failures Why gives the output of. Our choice: a failure, a restart, and a try on another
+// node.
 const shownOutputs = 3
 
 // FailureOutput is what an application has written before one failure.
@@ -52,8 +53,8 @@ func (e LastError) Name() string { return strings.TrimPrefix(e.Service, "service
 // String returns a clause such as `web failed on n1: "Permission denied"`.
 func (e LastError) String() string { return e.Name() + " failed on " + e.Node + `: "` + e.Text + `"` }
 
-// failureLag is how much later than its node the cluster may record a failure. Ours: clocks differ, and a start that
-// has failed is undone first.
+// failureLag is how much later than its node the cluster may record a failure. Our choice: clocks differ, and a start
+// that has failed is undone first.
 const failureLag = 15 * time.Second
 
 // Explains reports whether the error belongs to the latest failure of its service, and not to an earlier one.

@@ -1,3 +1,6 @@
+// A fence agent may take long to reach its device, and the victim may have rejoined the cluster meanwhile. So our
+// agents ask fenced for a "permit" just before each "order", which is a request to the device to switch the node off.
+
 package api
 
 import (

@@ -1,3 +1,7 @@
+// This file has the types of the preflight. Before a new cluster.conf is activated, all members check whether they
+// could run its new and changed resources. The preflight can also "take over" their systemd units: it stops and
+// disables them, so that only the cluster starts them. If the change is rolled back, the units are "given back".
+
 package api
 
 import (

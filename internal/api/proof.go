@@ -1,3 +1,7 @@
+// This file has the types of proofs of fencing. A proof shows ahead of time that a node could be fenced: another node
+// asks the node's fence devices for its status, without switching it off. A real fencing counts as a proof too. A
+// "target" is the machine that a device's options name, and a device "calls" it on or off when it reports its power.
+
 package api
 
 import (
@@ -18,7 +22,8 @@ const (
 	OutcomeWorks
 	// OutcomeFailed means that the device does not answer, or answers wrongly.
 	OutcomeFailed
-	// OutcomeDenied means that a real fencing lacked the authority. No status disproves that.
+	// OutcomeDenied means that the device's user lacked the right to switch the node off in a real fencing. A later
+	// status query that succeeds does not clear it, because that needs fewer rights.
 	OutcomeDenied
 )
 
@@ -146,10 +151,11 @@ type ProofRequest struct {
 }
 
 const (
-	// RoutineProofMaxAge is how long a routine proof counts. Ours: it is renewed every five minutes, and two renewals
-	// may be missed.
+	// RoutineProofMaxAge is how long a routine proof counts. Our choice: it is renewed every five minutes, and two
+	// renewals may be missed.
 	RoutineProofMaxAge = 15 * time.Minute
-	// ProofMaxAge is how long any other proof counts. Ours: release 0.3.0 repeats them daily, and one may be missed.
+	// ProofMaxAge is how long any other proof counts. Our choice: release 0.3.0 repeats them daily, and one may be
+	// missed.
 	ProofMaxAge = 48 * time.Hour
 )
 

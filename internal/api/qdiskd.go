@@ -16,7 +16,7 @@ type DiskStatus struct {
 	State string `json:"state"`
 	// Vote says that the disk votes on this node.
 	Vote bool `json:"vote"`
-	// NextInLine says that it would without the master.
+	// NextInLine says that the disk would vote on this node if the master were gone.
 	NextInLine bool `json:"next_in_line"`
 	// Votes is how many votes the disk has.
 	Votes int `json:"votes"`

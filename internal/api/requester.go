@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// Requester says who has asked for something, where, and through what: "root on n1 (clusvcadm)". It is the client's
-// own word, and nothing is decided by it. It is empty if that is not known.
+// Requester says who has asked for something, where, and through what: "root on n1 (clusvcadm)". The client states it
+// and nobody verifies it, so it must not be used to grant anything. It is empty if it is not known.
 type Requester string
 
 const (

@@ -90,8 +90,8 @@ type Lock struct {
 	Locked bool `json:"locked"`
 }
 
-// Idle is the body of POST /v1/idle: a person's word that a member of the
-// cluster without rgmanager runs no services.
+// Idle is the body of POST /v1/idle. An administrator confirms with it that a member of the cluster without rgmanager
+// runs no services.
 type Idle struct {
 	Node cluster.NodeID `json:"node"`
 	// By names the person, for the logs.

@@ -1,3 +1,7 @@
+// This file has the types for replicated services and for node attributes. A clone is a service with an instance on
+// each of several nodes, and a service with <promote> makes one of them the primary. A "synchronous resource" is a
+// database whose commits wait for one standby, so that a failover to that standby loses nothing.
+
 package api
 
 import (
@@ -62,7 +66,7 @@ const (
 	RoleUnpromoted = "unpromoted"
 )
 
-// Promote is the body of POST /v1/promote: a person's word that a node may be promoted.
+// Promote is the body of POST /v1/promote: an administrator's order to promote a node.
 type Promote struct {
 	// Service is the service with <promote>, with or without its type.
 	Service string `json:"service"`

@@ -106,7 +106,7 @@ func DescribeSuspects(service string, nodes ...string) (text, remedy string) {
 			`"haobox service move %[1]s %s"`, service, nodes[0])
 }
 
-// FailureMemory is how long a service must be without a failure for its count to begin again. Ours.
+// FailureMemory is how long a service must be without a failure for its count to begin again. The value is our choice.
 const FailureMemory = time.Hour
 
 // Failures counts the checks, starts, stops, repairs, promotions and demotions of a service that have failed.

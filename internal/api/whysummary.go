@@ -1,4 +1,6 @@
-// This file makes the sentence with which "haobox why SERVICE" begins.
+// This file makes the sentence with which "haobox why SERVICE" begins, such as "web is running on n2 because it failed
+// on n1". It finds the Decision in the history that has led to the present state, and rewords its Cause. A Cause is
+// plain text that rgmanager has written, so the code here recognizes it by its wording.
 
 package api
 
@@ -220,13 +222,19 @@ const (
 	VerdictNextChoice = "next choice"
 )
 
+// These are values of Candidate.Score.
+const (
+	scoreOutsideDomain = 1
+	scoreInDomain      = 2
+)
+
 // sentence says why the node was chosen, or why not. Without a failover domain, all candidates have the best score.
 func (c Candidate) sentence(all []Candidate) string {
 	merits := "suitable"
 	switch {
-	case c.Score == 1:
+	case c.Score == scoreOutsideDomain:
 		merits = "outside the failover domain"
-	case c.Score == 2:
+	case c.Score == scoreInDomain:
 		merits = "in the failover domain"
 	case slices.ContainsFunc(all, func(x Candidate) bool { return x.Score > 0 && x.Score < c.Score }):
 		merits = "preferred"

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// defaultAlertTimeout is how many seconds one attempt to deliver an alert may take. Ours.
+// defaultAlertTimeout is how many seconds one attempt to deliver an alert may take. The value is our choice.
 const defaultAlertTimeout = 30
 
 // Alert is an element alert below logging: a program or a webhook that is told of events.

@@ -73,6 +73,7 @@ func eachCommand(line, lower string, found func(from, to int)) {
 			return
 		}
 		groups = groups[2:]
+		// Each alternative of inText has a group, so one of the groups has matched.
 		for groups[0] < 0 {
 			groups = groups[2:]
 		}

@@ -222,10 +222,9 @@ func (q *Quorumd) MasterRecovery() time.Duration {
 	return q.Interval * time.Duration(q.TKO+q.MasterWait+q.UpgradeWait)
 }
 
-// SyncTimeout returns how long corosync holds a new membership while it waits for
-// qdiskd (quorum.device.sync_timeout). When a node dies, its votes may count for up
-// to three intervals after the others have a new membership; qdiskd answers then.
-// Our choice.
+// SyncTimeout returns how long corosync delays a new membership while it waits for qdiskd
+// (quorum.device.sync_timeout). qdiskd needs up to three intervals to answer, because the votes of a node that has
+// died may count for that long after the others have formed a new membership. The value is our choice.
 func (q *Quorumd) SyncTimeout() time.Duration { return max(3*q.Interval, minSync) }
 
 // minSync is the shortest SyncTimeout. Below it, a loaded node would lose its disk's vote at
@@ -385,8 +384,8 @@ func HashClusterID(name string) int {
 	return int(h>>16 ^ h&0xFFFF)
 }
 
-// MulticastAddress returns the address that cman computes for a cluster id. The
-// last byte is modulo 255, not 256. [quirk]
+// MulticastAddress returns the address that cman computes for a cluster id. The last byte is modulo 255 and not 256,
+// because cman has it so. [quirk]
 func MulticastAddress(id int) string {
 	return fmt.Sprintf("239.192.%d.%d", id>>8&0xFF, id%255)
 }

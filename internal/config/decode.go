@@ -257,8 +257,8 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	q.UseUptime = r.flag("use_uptime", true)
 	q.MaxErrorCycles = max(r.num("max_error_cycles", 0), 0)
 	if !root.Child("cman").Has("quorum_dev_poll") {
-		// A silent device must not be given up before its node is. The original left that to the administrator who
-		// raised the token.
+		// corosync must not drop the votes of a silent quorum disk sooner than it drops a silent node. So the default
+		// follows the token timeout. With cman, the administrator had to raise both.
 		c.Cman.QuorumDevPoll = max(c.Cman.QuorumDevPoll, c.Totem.Token)
 	}
 	q.Watchdog = r.Get("watchdog")
@@ -273,8 +273,8 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	}
 	q.MasterWinsSet = r.Has("master_wins")
 	decodeHeuristics(q, e, seconds)
-	// Automatic with the one vote that two nodes need, whether it is written out or
-	// not.
+	// master_wins works only for two nodes without heuristics. It is then on by default if the disk has one vote,
+	// whether the file says so or that is the default.
 	possible := len(q.Heuristics) == 0 && len(c.Nodes) == 2
 	q.MasterWins = possible && r.flag("master_wins", q.Votes == 1)
 	c.Quorumd = q
@@ -291,10 +291,12 @@ func schedulerName(s string) string {
 	return defaultSchedulerName
 }
 
+// decodeHeuristics reads the heuristics into q. seconds is qdiskd's interval.
 func decodeHeuristics(q *Quorumd, e *xmldoc.Element, seconds int) {
 	// The time that qdiskd waits for a node gives the defaults for how often a program runs, and how often it may
 	// fail (qdisk(5)).
 	patience := seconds * (q.TKO - 1)
+	// The default interval is 1 s for a patience of up to 4 s, 2 s for up to 22 s, and so on. It is at most 5 s.
 	interval := 5
 	for i, limit := range [...]int{4, 22, 39, 50} {
 		if patience <= limit {

@@ -1,4 +1,6 @@
-// This file warns of a layout that does not survive what its sites and hosts suggest.
+// This file warns of a cluster that is spread over several sites or hosts, and still would not survive the loss of one
+// of them. Package whatif works out what would happen. A "disaster" is the loss of a site, of a host with its guests,
+// or of the link to a site. A "gap" is one reason why the cluster would not survive it.
 
 package config
 

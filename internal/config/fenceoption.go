@@ -1,4 +1,6 @@
-// This file is the one place that says what the options of a fence device mean.
+// This file is the one place that says what the options of a fence device mean. A device is defined once, as a
+// <fencedevice>. Each <device> in a node's fence method is a "use" of it, and adds options for that node, such as the
+// plug.
 
 package config
 
@@ -82,7 +84,8 @@ func (o FenceOptions) Plug() string { return o.Get("plug") }
 // Action returns the configured action in lower case, or "" for the agent's default.
 func (o FenceOptions) Action() string { return o.word("action") }
 
-// own returns an option that fenced reads itself. Unlike with the options of agents, the use wins over the device.
+// own returns an option that fenced reads itself, and not the agent. Here the first value wins, so the node's <device>
+// overrides the <fencedevice>. For the options of the agent it is the other way round.
 func (o FenceOptions) own(name string) string {
 	if i := slices.IndexFunc(o, func(a Arg) bool { return a.Name == name }); i >= 0 {
 		return o[i].Value

@@ -1,3 +1,6 @@
+// This file has the times and the checks of fence_qdisk. That agent switches nothing off. It relies on the victim's
+// own watchdog, which qdiskd stops feeding, and waits until the watchdog must have reset the victim.
+
 package config
 
 import (
@@ -12,8 +15,13 @@ import (
 const firstWatchdog = "/dev/watchdog"
 
 // QdiskFenceWait returns how long AgentQdisk waits after the last sign of life of a victim whose watchdog has that
-// timeout. The victim may feed it for a third of the timeout, the reset comes one timeout later, and a sixth is the
-// margin. Unless the device is kept open, Linux feeds it once more when qdiskd ends, up to a whole timeout later.
+// timeout. The wait is the sum of these parts of the timeout:
+//
+//   - 1/3, during which the victim may still feed its watchdog;
+//   - 1, until the watchdog resets the victim;
+//   - 1/6 as a margin;
+//   - 1 more, unless the watchdog device is kept open when qdiskd ends. Linux feeds the watchdog once more when the
+//     device is closed, which may be up to a whole timeout later.
 func QdiskFenceWait(watchdog time.Duration, keptOpen bool) time.Duration {
 	if keptOpen {
 		return watchdog * 3 / 2
@@ -23,7 +31,8 @@ func QdiskFenceWait(watchdog time.Duration, keptOpen bool) time.Duration {
 
 // QdiskFenceLimit returns when AgentQdisk gives up. Its wait may have to begin again. Our choice.
 func QdiskFenceLimit(watchdog time.Duration) time.Duration {
-	return 2 * QdiskFenceWait(watchdog, false)
+	const keptOpen = false // That gives the longer wait.
+	return 2 * QdiskFenceWait(watchdog, keptOpen)
 }
 
 // QuorumNeedsAll reports whether nodes with these votes reach a quorum only if none is missing. Nodes without a vote
@@ -39,7 +48,8 @@ func QuorumNeedsAll(votes []int, quorum int) bool {
 // QdiskFencedAfter estimates the time from the loss of a node under systemd until AgentQdisk can prove that it is off.
 // That includes the time to notice the loss. The cluster must have a quorum disk.
 func (c *Config) QdiskFencedAfter() time.Duration {
-	noticed, wait := c.Totem.Token+c.Totem.Consensus, QdiskFenceWait(c.Quorumd.WatchdogTimeout, true)
+	const keptOpen = true // That is so under systemd.
+	noticed, wait := c.Totem.Token+c.Totem.Consensus, QdiskFenceWait(c.Quorumd.WatchdogTimeout, keptOpen)
 	votes := make([]int, len(c.Nodes))
 	for i, n := range c.Nodes {
 		votes[i] = n.Votes

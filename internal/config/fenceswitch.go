@@ -33,6 +33,8 @@ func ParseFenceSwitches(agent, metadata string) FenceSwitches {
 		}
 		return all
 	}
+	// switches maps each name of an option to its oldest name. others collects the options that turn out not to be
+	// switches, and those are deleted at the end.
 	switches, others := FenceSwitches{}, map[string]bool{}
 	for _, text := range params {
 		_, rest, _ := strings.Cut(text, "<content")

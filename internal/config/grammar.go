@@ -1,3 +1,8 @@
+// This file is the grammar of cluster.conf as a table: which attributes and children each element may have. The
+// validator checks a file against it, and rng.go writes it as RELAX NG. The elements for resources are made from the
+// metadata of the agents. Each type has three definitions: "resource:TYPE" in <resources>, "use:TYPE" in a service,
+// and "default:TYPE" in <resource-defaults>.
+
 package config
 
 import (

@@ -39,6 +39,7 @@ var ineffectiveAttrs = []struct{ elements, attrs, why string }{
 // ineffective warns of the attributes of an element that do nothing.
 func (v *validator) ineffective(e *xmldoc.Element) {
 	for _, x := range ineffectiveAttrs {
+		// The first test only saves the cost of the second.
 		if !strings.Contains(x.elements, e.Name) || !slices.Contains(strings.Fields(x.elements), e.Name) {
 			continue
 		}

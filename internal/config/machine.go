@@ -168,8 +168,9 @@ func (c *Config) CompareDevice(node string, d Device, m Machine, subject string)
 	return Comparison{MatchDiffers, fault, fmt.Sprintf("haobox fence set %s --node %s=%s", d.Name, node, own)}
 }
 
-// CompareMethod is CompareDevice for all devices of a method. They must all succeed, so a device for another host
-// may name the guest that the node would be there.
+// CompareMethod is CompareDevice for all devices of a method. A method may have one device for each host that can run
+// the node, and the guest may have another name on each host. So a device that does not match is ignored if a device
+// with the same agent for another host does match. That is safe, because a method succeeds only if all its devices do.
 func (c *Config) CompareMethod(node string, method Method, m Machine, subject string) (result Comparison) {
 	for _, d := range method.Devices {
 		host := c.FenceAgent(d).HostOption

@@ -1,3 +1,7 @@
+// This file warns of an <ocf> resource that starts later than its place in cluster.conf suggests. rgmanager starts the
+// children of a service by the "level" of their types: volumes before file systems, and so on. <ocf> has no level, so
+// it starts after them, even if its agent provides the volume that they need.
+
 package config
 
 import "github.com/haobox/haobox/internal/config/resource"

@@ -1,3 +1,11 @@
+// This file hides secrets in logs, reports and listings of cluster.conf. It finds them in two ways:
+//
+//   - By value. A Redactor first "learns" the secrets of a configuration, and then hides them wherever they occur.
+//   - By context. A pattern finds an unknown secret by the words around it, as in "password=..." or "mysql -p...".
+//
+// A "hint" is a plain substring that a line must have for a pattern to match. It spares most lines the regular
+// expression.
+
 package config
 
 import (
@@ -15,12 +23,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Redactor is the one rule for hiding secrets. It knows those of
-// configurations by their values, wherever they stand, and others by the words around
-// them. In doubt it takes out too much. The zero value knows no value. Text and Value may be
-// called at the same time once all is learned.
+// Redactor replaces secrets with "***". In doubt, it hides too much. The zero value has learned no secret, and goes by
+// context only. Once all secrets are learned, Text and Value are safe for concurrent use.
 //
-// Never give it text that a stranger chooses and then sees: what it hides there was a right guess.
+// Never give it text that an untrusted user chooses and then gets back. That user could test guesses of a password,
+// because only a right guess comes back hidden.
 type Redactor struct {
 	known, commands []knownSecret // sorted
 	// showsCommands says that only the passwords in a command are hidden.
@@ -45,8 +52,7 @@ type pattern struct {
 
 const (
 	hidden = "***"
-	// shortSecret is up to which length a secret is looked for as a whole word, and
-	// what only may be one is not looked for at all: "1" or "yes".
+	// shortSecret is the greatest length of a short secret. A short one is hidden only where it is a whole word.
 	shortSecret = 5
 )
 
@@ -135,6 +141,7 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 		if m == nil {
 			return
 		}
+		// begin is the start of the first group, which is the context. from and to enclose the second, the secret.
 		begin, from, to := at+m[2], at+m[4], at+m[5]
 		if quotes := len(line[from:to]) - len(strings.TrimLeft(line[from:to], `\"'`)); quotes > 0 {
 			from, to = from+quotes, max(from+quotes, from+len(strings.TrimRight(line[from:to], `\"'`)))
@@ -272,10 +279,10 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 		r.learn(value, Password(element, attr))
 		isShort := value != "" && len(value) <= shortSecret
 		if isShort && !Secret(element, attr) { // No pattern knows this name.
-			r.learn(attr+"="+value, true)
+			r.learn(attr+"="+value, surelySecret)
 		}
 	case element == resource.HealthCheckElement && redactHealthCheck(attr, value) != value:
-		r.learn(value, false)
+		r.learn(value, maybeSecret)
 	case strings.HasSuffix(attr, "_script"):
 		value = attr + "=" + value
 	}
@@ -283,7 +290,7 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 }
 
 // Learn learns a secret.
-func (r *Redactor) Learn(secret string) { r.learn(secret, true) }
+func (r *Redactor) Learn(secret string) { r.learn(secret, surelySecret) }
 
 // openTag matches a tag with attributes, without its end.
 var openTag = lazyregexp.New(`<[\w-]+\s[^<>]*`)
@@ -316,7 +323,7 @@ func (r *Redactor) LearnText(text string) {
 			secret := text[from:to]
 			r.learn(secret, p.named)
 			if i := strings.IndexAny(secret, ":%"); i >= 0 { // USER:PASSWORD
-				r.learn(secret[i+1:], false)
+				r.learn(secret[i+1:], maybeSecret)
 			}
 		})
 	}
@@ -330,12 +337,18 @@ func (r *Redactor) LearnFile(text string) {
 		if ok && !Secret("fencedevice", strings.TrimSpace(name)) {
 			continue
 		}
-		r.learn(line, true)
-		r.learn(strings.TrimSpace(value), true)
+		r.learn(line, surelySecret)
+		r.learn(strings.TrimSpace(value), surelySecret)
 	}
 }
 
-// learn adds a secret. One that is not sure counts only if it is long.
+// These are the values of the argument sure of Redactor.learn.
+const (
+	surelySecret = true
+	maybeSecret  = false
+)
+
+// learn adds a secret. A short value that only may be a secret is ignored, or every "1" and "yes" would be hidden.
 func (r *Redactor) learn(secret string, sure bool) {
 	if !isLiteral(secret) || secret == hidden {
 		return
@@ -381,7 +394,8 @@ func (r *Redactor) Text(text string) string {
 	return b.String()
 }
 
-// line marks all secrets before it hides one: a known one may be the word by which another is found.
+// line hides the secrets in one line. It first marks all of them, and only then replaces them. Otherwise a known
+// secret such as "password" would vanish before a pattern could use it to find the next secret.
 func (r *Redactor) line(line string) string {
 	lower := lowerASCII(line)
 	var marked []bool
@@ -461,8 +475,8 @@ func lowerASCII(s string) string {
 	return string(b)
 }
 
-// Hidden returns the first attribute of doc that looks as WithoutSecrets leaves it, or "". A value that known has
-// too is meant so.
+// Hidden finds a value that WithoutSecrets has replaced with "***", so that a redacted file is not taken for the real
+// one. It returns the first such attribute of doc, or "". A value that the document known has too is real.
 func Hidden(doc, known *xmldoc.Document) (where string) {
 	meant := map[string]bool{}
 	known.Root.Walk(func(e *xmldoc.Element) {

@@ -1,4 +1,7 @@
-// This file checks clones, roles, conditions and capacity.
+// This file checks what services say about nodes and about each other in cluster.conf. A "clone" is a service with the
+// attribute copies, which has an instance on several nodes. A "role" is a service with <promote>, which promotes the
+// instance of a clone on its node. A "condition" is a word of require, prefer or prefer_at_start. Services that name
+// each other form a graph, which must have no cycle.
 
 package config
 
@@ -15,6 +18,7 @@ import (
 // notCentral are the attributes of a service that central processing would ignore.
 var notCentral = slices.Concat([]string{"copies"}, resource.ConstraintNames(), []string{resource.AttrOnStandby})
 
+// isNone is the lookup for FullName that knows no service, so that a bare name gets the type "service".
 func isNone(string) bool { return false }
 
 // nodeAttributes checks what conditions and uses can ask of the nodes. No fault of these keeps a node from joining.
@@ -138,7 +142,7 @@ func (k *relationChecker) names(n *resource.Node, r resource.Relations) {
 			k.err(n.Elem, attr, "depends on %q, which does not exist", clip(name))
 		case target == nil:
 			k.err(n.Elem, attr, "%s refers to %q, which does not exist", attr, clip(name))
-			if attr != "require" { // It does not need the other one, which may be left out for a fault of its own.
+			if attr != "require" { // n can run without the other service, which may be left out for its own fault.
 				k.markIgnored()
 			}
 		case attr != "prefer_at_start":
@@ -203,7 +207,7 @@ func (k *relationChecker) fits(n *resource.Node, uses []resource.Amount) {
 	}
 	nodes := k.allowed(n)
 	for _, node := range nodes {
-		capacity, _ := resource.ParseAmounts(node.Capacity)
+		capacity, _ := resource.ParseAmounts(node.Capacity) // nodeAttributes reports the error.
 		tooMuch := func(u resource.Amount) bool {
 			return u.Count > 0 && !slices.ContainsFunc(capacity, func(c resource.Amount) bool {
 				return c.Name == u.Name && c.Count >= u.Count

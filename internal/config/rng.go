@@ -61,15 +61,15 @@ func (w *rngWriter) element(key string, d *elemDef) {
 		w.open(`<choice>`)
 		w.open(`<group>`)
 		w.line(`<attribute name="ref"/>`)
-		w.attributes(d, func(a *attrDef) bool { return a.required }, true)
+		w.attributes(d, func(a *attrDef) bool { return a.required }, allOptional)
 		w.close(`</group>`)
 		w.open(`<group>`)
-		w.attributes(d, func(a *attrDef) bool { return a.required }, false)
+		w.attributes(d, func(a *attrDef) bool { return a.required }, asDeclared)
 		w.close(`</group>`)
 		w.close(`</choice>`)
-		w.attributes(d, func(a *attrDef) bool { return !a.required }, false)
+		w.attributes(d, func(a *attrDef) bool { return !a.required }, asDeclared)
 	} else {
-		w.attributes(d, func(*attrDef) bool { return true }, false)
+		w.attributes(d, func(*attrDef) bool { return true }, asDeclared)
 	}
 	if d.rule != nil {
 		w.line(`<ref name="occurrence"/>`)
@@ -83,12 +83,18 @@ func (w *rngWriter) element(key string, d *elemDef) {
 // shared writes what every resource in a service has in common.
 func (w *rngWriter) shared() {
 	w.open(`<define name="occurrence">`)
-	w.attributes(&elemDef{attrs: occurrence()}, func(*attrDef) bool { return true }, true)
+	w.attributes(&elemDef{attrs: occurrence()}, func(*attrDef) bool { return true }, allOptional)
 	w.close(`</define>`)
 	w.open(`<define name="inside">`)
 	w.interleave(w.g.inside)
 	w.close(`</define>`)
 }
+
+// These are the values of the argument loose of rngWriter.attributes.
+const (
+	allOptional = true
+	asDeclared  = false
+)
 
 // attributes writes those attributes of d that which selects; loose makes
 // them all optional. Those of an occurrence are written elsewhere.

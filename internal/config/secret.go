@@ -1,3 +1,10 @@
+// This file says which attributes of cluster.conf hold secrets. It has three tests, and each is wider than the one
+// before:
+//
+//   - Password: the name shows that the value is a secret.
+//   - Secret: the name suggests that, or it is an option of a fence device that is not known to be harmless.
+//   - Sensitive: it is Secret, or the metadata of an agent declares it as a secret.
+
 package config
 
 import (

@@ -1,3 +1,6 @@
+// This file decides what a fault in cluster.conf costs. A fault that affects membership, quorum or fencing keeps the
+// daemons from starting. A fault in a service leaves out only that service.
+
 package config
 
 import (
@@ -59,13 +62,15 @@ func (c *Config) Services(rules resource.Rules) (*resource.Set, []LeftOut) {
 		return c.Set(rules.Clone()), nil
 	}
 	var out []LeftOut
+	// Removing a shared resource makes the services that refer to it faulty, so the check is repeated. Each round
+	// removes at least one element.
 	for doc := c.Doc.Clone(); ; {
 		cut := check(doc, Options{Rules: rules}).faulty()
 		if len(cut) == 0 {
 			return resource.Load(rules.Clone(), doc.Root), out
 		}
-		// Shared resources first: one that cannot be loaded takes the following
-		// ones with it, and services that use those are not at fault.
+		// Faulty shared resources are removed first. A resource that cannot be loaded keeps the later ones of its type
+		// from being loaded, and the services that use those have no fault of their own.
 		shared := func(f fault) bool { return f.elem.Parent.Name == "resources" }
 		if slices.ContainsFunc(cut, shared) {
 			cut = slices.DeleteFunc(cut, func(f fault) bool { return !shared(f) })

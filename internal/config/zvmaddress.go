@@ -1,3 +1,7 @@
+// This file finds the z/VM systems that a node's fence devices talk to. A device reaches z/VM through its management
+// server, SMAPI. An SSI cluster is a group of z/VM systems between which a guest can move, and each of them has its
+// own SMAPI address.
+
 package config
 
 import (
@@ -5,6 +9,9 @@ import (
 	"slices"
 	"strings"
 )
+
+// defaultSMAPIPort is left out of addresses, so that a device that names it equals one that does not.
+const defaultSMAPIPort = "44444"
 
 // ZVMAddresses returns the sorted addresses that a node's first device with fence_zvmip names, or else those of one
 // with fence_zvm. It is nil if the node is not fenced as a z/VM guest.
@@ -26,7 +33,7 @@ func (c *Config) smapiAddresses(d Device) []string {
 		text = strings.ToUpper(cmp.Or(text, "VSMREQIU")) // the SMAPI server for IUCV in z/VM's default set-up
 	}
 	all := strings.Fields(strings.ReplaceAll(text, ",", " "))
-	if port := c.FenceOptions(d).word("ipport"); port != "" && port != "44444" {
+	if port := c.FenceOptions(d).word("ipport"); port != "" && port != defaultSMAPIPort {
 		for i, a := range all {
 			if !strings.Contains(a, ":") {
 				all[i] += ":" + port
@@ -42,9 +49,10 @@ func (o FenceOptions) DeclaresSystems() bool {
 	return slices.Contains([]string{"1", "yes", "on", "true"}, o.word("all_systems"))
 }
 
-// SplitZVMDevices returns the z/VM devices of a node that lack some of the addresses which its other devices with the
-// same agent name, and all of those addresses. That is the layout of the HAO manual for an SSI cluster (5.5). A device
-// that declares its systems is another way to the same ones, and is left out.
+// SplitZVMDevices finds a node that has one fence device for each member of an SSI cluster, as section 5.5 of the HAO
+// manual advises, instead of one device with all addresses. addresses are those of all the node's devices with this
+// agent, and partial are the devices that lack some of them. A device with all_systems is never partial: it says that
+// it reaches all systems, under other addresses.
 func (c *Config) SplitZVMDevices(n Node, agent string) (partial []Device, addresses []string) {
 	devices := c.devicesWith(n, agent)
 	for _, d := range devices {

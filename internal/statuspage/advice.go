@@ -1,3 +1,8 @@
+// This file decides whether an administrator is advised to go on without a missing node, with "haobox fence confirm"
+// or "haobox cluster start --alone". If that node is in fact alive, following the advice runs its services twice. So
+// the advice is given only if a search has found no sign of life, such as a write to the quorum disk or an answer from
+// the node's address. Such a node is "silent". No other message names those commands.
+
 package statuspage
 
 import (
@@ -9,14 +14,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// This file decides whether a person is advised to go on without a node. If that node is alive, following such
-// advice runs its services twice. So it needs a search for signs of life, and no other message names those commands.
-
 // Liveness is how much a Sign shows.
 type Liveness int
 
 const (
-	// Indirect is the word of a device, which may be the very thing that is broken.
+	// Indirect means that only a device reports the node as alive. That device may itself be what is broken.
 	Indirect Liveness = iota + 1
 	// Answering means that the machine itself answers. It may hang, or have stopped the cluster.
 	Answering
@@ -61,8 +63,9 @@ func (s Signs) silent(nodes ...string) bool {
 		!slices.ContainsFunc(nodes, func(n string) bool { return !slices.Contains(s.Searched, n) })
 }
 
-// onlyAddress returns the sign of a node that its fence device calls off, and whose address answers, if nothing else
-// speaks against going on without the nodes. Otherwise it returns the zero value.
+// onlyAddress detects a node whose address may have been taken by another machine: the address answers, although the
+// node's fence device says that it is off. It returns that sign if the other nodes are silent, and otherwise the zero
+// value.
 func (s Signs) onlyAddress(nodes []string) Sign {
 	sign, rest := s.Strongest(nodes...), s
 	rest.Found = slices.DeleteFunc(slices.Clone(s.Found), func(o Sign) bool { return o.Node == sign.Node })

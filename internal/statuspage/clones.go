@@ -1,4 +1,6 @@
-// This file shows and judges clones: their instances, the replication between those, and what a failover would lose.
+// This file shows and judges clones. A clone is a service with an instance on each of several nodes, such as a
+// replicated database. A "role" is the service with <promote>, which makes the instance on its node the primary. The
+// "synchronous standby" is the instance that every commit waits for, so a failover to it loses nothing.
 
 package statuspage
 
@@ -201,7 +203,8 @@ func (j *serviceJudge) cloneRow(name string) ServiceRow {
 	st := j.f.Status
 	all := st.Instances(name)
 	row := ServiceRow{Name: shortName(name), Instances: InstancesOf(st, name)}
-	// If none is needed, nothing runs the service. That is its problem, which the first instance tells.
+	// An unneeded instance is normally no problem. But if all are unneeded, the service runs nowhere. The first
+	// instance is then judged in the name of the clone.
 	none := !slices.ContainsFunc(row.Instances, func(c Instance) bool { return !c.Unneeded })
 	for i, g := range all {
 		c := &row.Instances[i]

@@ -1,3 +1,7 @@
+// This file turns the answers of the daemons into the input of package whatif, which says what the cluster would
+// survive. The "arbiter" is the quorum disk or the quorum device. The "engine" is what provides membership and quorum,
+// normally corosync. A "proof" is the result of the last test of a node's fence devices.
+
 package statuspage
 
 import (
@@ -19,8 +23,9 @@ func diskWorks(d *api.DiskStatus) bool {
 	return d.Vote || d.NextInLine
 }
 
-// keepsDiskInSplit reports whether a node is the master of the quorum disk, and would stay so after a split. A master
-// that a cut separates from its router gives the disk up to a node that still hears one. d may be nil.
+// keepsDiskInSplit reports whether a node is the master of the quorum disk, and is sure to remain so after a split.
+// That is not sure if two or more members watch a router: a master that the split cuts off from its router hands the
+// disk over to a member that still reaches one. d may be nil.
 func keepsDiskInSplit(d *api.DiskStatus, id int) bool {
 	if d == nil || d.Unreachable {
 		return false
@@ -158,6 +163,7 @@ func (f Facts) obstacle() string {
 	case st.Locked:
 		return "services are locked"
 	}
+	// This page is only a scratch pad, which collects the problems in the nodes' reports.
 	var reported Page
 	reported.judgeReports(f)
 	for _, x := range reported.Problems {

@@ -1,4 +1,6 @@
-// This file judges the data of a clone's instances, by what their agents report at each check.
+// This file judges the data of the instances of a replicated database, by what their agents report at each check.
+// "role" is the service that promotes one instance to be the primary. A digest is the checksum of a setting, by which
+// the instances are compared. Slots are PostgreSQL's logical replication slots.
 
 package statuspage
 

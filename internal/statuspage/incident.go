@@ -1,5 +1,11 @@
-// This file groups the problems of a page by their causes. It looks at kinds and names, and never at
-// the text of a problem.
+// This file groups the problems of a page into incidents, so that an administrator sees one cause and not its many
+// effects. For example, a broken fence device leaves a node unfenced, and that keeps three services waiting.
+//
+//  1. causes lists for each problem the other problems from which it may follow.
+//  2. link makes the first of those its parent, unless that would close a cycle.
+//  3. Each tree of problems becomes an incident, whose root is the cause.
+//
+// Only the kinds and the objects of problems count, never their texts.
 
 package statuspage
 
@@ -152,6 +158,7 @@ func (g *grouping) faultOf(x api.Problem) *FenceFault {
 	return nil
 }
 
+// root returns the problem at the root of the tree that has problem i. It shortens the path on its way.
 func (g *grouping) root(i int) int {
 	for g.parent[i] != i {
 		g.parent[i] = g.parent[g.parent[i]] // so that long chains of dependencies stay cheap
@@ -354,8 +361,8 @@ type FenceFault struct {
 	// AskedBy is the node that has asked the device.
 	AskedBy string `json:"asked_by"`
 	// Reason is "password" if the device refuses the login, "authority" if it does not let its user switch the node
-	// off, "certificate" if the node does not trust it, "refused" if it refuses the connection, "unreachable" if it
-	// does not answer, and empty for any other failure.
+	// off, "certificate" if the node does not trust it, "expired" if its certificate has expired, "refused" if it
+	// refuses the connection, "unreachable" if it does not answer, and empty for any other failure.
 	Reason string `json:"reason,omitempty"`
 }
 

@@ -47,7 +47,8 @@ func WrongMachine(node, fault, remedy string) []api.Problem {
 		Remedy: "on " + node + ": " + remedy}}
 }
 
-// explainJoining removes what only follows from the problems above. Those remedies would not help.
+// explainJoining handles the nodes that one of the problems above keeps from joining. It removes their problems
+// "fenced is down" and "rgmanager is down", which are only effects, and whose remedies would not help.
 func (p *Page) explainJoining() {
 	keepsOut := func(x api.Problem) bool {
 		return x.Kind == KindUnfencing || x.Kind == KindIncompatible || x.Kind == KindWrongMachine
@@ -60,7 +61,7 @@ func (p *Page) explainJoining() {
 		daemonIsDown := x.Kind == KindFencedDown || x.Kind == KindRGManagerDown
 		return daemonIsDown && waits[x.Object]
 	})
-	// The node is out, however young its report is.
+	// A problem in a node's report is only LevelBusy until it has lasted. These need a person from the start.
 	for i, x := range p.Problems {
 		if keepsOut(x) {
 			p.Problems[i].Level = api.LevelBad

@@ -1,3 +1,6 @@
+// This file adds to the page what the cluster would survive now. A "promise" is the answer of package whatif about the
+// loss of one member, site, host or link. A "gap" is a reason why the cluster would not survive that loss.
+
 package statuspage
 
 import (
@@ -26,7 +29,7 @@ type System struct {
 	Condition string `json:"condition,omitempty"`
 }
 
-// maxGaps bounds the gaps of a promise on a page. Ours: thousands of services may have the same one.
+// maxGaps bounds the gaps of a promise on a page. Our choice: thousands of services may have the same one.
 const maxGaps = 10
 
 // PromisedEvents returns the events that a page has promises about: the loss of each member, and the disasters.

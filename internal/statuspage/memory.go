@@ -1,3 +1,10 @@
+// This file remembers problems from one page to the next. That gives each problem the time at which it began, and
+// decides when an alert says that it has begun or ended.
+//
+// A problem can vanish from a page without having ended. If node A reports a missing secret and then goes offline,
+// nobody reports the secret any longer. Such a problem is "out of sight". No alert announces its end, and if an alert
+// has announced its beginning, the page keeps it as a stale problem.
+
 package statuspage
 
 import (
@@ -7,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// AlertDelay is how long a problem must need a person before an alert says so, and how long
-// it must be over before another says that. Ours: longer than the restart of a daemon takes.
+// AlertDelay is how long a problem must need a person before an alert says so, and how long it must be over before
+// another says that. Our choice: longer than the restart of a daemon takes.
 const AlertDelay = 15 * time.Second
 
 // Remembered is what rgmanager keeps of a problem. Kind and Object identify it.
@@ -29,7 +36,7 @@ type identity struct {
 	object string
 }
 
-// Memory is what a node remembers between two pages. It is a core: it has no clock and does no I/O.
+// Memory is what a node remembers between two pages. It reads no clock and does no I/O.
 type Memory []Remembered
 
 // since returns when a problem was first seen, or the zero time.
@@ -53,9 +60,11 @@ func (m Memory) date(all []api.Problem) {
 	}
 }
 
-// Step takes the page that Judge made of f, and dates its problems. It returns the new memory, and the events for
-// problems that began or ended. All nodes remember the same, and the eldest is the reporter. So the next eldest can
-// report the end of a problem without repeating its beginning.
+// Step takes the page that Judge has made of f, and sets the missing Since of its problems. It returns the new memory,
+// and the events for problems that have begun or ended.
+//
+// Every node does this, but normally only the one with Status.SendsAlerts sends the alerts. If that node fails, the
+// next one knows which alerts were sent. It can report the end of a problem without repeating its beginning.
 func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	present := map[identity]api.Problem{}
 	known := map[identity]bool{}
@@ -71,8 +80,9 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 			next = append(next, Remembered{Kind: x.Kind, Object: x.Object})
 		}
 	}
-	// Without quorum another part may speak. Without an answer of a daemon, a problem may only be out of sight.
-	speaks, sees := p.Quorate && p.Complete, f.Fenced == nil
+	// A node without quorum raises no alerts, because another part of the cluster may be doing so. While fenced does
+	// not answer, no problem counts as ended, because the page lacks the problems that fenced knows of.
+	mayAlert, fencedAnswers := p.Quorate && p.Complete, f.Fenced == nil
 	hidden := p.outOfSight(f)
 	for i := range next {
 		r := &next[i]
@@ -95,9 +105,10 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 		stillBusy := x.Level == api.LevelBusy && alerted
 		urgent := x.Level == api.LevelBad || stillBusy
 		due := there && urgent && !HasOwnAlert(x.Kind)
-		endIsUncertain := !due && !sees
+		endIsUncertain := !due && !fencedAnswers
 		switch {
-		case due == alerted, !speaks, endIsUncertain:
+		// An alert is sent only when due and alerted have differed for AlertDelay without a break.
+		case due == alerted, !mayAlert, endIsUncertain:
 			r.OutdatedSince = time.Time{}
 		case r.OutdatedSince.IsZero():
 			r.OutdatedSince = f.Now
@@ -168,7 +179,7 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 			return unfenced[r.Object]
 		case slices.Contains([]api.ProblemKind{KindLinkDown, KindLinkLossy, KindLinkMTU}, r.Kind):
 			return anyOffline
-		case r.Kind == KindNoRedundancy && i >= 0: // judgeUnexplained gives way to these.
+		case r.Kind == KindNoRedundancy && i >= 0: // judgeUnexplained is silent while there are worse problems.
 			if slices.Contains(p.CanLose, r.Object) {
 				return false
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// maxNeverRanLines bounds NeverRanLines. Ours: nine nodes have hundreds of combinations.
+// maxNeverRanLines bounds NeverRanLines. Our choice: nine nodes have hundreds of combinations.
 const maxNeverRanLines = 5
 
 // NeverRanLines says in sentences where the services have never run, so that only readiness checks vouch for a

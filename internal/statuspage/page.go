@@ -1,6 +1,11 @@
 // Package statuspage decides whether a cluster is healthy. No other package does, so that all tools agree.
 // From the answers of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics and the
 // alerts show. A missing answer is unknown and never counts as healthy.
+//
+// Each Problem has a level. LevelBusy passes by itself or is intended, and LevelBad needs a person. The "engine"
+// provides membership and quorum, and is normally corosync. A "victim" is a node that has to be fenced. A "proof" is
+// the result of a test of a node's fence devices. A "rival" would start a resource outside the cluster's control, as
+// an enabled systemd unit does.
 package statuspage
 
 import (
@@ -43,13 +48,13 @@ type Facts struct {
 	Engine error
 	// Domain is the fence domain. It is valid if Fenced is nil, as are Nodes and History.
 	Domain api.FenceDomain
-	// Nodes is fenced's word on each node.
+	// Nodes is what fenced knows of each node.
 	Nodes []api.FenceNode
 	// History holds the operations of the fence domain. It may be left out while no node is a victim.
 	History []api.FenceOp
 	// Fenced says why fenced did not answer, and is nil if it did.
 	Fenced error
-	// Proofs is fenced's word on the fencing of each node. It is empty if fenced does not say.
+	// Proofs says for each node whether its fencing is proven. It is empty if fenced does not say.
 	Proofs []api.ProofStatus
 	// Drills are the last results of drills. It is empty if fenced does not say.
 	Drills []api.DrillResult
@@ -61,7 +66,8 @@ type Facts struct {
 	RivalsFresh bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []api.NodeReport
-	// Signs are those of the nodes that Awaited returns. Only a search lets the page advise going on without them.
+	// Signs are the signs of life of the nodes that Awaited returns. The page advises going on without those nodes
+	// only if a search has found none.
 	Signs Signs
 	// Schedule has rgmanager's forecasts for PromisedEvents. If it is nil, the promises leave the services out.
 	Schedule func(whatif.Departure) whatif.Forecast
@@ -74,7 +80,7 @@ type Node struct {
 	Level api.Level `json:"level"`
 	// State is "online" or "offline".
 	State string `json:"state"`
-	// Fencing is the fence domain's word on the node, or "unknown" if fenced does not say.
+	// Fencing is the node's state in the fence domain, or "unknown" if fenced does not say.
 	Fencing string `json:"fencing"`
 	// Services is how many services the node runs. It is nil if rgmanager does not say.
 	Services *int `json:"services"`
@@ -267,7 +273,7 @@ func (f Facts) localName() string {
 	return f.Status.NodeName(f.Status.Local)
 }
 
-// fenceState is the fence domain's word on a node.
+// fenceState returns the state of a node in the fence domain.
 func (f Facts) fenceState(node string) api.FenceState {
 	i := slices.IndexFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == node })
 	if i >= 0 && f.Fenced == nil {

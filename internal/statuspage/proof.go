@@ -1,3 +1,7 @@
+// This file judges whether each node could be fenced if it failed. fenced tests that ahead of time: another node asks
+// the node's fence devices for its status. The result is a "proof". A proof no longer counts if it is too old, if the
+// devices have changed in cluster.conf, or if the node that made it can no longer connect to them.
+
 package statuspage
 
 import (
@@ -38,8 +42,9 @@ func (f Facts) proven(node string) bool {
 	return f.proofOf(node).Proven() && f.outOfReach(node) == ""
 }
 
-// outOfReach says why a proof that has worked no longer counts, or returns "": the node that has made it now gets no
-// connection to a device of each method that worked. A new proof has to wait for the limits of such a device.
+// outOfReach says why a successful proof no longer counts, or returns "". That is so if, for each method that worked,
+// the node that made the proof now reports that it cannot connect to one of its devices. The report comes sooner than
+// a new proof, which has to wait until the device times out.
 func (f Facts) outOfReach(node string) string {
 	if left, why := f.reachableProof(node); !left.Works() {
 		return why
@@ -47,7 +52,8 @@ func (f Facts) outOfReach(node string) string {
 	return ""
 }
 
-// reachableProof returns the valid proof of a node, in which such devices have failed. why names one of them.
+// reachableProof returns the answers in the valid proof of a node. A device counts as failed in them if the node that
+// made the proof can no longer connect to it. why names one such device.
 func (f Facts) reachableProof(node string) (left api.Proof, why string) {
 	s := f.proofOf(node)
 	if !s.Proven() {
@@ -63,7 +69,7 @@ func (f Facts) reachableProof(node string) (left api.Proof, why string) {
 	return left, why
 }
 
-// proofOf returns fenced's word on the fencing of a node, or the zero value.
+// proofOf returns what fenced knows about the fencing of a node, or the zero value.
 func (f Facts) proofOf(node string) api.ProofStatus {
 	if i := slices.IndexFunc(f.Proofs, func(s api.ProofStatus) bool { return s.Name == node }); i >= 0 {
 		return f.Proofs[i]

@@ -24,8 +24,8 @@ func notReady(n api.Node) (level api.Level, text, remedy string) {
 	return level, phrase.Clauses(texts), "fix that on " + n.Name + ", which checks again every few seconds"
 }
 
-// namesAlready reports whether the problem of a node that is not ready contains a text. The look for rivals also
-// finds a unit that is missing.
+// namesAlready reports whether a problem of the kind KindNotReady already contains a text. That avoids a duplicate,
+// because both the readiness check and the search for units that start outside the cluster report a missing unit.
 func (p *Page) namesAlready(text string) bool {
 	return slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
 		return x.Kind == KindNotReady && strings.Contains(x.Text, text)

@@ -1,4 +1,7 @@
-// This file makes a problem of a node that cannot be lost, unless somebody has chosen that.
+// This file reports a cluster that runs well now, but would not survive the loss of a node. There are two cases. A
+// service may have failed before on the nodes that would take it over, which are its "suspects". Or fencing or votes
+// may not work as cluster.conf provides. A weakness that cluster.conf itself has is the administrator's choice, and is
+// not reported here.
 
 package statuspage
 
@@ -15,7 +18,7 @@ import (
 const KindNoRedundancy api.ProblemKind = "no-redundancy"
 
 // provingTime is how long the first proofs of fencing and the votes of a quorum device may take after a start or a
-// change. Ours: they take seconds.
+// change. Our choice: they take seconds.
 const provingTime = time.Minute
 
 // judgeSuspects adds a problem for each serving service that has failed on another node. It is only a note if a

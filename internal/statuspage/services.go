@@ -1,3 +1,7 @@
+// This file makes a row of the page for each service, and adds the problems of the services. Most of them come from
+// api.Wait, in which rgmanager says what a service is waiting for. The functions named of... turn that into a problem
+// with a level and a remedy.
+
 package statuspage
 
 import (
@@ -10,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// A start or stop is worth a line of its own after slowAfter, and needs a person after
-// stuckAfter. Ours: databases and file system checks take minutes.
+// A start or stop is worth a line of its own after slowAfter, and needs a person after stuckAfter. Our choice:
+// databases and file system checks take minutes.
 const (
 	slowAfter  = 30 * time.Second
 	stuckAfter = 10 * time.Minute
@@ -36,9 +40,11 @@ func joinPhrases(all ...string) string {
 // serviceJudge judges the services. Thousands of them may wait for one thing, which is then one problem.
 type serviceJudge struct {
 	*Page
-	f        Facts
+	f Facts
+	// disabled says by full name whether a service is disabled. A clone is if all its instances are.
 	disabled map[string]bool
-	shared   []sharedWait
+	// shared has the problems that several services may have in common, each with the number of those services.
+	shared []sharedWait
 }
 
 type sharedWait struct {
@@ -235,8 +241,10 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	return j.ofWork(g)
 }
 
-// retryRemedy also names the way out for a standby that keeps its right to be promoted, although no promotion can
-// succeed. It leaves out --accept-loss, so that the command first shows what is known of each instance.
+// retryRemedy is the remedy for a service that waits for its next attempt to start. For a replicated database, the
+// cause may be a synchronous standby with damaged data: rgmanager keeps choosing it, and its promotion keeps failing.
+// So the remedy also says how to choose the old primary. It leaves out --accept-loss, so that the command first shows
+// what is known of each instance.
 func retryRemedy(g api.Service) string {
 	name := shortName(g.Name)
 	remedy := `fix the cause, then run "haobox service start ` + name + `" to retry at once`

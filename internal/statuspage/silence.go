@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// The kinds of problems that make the word of a node unknown. Their object is that node.
+// The kinds of problems that keep a node from reporting its state. Their object is that node.
 const (
 	KindDaemonHangs api.ProblemKind = "daemon-hangs"
 	KindRingStalled api.ProblemKind = "ring-stalled"
@@ -49,7 +49,7 @@ func RingStalled(node string, age api.Age) api.Problem {
 		Remedy: "a node may just have failed; if this persists, check the network and its MTU, and corosync's log"}
 }
 
-// silence says why the word of a member cannot be relied on, or returns "".
+// silence says why the report of a member cannot be relied on, or returns "".
 func (p *Page) silence() string {
 	for _, x := range p.Problems {
 		switch x.Kind {

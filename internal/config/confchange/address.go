@@ -1,4 +1,10 @@
-// This file classifies changes of the nodes' addresses.
+// This file classifies changes of the nodes' addresses. corosync refuses a reload that gives a known node ID another
+// address. So an activation first "detaches" such a node, and reloads twice:
+//
+//  1. Detach writes a corosync.conf that lists the node under an unused ID. After a reload, the old address is gone.
+//  2. Write writes the real corosync.conf. After the second reload, corosync has the node's ID with the new address.
+//
+// That works only for a node that is not a member.
 
 package confchange
 
@@ -35,7 +41,8 @@ func stopFirst(node string) string {
 	return "stop the cluster on " + node + ` first; see "Change the address or name of a node" in cluster.conf(5)`
 }
 
-// moves returns the addresses that change. If nobody has looked the names up, each other name counts.
+// moves returns the addresses that change. Cluster.Moves has them, except if the node takes the file alone or the
+// administrator maintains corosync.conf. The names have not been resolved then, so each changed name counts as a move.
 func (c *comparison) moves() (all []Move) {
 	if !c.live.Alone && !c.live.Kept {
 		return c.live.Moves
@@ -51,7 +58,7 @@ func (c *comparison) moves() (all []Move) {
 	return all
 }
 
-// addresses classifies the moves. corosync refuses a reload that gives an id another address, so that takes two.
+// addresses classifies the moves, and adds the steps that detach the nodes to the plan.
 func (c *comparison) addresses() {
 	detaches := false
 	for _, m := range c.moves() {
@@ -66,18 +73,19 @@ func (c *comparison) addresses() {
 		case c.member(m.ID):
 			c.Refuse(what+", but it is a member", "undo that in cluster.conf or /etc/hosts, or "+stopFirst(node.Name))
 		default:
-			c.steps(what, "corosync reloads twice, and the node joins with that address when it starts", true)
+			c.addSteps(what, "corosync reloads twice, and the node joins with that address when it starts")
 			detaches = true
 		}
 	}
 	if detaches {
+		// Every list of steps has a Reload.
 		reload := slices.Index(c.Steps, Reload)
 		c.Steps = slices.Replace(c.Steps, reload, reload+1, Detach, Reload, Write, Reload, AwaitAddresses)
 	}
 }
 
-// CheckMoves fails if a node gets another address, and the members would not look for it at the same one: nodes that
-// hear only some of the others break the ring again and again. plans are those of hosts, in their order.
+// CheckMoves fails if a node gets another address, and the members resolve its name differently. The node would then
+// reach only some of the members, and the ring would break again and again. plans[i] is the plan of hosts[i].
 func CheckMoves(hosts []string, plans []Plan) error {
 	first := slices.IndexFunc(plans, func(p Plan) bool { return slices.Contains(p.Steps, Detach) })
 	if first < 0 {
@@ -94,7 +102,9 @@ func CheckMoves(hosts []string, plans []Plan) error {
 	return nil
 }
 
-// CheckLeader is CheckMoves for a member that takes the steps of the leader, whatever its own plan has.
+// CheckLeader is CheckMoves for a member that is about to follow the plan of the node that leads the change. host is
+// the name of that leader. It also fails if the member's own plan detaches a node and the leader's plan does not,
+// because the member's corosync would then refuse the reload.
 func CheckLeader(host string, leader, own Plan) error {
 	detachesAlone := slices.Contains(own.Steps, Detach) && !slices.Contains(leader.Steps, Detach)
 	if detachesAlone && slices.Equal(own.Absent, leader.Absent) {

@@ -1,3 +1,7 @@
+// This file classifies the changes for which it is enough to know when an attribute is read. One table says that for
+// every attribute of cluster.conf. A change is live if the daemons follow it at once or ignore it, and refused if a
+// running daemon would keep the old value.
+
 package confchange
 
 import (
@@ -22,7 +26,8 @@ const (
 // all stands for every attribute of an element, and for everything inside it.
 const all = "*"
 
-// rule classes attributes of the element at a path below <cluster>.
+// rule gives the effect of some attributes of the element at a path below <cluster>. attrs has their names, separated
+// by blanks.
 type rule struct {
 	path, attrs string
 	effect      effect

@@ -1,6 +1,9 @@
 // Package confchange decides what a new cluster.conf means for a running cluster. Compare classifies each difference,
 // and lists the steps that activate the file. All tools and daemons ask it, so that they refuse the same changes. See
 // docs/rules/changes.md.
+//
+// An activation makes a new file the running configuration. One node, the leader, tells all members to take each Step
+// in turn. The preflight comes before that: the members check whether they could run the new resources.
 package confchange
 
 import (
@@ -89,13 +92,14 @@ const (
 const (
 	// Try checks a proposed file, and changes nothing.
 	Try Step = "try the file"
-	// Keep also keeps that file for the activation.
+	// Keep is like Try, but the member also stores the file for the activation.
 	Keep Step = "keep the file"
 	// Drop undoes Keep.
 	Drop Step = "drop the file"
 	// Expect names the services that have to run after the change.
 	Expect Step = "expect the services"
-	// TakeOver announces that units are about to be taken over.
+	// TakeOver announces that the systemd units of new resources are about to be stopped and disabled, so that only
+	// the cluster starts them.
 	TakeOver Step = "announce the takeover"
 	// End ends the change, and records its result.
 	End Step = "end the change"
@@ -157,7 +161,7 @@ type Cluster struct {
 	CutOff bool
 	// Needed is how many votes make quorum now.
 	Needed int
-	// Kept is true if the administrator maintains corosync.conf.
+	// Kept is true if the administrator maintains corosync.conf by hand, so that haobox never writes it.
 	Kept bool
 	// DiskAlive is true while qdiskd is alive on this node, or corosync-qdevice votes on it.
 	DiskAlive bool
@@ -177,7 +181,8 @@ type Cluster struct {
 	MissingSecrets []string
 	// NoKey is true if the new file names secrets, and this node has no secret key.
 	NoKey bool
-	// Alone is true if one node takes the file by itself, without steps and without corosync.
+	// Alone is true if a daemon reloads the file by itself, without the other members and without corosync. Nobody
+	// would carry out steps then, so a difference that needs steps is refused.
 	Alone bool
 	// Systemd is true if units can be started on this node.
 	Systemd bool
@@ -227,7 +232,7 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 	c.Steps = []Step{Write, Take, Reload, Settle}
 	c.Absent = live.Absent
 	for _, d := range live.Corosync {
-		// Another name is found below, with a better remedy.
+		// If the cluster's name changes, c.attributes refuses that below, with a better remedy.
 		if d.Grave && old.Name == next.Name {
 			c.Refuse(d.Text, "a member cannot change its name or ID; "+stopFirst("that node"))
 		}
@@ -326,7 +331,7 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 	case now != nil: // What the daemons know of a node goes by its id.
 		c.Refuse(what, inTwoChanges)
 	case renamed && c.live.Alone:
-		c.steps(what, "", true)
+		c.addSteps(what, "")
 	case renamed:
 		c.add(Live, what, "it needs that host name when it starts")
 	default:

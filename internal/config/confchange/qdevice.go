@@ -1,4 +1,5 @@
-// This file classifies a change of the quorum device on the network.
+// This file classifies a change of the quorum device on the network, and orders its steps. corosync-qdevice runs on
+// each member, and gets its votes from a corosync-qnetd outside the cluster.
 
 package confchange
 
@@ -10,10 +11,13 @@ func (c *comparison) qdevice() {
 	if config.SameQdevice(was, now) {
 		return
 	}
-	// Two corosync-qnetd could each vote for one side of a split, so all members stop before the first one starts.
+	// The old and the new corosync-qnetd could each vote for another side of a split. So corosync-qdevice stops on all
+	// members before it starts again on any of them.
 	what, how := "the quorum device changes", "corosync-qdevice stops on all members, and then starts again"
 	steps := []Step{StopQdevice, InstallCertificate, Write, Take, Reload, StartQdevice, Settle}
-	// fenced must have its rule for a fence race for as long as corosync has two_node.
+	// The order of Take and Reload matters in a cluster of two nodes, which has two_node while it has no quorum
+	// device. With two_node, both sides of a split have quorum, and fenced needs its rule for which side fences first.
+	// So the daemons take a file that drops two_node after corosync, and a file that adds two_node before corosync.
 	switch {
 	case was == nil:
 		what, how = "the quorum device is added", "the votes change, and corosync-qdevice starts on all members"
@@ -33,11 +37,11 @@ func (c *comparison) qdevice() {
 	case now != nil && c.memberVotes(c.next) < c.next.Quorum(0):
 		c.Refuse(what+", and the members would have no quorum until it votes", "start the other nodes first")
 	case c.live.Alone:
-		c.steps(what, how, false)
+		c.addSteps(what, how) // It refuses the change.
 	case !c.live.Systemd:
 		c.Refuse(what+", and systemd is not running here to start and stop corosync-qdevice", stopAll)
 	default:
 		c.Steps = steps
-		c.steps(what, how, true)
+		c.addSteps(what, how)
 	}
 }

@@ -1,4 +1,10 @@
-// This file classifies changes of the quorum disk and of the votes.
+// This file classifies changes of the quorum disk and of the votes. It protects two things:
+//
+//   - The members keep quorum during and after the change, because all services stop without it.
+//   - The change does not let two parts of the cluster have quorum at once.
+//
+// "Disk votes" are those of the quorum disk or of the quorum device on the network. In the mode master-wins, only the
+// node that is the master of the disk gets them.
 
 package confchange
 
@@ -23,12 +29,13 @@ func (c *comparison) disk() {
 	}
 	switch {
 	case was == nil:
-		// The daemons come last: with two_node, fenced must keep its rule for a fence race.
+		// Take comes after Reload. While corosync still has two_node, both sides of a split have quorum, and fenced
+		// needs the rule of the old file for which side fences first.
 		c.Steps = []Step{StartDisk, AwaitDisk, Write, Reload, Take, Settle}
-		c.steps("the quorum disk is added", "qdiskd starts on all members, and the votes change when it has a master",
-			c.live.Systemd)
+		c.addQdiskdSteps("the quorum disk is added",
+			"qdiskd starts on all members, and the votes change when it has a master")
 	case now == nil:
-		c.steps("the quorum disk is removed", "the votes change, and qdiskd stops on all members", true)
+		c.addSteps("the quorum disk is removed", "the votes change, and qdiskd stops on all members")
 	case !sameDisk(was, now):
 		c.Refuse("the quorum disk is replaced by another one", inTwoChanges)
 	case timing(was) != timing(now):
@@ -90,8 +97,9 @@ func (c *comparison) defersRestart(was, now *config.Quorumd) bool {
 	return needsRestart(was, now) && c.needsDiskVotes() && onlyDefaultTimeout(was, now)
 }
 
-// onlyDefaultTimeout reports whether nothing needs a restart but a timeout of the watchdog that the file does not
-// name. That changes when a third node is added, which cannot be a member yet.
+// onlyDefaultTimeout reports whether the only reason for a restart of qdiskd is a new default of watchdog_timeout. The
+// default grows when a third node is added. That node cannot be a member yet, so the members may need the votes of the
+// disk just then.
 func onlyDefaultTimeout(was, now *config.Quorumd) bool {
 	same := *now
 	same.WatchdogTimeout = was.WatchdogTimeout
@@ -110,19 +118,25 @@ func (c *comparison) restartDisk() {
 		return
 	}
 	c.Steps = append(c.Steps, RestartDisk)
-	c.steps(what, "qdiskd restarts on one member at a time", c.live.Systemd)
+	c.addQdiskdSteps(what, "qdiskd restarts on one member at a time")
 }
 
-// steps adds a difference that needs steps, or refuses it if nobody would do them.
-func (c *comparison) steps(what, how string, possible bool) {
-	switch {
-	case c.live.Alone:
+// addSteps adds a difference that needs steps. It refuses the difference if the node takes the file alone.
+func (c *comparison) addSteps(what, how string) {
+	if c.live.Alone {
 		c.Refuse(what+", which one node cannot do by itself", `on corosync, run "cman_tool version -r"; or `+stopAll)
-	case !possible:
-		c.Refuse(what+", and systemd is not running here to start qdiskd", stopAll)
-	default:
-		c.add(Steps, what, how)
+		return
 	}
+	c.add(Steps, what, how)
+}
+
+// addQdiskdSteps is addSteps for steps that start qdiskd, which needs systemd.
+func (c *comparison) addQdiskdSteps(what, how string) {
+	if !c.live.Alone && !c.live.Systemd {
+		c.Refuse(what+", and systemd is not running here to start qdiskd", stopAll)
+		return
+	}
+	c.addSteps(what, how)
 }
 
 // memberVotes is the sum of the votes that a file gives the members.
@@ -169,7 +183,9 @@ func (c *comparison) canLoseNode(conf *config.Config) bool {
 
 func totalVotes(conf *config.Config) int { return conf.NodeVotes() + conf.DeviceVotes() }
 
-// surplus is above 0 if two parts of the cluster can both have quorum. two_node leaves that to the fence race.
+// surplus returns by how many votes the quorum is too low to exclude a second quorate part: with 4 votes and a quorum
+// of 2, it is 1. It is 0 for a safe configuration. It is also 0 with two_node, where both nodes have quorum on
+// purpose, and the one that fences first goes on.
 func surplus(conf *config.Config) int {
 	if conf.Cman.TwoNode {
 		return 0
@@ -185,7 +201,9 @@ func (c *comparison) votes() {
 	old, next := c.old, c.next
 	changed := totalVotes(old) != totalVotes(next) || old.ExpectedVotes() != next.ExpectedVotes() ||
 		old.Cman.TwoNode != next.Cman.TwoNode
-	// The members learn each other's votes one by one, and corosync lowers the quorum last.
+	// after is the sum of the members' votes when the change is complete. least is the lowest sum on the way there:
+	// the members learn each other's new votes one by one, so each may count with its old or its new votes. corosync
+	// lowers the quorum last, so least must reach both the old and the new quorum.
 	disk := c.diskVotes(next, len(c.live.Members))
 	least, after := disk, disk+c.memberVotes(next)
 	if old.Quorumd != nil && !old.Quorumd.MasterWins {
@@ -204,7 +222,8 @@ func (c *comparison) votes() {
 			fmt.Sprintf("set expected_votes of <cman> to %d", totalVotes(next)))
 		return
 	}
-	// Without new votes, only a reload of a quorate cluster matters: it ends what "cman_tool expected" has set.
+	// Even with unchanged votes, the reload of corosync can cost quorum, because it forgets the expected votes that an
+	// administrator has lowered with "cman_tool expected".
 	reloadEndsQuorum := !c.live.Alone && c.live.Quorate && after < needed
 	if !changed && !reloadEndsQuorum {
 		return

@@ -20,7 +20,7 @@ type Request struct {
 	Check bool `json:"check,omitempty"`
 	// Unchecked lets an invalid file pass (cman_tool -D).
 	Unchecked bool `json:"unchecked,omitempty"`
-	// Data says which files count where the change adds a mount.
+	// Data says which files to keep if the change mounts a disk over a directory that has files.
 	Data DataChoice `json:"data,omitzero"`
 	// Announced says that the person has been told what the change interrupts.
 	Announced bool `json:"announced,omitempty"`
@@ -64,7 +64,7 @@ type Forecast struct {
 // Lines returns all of it.
 func (f Forecast) Lines() []string { return slices.Concat(f.Interruptions, f.Starts) }
 
-// Terms make a member keep what it needs to finish a change without its leader.
+// Terms are what a member must know to finish a change if the node that leads the change fails.
 type Terms struct {
 	// Wait bounds the wait for the services.
 	Wait time.Duration `json:"wait"`

@@ -1,5 +1,8 @@
-// This file refuses a change whose effect on a service would have to wait. It would take effect later, when nobody
-// verifies it or rolls it back.
+// This file refuses a change that alters a service which the cluster cannot stop and start now, such as a frozen one.
+// Such a service is "held". The change would take effect later, when nobody verifies it or rolls it back.
+//
+// The file also keeps two services from using one disk. A "donor" is a service from which the change takes a disk, and
+// a "recipient" is one that gets a disk. The donor must have stopped before the recipient starts.
 
 package confchange
 
@@ -56,13 +59,15 @@ func SameElement(old, next *config.Config, name string) bool {
 }
 
 // Donors returns the full names of the services that lose a disk while another service gets one. They have to stop
-// before the change, because nodes change over independently. A disk has many names, so any two may be the same.
+// before the change: each node switches to the new file at its own time, so a recipient could mount the disk while the
+// donor still has it. The disks are not compared, because two different names may mean the same disk.
 func Donors(old, next *resource.Set) []string {
 	recipients := losers(next, old)
 	return slices.DeleteFunc(losers(old, next), func(id string) bool { return !hasOther(recipients, id) })
 }
 
-// losers returns the services that have a disk in one set, and lack it in the other.
+// losers returns the services that have a disk in the set from, and lack it in the set to. With the new set as from,
+// these are the recipients.
 func losers(from, to *resource.Set) (ids []string) {
 	trees := treesByID(to)
 	for _, top := range from.Tree {
@@ -81,6 +86,7 @@ func treesByID(set *resource.Set) map[string]*resource.Node {
 	return trees
 }
 
+// hasOther reports whether ids has an element other than id.
 func hasOther(ids []string, id string) bool {
 	return slices.ContainsFunc(ids, func(other string) bool { return other != id })
 }
@@ -146,8 +152,9 @@ func (c ServiceChange) alters(was, now *resource.Node) (altered bool) {
 	return slices.ContainsFunc(placement, func(attr string) bool { return was.Get(attr) != now.Get(attr) })
 }
 
-// ranking returns what a failover domain says about the nodes that both files have, with ranks for priorities. So a
-// node can come or go while a service is held. d may be nil.
+// ranking reduces a failover domain to what it says about the nodes that both files have, and replaces the priorities
+// with their ranks. Adding or removing a node therefore leaves the result as it is, and is allowed while a service is
+// held. d may be nil.
 func (c ServiceChange) ranking(d *resource.Domain) (out resource.Domain) {
 	if d == nil {
 		return out

@@ -10,8 +10,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Sum identifies the meaning of a configuration: comments, layout and the order of attributes do
-// not count. It has only 16 bits of the secrets, which is too little to guess one.
+// Sum is a checksum by which nodes compare their configurations. Comments, layout and the order of attributes do not
+// count. It has two parts: 64 bits for the file without its secrets, and 16 bits for the secrets. So a changed
+// password shows, but the sum is too short to confirm a guess of it.
+//
 // Two releases can disagree on a sum if they disagree on what is secret.
 func Sum(conf *config.Config) string {
 	open, secret := sha256.New(), sha256.New()

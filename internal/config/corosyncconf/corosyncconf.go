@@ -43,7 +43,10 @@ const (
 	maxLinks = 8
 	// defaultPort is that of cman(5) and corosync.conf(5).
 	defaultPort = 5405
-	// lastStandIn is the first id that is tried for Options.Detached. knet's ids have 16 bits.
+	// cmanFailRecvConst is the default of fail_recv_const in cman(5).
+	cmanFailRecvConst = 2500
+	// lastStandIn is the highest of the unused IDs under which the nodes in Options.Detached are listed. knet's IDs
+	// have 16 bits.
 	lastStandIn = 65000
 )
 
@@ -69,8 +72,9 @@ type Options struct {
 	// Local is the node that Votes is for.
 	Local string
 	Votes int
-	// Detached are the ids of nodes that are listed under unused ids. A running corosync takes another address for
-	// an id only after a reload without that id. Leaving the nodes out would lower the quorum.
+	// Detached are the IDs of nodes whose addresses are about to change. A running corosync accepts another address
+	// for an ID only after a reload without that ID. So these nodes are listed under unused IDs, because leaving them
+	// out would lower the quorum.
 	Detached []int
 }
 
@@ -201,7 +205,7 @@ func (t *translator) totem() {
 		if v := totem.Get("fail_recv_const"); v != "" {
 			t.number(totem, "fail_recv_const")
 		} else {
-			t.key("fail_recv_const", 2500) // cman(5)
+			t.key("fail_recv_const", cmanFailRecvConst)
 		}
 		for _, a := range passedThrough {
 			if totem.Get(a) != "" {
@@ -246,8 +250,8 @@ func (t *translator) link(link int) {
 	})
 }
 
-// PingInterval is the default time between two of knet's heartbeats: the shortest that its timer allows. fenced
-// notices by them that a node is silent, and a node that starts is heard after two.
+// PingInterval is the default time between two of knet's heartbeats, and the shortest that knet's timer allows. fenced
+// uses the heartbeats to notice that a node is silent. A node that starts is noticed after two of them.
 const PingInterval = 200 * time.Millisecond
 
 // LinkTimeout returns the time after which knet gives a silent link up and uses another: a fifth of the token, but not
@@ -300,6 +304,7 @@ func (t *translator) checkLinks() {
 	}
 }
 
+// altPort returns the first port other than defaultPort that any node names for a link, or 0. link is at least 1.
 func (t *translator) altPort(link int) int {
 	for _, n := range t.c.Nodes {
 		if all := altnames(n); len(all) >= link {
@@ -372,7 +377,8 @@ func (t *translator) quorum() {
 	cman := t.c.Doc.Root.Child("cman")
 	two := t.c.Cman.TwoNode || t.o.TwoNode
 	expected := cmp.Or(t.o.Expected, t.c.Cman.ExpectedVotes)
-	if t.c.Qdevice != nil { // corosync would leave the written votes of the device out.
+	// Without expected_votes, corosync would expect only the votes of the nodes, and not those of the quorum device.
+	if t.c.Qdevice != nil {
 		expected = cmp.Or(expected, t.c.ExpectedVotes())
 	}
 	t.section("quorum", func() {
@@ -382,6 +388,8 @@ func (t *translator) quorum() {
 			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum disk cannot be combined: remove two_node")
 		case two && t.c.Qdevice != nil:
 			t.fatal(cman.AttrPos("two_node"), "two_node and a quorum device cannot be combined: remove two_node")
+		// With a quorum device each node has one vote, so an override of the local node's votes adds Votes-1 to the
+		// total.
 		case t.c.Qdevice != nil && config.TwoQuorums(expected, t.c.NodeVotes()+t.c.DeviceVotes()+max(t.o.Votes-1, 0)):
 			t.fatal(t.c.Qdevice.Elem.Pos(), "with %d expected votes and a quorum device, "+
 				"both sides of a split could have quorum", expected)

@@ -1,3 +1,7 @@
+// This file chooses the cipher, the hash and the key in corosync.conf. The key comes from a key file. Without one, the
+// nodes use the "public key", which anybody can derive from the cluster's name. It is a shared key that is not secret,
+// and not half of a key pair.
+
 package corosyncconf
 
 import (
@@ -28,12 +32,11 @@ const none = "none"
 // Plain reports whether nothing is encrypted or authenticated.
 func (c Crypto) Plain() bool { return c.Cipher == none && c.Hash == none }
 
-// defaultCrypto is what a new cluster uses. The hash depends on the byte order:
-// corosync forms no membership between nodes of different byte order, although
-// knet connects them. With another hash the links stay down, and both nodes see
-// what is true: the other one is not there.
+// defaultCrypto is what a new cluster uses. The hash depends on the machine's byte order on purpose. corosync forms no
+// membership between nodes of different byte order, although knet reports their links as up. With different hashes the
+// links stay down, so that each node correctly sees the other one as absent.
 func defaultCrypto() Crypto {
-	if binary.NativeEndian.Uint16([]byte{0, 1}) == 1 {
+	if bigEndian := binary.NativeEndian.Uint16([]byte{0, 1}) == 1; bigEndian {
 		return Crypto{"aes256", "sha384"}
 	}
 	return Crypto{"aes256", "sha256"}
@@ -106,7 +109,7 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	file, named := KeyFile(t.c, t.o)
 	use := cmp.Or(t.o.Crypto, defaultCrypto())
 	off := !t.c.Totem.SecAuth
-	// The other nodes send plain text, and this corosync cannot.
+	// alone says that this node cannot talk to the others: they send plain text, which this corosync refuses.
 	alone := use.Plain() && !off && t.o.MustEncrypt
 	switch {
 	case off && !t.o.MustEncrypt:

@@ -1,3 +1,7 @@
+// This file checks that the running corosync describes the same cluster as cluster.conf. The two can differ if
+// corosync.conf was written by hand, or is left over from another cluster. A "grave" difference always keeps the
+// daemons from working, because they could fence the wrong machine. A minor one can occur while the cluster changes.
+
 package corosyncconf
 
 import (
@@ -100,14 +104,14 @@ func Compare(id Identity, conf *config.Config, resolve func(names []string) map[
 		c.found = resolve(names)
 	}
 	if id.Cluster != "" && id.Cluster != conf.Name {
-		c.differ(true, "the cluster is called %s in corosync and %s in cluster.conf", id.Cluster, conf.Name)
+		c.differ(graveDifference, "the cluster is called %s in corosync and %s in cluster.conf", id.Cluster, conf.Name)
 	}
 	for _, n := range id.Nodes {
 		c.node(n)
 	}
 	for _, n := range conf.Nodes {
 		if !c.named[n.ID] {
-			c.differ(false, "node %s (id %d) is only in cluster.conf", n.Name, n.ID)
+			c.differ(minorDifference, "node %s (id %d) is only in cluster.conf", n.Name, n.ID)
 		}
 	}
 	return append(c.grave, c.others...)
@@ -121,6 +125,13 @@ type comparison struct {
 	grave, others []Difference
 }
 
+// These are the values of Difference.Grave.
+const (
+	graveDifference = true
+	minorDifference = false
+)
+
+// differ records a difference.
 func (c *comparison) differ(grave bool, format string, args ...any) {
 	list := &c.others
 	if grave {
@@ -208,7 +219,9 @@ func (c *comparison) find(own *config.Node, fits func(*config.Node) bool) *confi
 	return nil
 }
 
-// node compares an entry of corosync with the node that has its id in cluster.conf.
+// node compares an entry of corosync's nodelist with cluster.conf. own is the node that has the entry's ID there, and
+// meant is the node that has its name, or its address if the entry has no name. They should be the same node. A mix-up
+// is grave only while the entry is a member.
 func (c *comparison) node(n Node) {
 	own := c.conf.NodeByID(n.ID)
 	meant := c.find(own, func(o *config.Node) bool {
@@ -224,7 +237,7 @@ func (c *comparison) node(n Node) {
 		c.named[meant.ID] = true
 		c.differ(n.Member, "node %s has the id %d in corosync and %d in cluster.conf", meant.Name, n.ID, meant.ID)
 	case own == nil:
-		c.differ(false, "node %v (id %d) is only in corosync", n, n.ID)
+		c.differ(minorDifference, "node %v (id %d) is only in corosync", n, n.ID)
 	case hasUnknownName && !slices.Contains(n.Links, own.Name):
 		c.differ(n.Member && !c.reaches(n.Links, own), "node %d is called %s in corosync and %s in cluster.conf",
 			n.ID, n.Name, own.Name)
@@ -238,7 +251,8 @@ func (c *comparison) links(n Node, own *config.Node) {
 	for _, l := range n.Links {
 		o := c.find(own, func(o *config.Node) bool { return c.reaches([]string{l}, o) })
 		if o != nil && o.ID != own.ID {
-			c.differ(false, "node %s has the address %s in corosync, which belongs to node %s", own.Name, l, o.Name)
+			c.differ(minorDifference, "node %s has the address %s in corosync, which belongs to node %s",
+				own.Name, l, o.Name)
 			return
 		}
 	}
@@ -250,12 +264,14 @@ func (c *comparison) links(n Node, own *config.Node) {
 	known := !slices.ContainsFunc(slices.Concat(n.Links, RingNames(own)), unknown)
 	switch {
 	case known && own.Address != "":
-		c.differ(false, "node %s has the address %s in corosync and %s in cluster.conf", own.Name, links, own.Address)
+		c.differ(minorDifference, "node %s has the address %s in corosync and %s in cluster.conf",
+			own.Name, links, own.Address)
 	case known:
-		c.differ(false, "node %s has the address %s in corosync, but its name resolves to %v",
+		c.differ(minorDifference, "node %s has the address %s in corosync, but its name resolves to %v",
 			own.Name, links, c.addresses(own.Name)[0])
 	case n.Name == "":
-		c.differ(false, "node %d has no name in corosync, and name resolution does not confirm that %s is %s",
+		c.differ(minorDifference,
+			"node %d has no name in corosync, and name resolution does not confirm that %s is %s",
 			n.ID, links, own.Name)
 	}
 }
@@ -281,8 +297,9 @@ const (
 		`which replaces corosync.conf`
 )
 
-// Connect returns why a daemon must not work on this corosync, or nil. Once it was accepted, only
-// grave differences count: the others come and go while the cluster changes.
+// Connect returns why a daemon must not work with this corosync, or nil. At first, any difference is a reason. Once a
+// daemon has accepted this corosync, only grave differences are, because minor ones come and go while the cluster
+// changes.
 func (m Match) Connect() error {
 	if m.Accepted {
 		return m.Change()

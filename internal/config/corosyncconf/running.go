@@ -97,8 +97,8 @@ func (r Running) Differences(c *config.Config) (out []string) {
 	return out
 }
 
-// QdeviceDifferences returns what is not as <qdevice> says. Health relies on that element, so these count also where
-// the administrator maintains corosync.conf.
+// QdeviceDifferences returns where corosync's quorum device differs from <qdevice>. The judgement of the cluster's
+// health relies on that element, so these differences count even if the administrator maintains corosync.conf.
 func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 	q, has := c.Qdevice, r["quorum.device.model"] == "net"
 	switch {
@@ -123,7 +123,7 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 	if err != nil && r["quorum.device.votes"] == "" {
 		expected = total
 	} else if err != nil {
-		expected = c.NodeVotes() // A corosync that starts does not add written votes.
+		expected = c.NodeVotes() // At its start, corosync does not add the device's explicit votes.
 	}
 	if config.TwoQuorums(expected, total) {
 		out = append(out, fmt.Sprintf("it needs quorum.expected_votes %d, or both sides of a split can have quorum",

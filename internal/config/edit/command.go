@@ -49,11 +49,11 @@ type action uint8
 const (
 	// show changes nothing.
 	show action = iota
-	// add makes it. What is found by an attribute must not be there yet.
+	// add creates the element. It refuses if one with the same key exists.
 	add
-	// set replaces all its attributes. Without any it goes, unless it has content.
+	// set replaces all attributes of the element. If none are given, it removes an element that has no children.
 	set
-	// replace is set, but without attributes it goes with its content.
+	// replace is like set, but if no attributes are given, it removes the element together with its content.
 	replace
 	// remove removes all that match.
 	remove
@@ -161,7 +161,7 @@ func (c *Command) Edit(doc *xmldoc.Document, args []string) (message string, err
 
 // word returns the word of the command line that a number of a path means, such as "2" or "3?".
 func (x *editor) word(number string) string {
-	n, _ := strconv.Atoi(strings.TrimSuffix(number, "?"))
+	n, _ := strconv.Atoi(strings.TrimSuffix(number, "?")) // The paths are constants of the table.
 	if n > len(x.words) {
 		return ""
 	}
@@ -217,7 +217,8 @@ func (s step) String() string {
 	return strings.TrimSpace(what + " " + s.value)
 }
 
-// walk goes to the element and does what is to be done.
+// walk follows the command's path from <cluster>, creates missing parents where that is allowed, and applies the
+// command's action to the last element.
 func (x *editor) walk() error {
 	var steps []step
 	for text := range strings.FieldsSeq(x.c.path) {

@@ -12,8 +12,9 @@ import (
 type Issues struct {
 	// All has all of them, in the order of the file.
 	All []config.Issue
-	// Fault is the first one for which the edit must be refused, or nil. A contradiction is that only within what
-	// the edit has changed of the services, because a cluster of two becomes one of three step by step.
+	// Fault is the first issue for which the edit must be refused, or nil. That is a breach of the grammar, or a
+	// contradiction in an element below <rm> that the edit has changed. Other contradictions are allowed, because some
+	// changes take several edits, such as that from two nodes to three.
 	Fault *config.Issue
 	// Open is the first of the other contradictions, which a later edit has to repair, or nil.
 	Open *config.Issue
@@ -25,7 +26,8 @@ type Issues struct {
 func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues) {
 	unchanged := map[string]bool{}
 	old.Root.Walk(func(e *xmldoc.Element) { unchanged[startTag(e)] = true })
-	// Of several issues with the same words, the old ones are those of the elements that are as they were.
+	// Several issues may have the same text. To report the right one as new, first pair those whose elements are
+	// unchanged, and then the rest by their text alone.
 	had, has := config.AllIssues(old, opt), config.AllIssues(changed, opt)
 	had, has = cancel(had, has, func(i config.Issue) string { return i.Gist() + startTag(i.Element()) })
 	_, issues.All = cancel(had, has, config.Issue.Gist)

@@ -85,9 +85,9 @@ func (p *printer) line(depth int, name string, attrs []string) {
 	p.WriteByte('\n')
 }
 
-// attrs returns the attributes of e: those that are named first, with the value that
-// follows them if they are missing, unless that is "". The name is already at the
-// start of the line.
+// attrs returns the attributes of e as "name=value", except for the attribute "name", which begins the line. names has
+// pairs of an attribute and its default. These attributes come first, and a missing one is shown with its default,
+// unless that is "".
 func (p *printer) attrs(e *xmldoc.Element, names ...string) (out []string) {
 	show := func(name, value string) { out = append(out, name+"="+p.hide.Value(e.Name, name, value)) }
 	for i := 0; i+1 < len(names); i += 2 {

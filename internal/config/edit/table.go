@@ -1,3 +1,6 @@
+// This file has the table of the options of ccs(8), and the edits that a path alone cannot express. Command.path
+// explains the syntax of the paths.
+
 package edit
 
 import (
@@ -182,6 +185,7 @@ func refuseIfUsed(x *editor) error {
 // unfence lets a device unfence the node as well, if it is one that cuts nodes off
 // from their disks.
 func unfence(x *editor) error {
+	// x.e is the new <device>, in <method>, in <fence>, in <clusternode>.
 	node, name := x.e.Parent.Parent.Parent, x.words[0]
 	cuts := slices.ContainsFunc(x.doc.Root.Child("fencedevices").Elements(), func(d *xmldoc.Element) bool {
 		return d.Get("name") == name && config.FenceAgentNamed(d.Get("agent")).Reserves

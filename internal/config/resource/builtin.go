@@ -39,14 +39,20 @@ func BuiltinRule(program string) (*Rule, bool) {
 	return nil, false
 }
 
+// These are the values of the argument ocf of the emit methods.
+const (
+	forRGManager = false
+	forPacemaker = true
+)
+
 // Metadata returns the rule as the metadata of an rgmanager agent. ParseRule
 // reads it back.
-func (r *Rule) Metadata() []byte { return r.emit(false) }
+func (r *Rule) Metadata() []byte { return r.emit(forRGManager) }
 
 // OCF returns the rule as the metadata of an OCF agent for Pacemaker: times
 // have units, there are the actions that OCF requires instead of rgmanager's
 // own, and what only rgmanager reads is left out.
-func (r *Rule) OCF() []byte { return r.emit(true) }
+func (r *Rule) OCF() []byte { return r.emit(forPacemaker) }
 
 // ocfTimeout stands for an action without a limit, which Pacemaker does not
 // have: 20 minutes, longer than the start of any agent here but SAPDatabase.

@@ -1,12 +1,18 @@
+// This file decides what follows from the status check of one resource. With a failed check, the agent may report a
+// FaultClass, and the mildest remedy that fits is tried first:
+//
+//  1. Wait. An "outage" is a run of Transient faults, such as a lost link. It is tolerated for Shell.Tolerance.
+//  2. Check again, if a resource that comes earlier in the service has changed during the check.
+//  3. Let the agent repair the resource in place, with its action "recover".
+//
+// Only then has the resource failed. Until then the check is "undecided": it stays due, and the last result counts.
+
 package resource
 
 import (
 	"slices"
 	"time"
 )
-
-// This file decides what follows from the status check of one resource. The smallest remedy comes first: waiting, then
-// a second check, then the agent's repair. Only then has the resource failed.
 
 // ExitUnknown is given to a status check that found nothing out: the last result
 // counts, and the check is repeated soon. No agent can return it.
@@ -25,7 +31,7 @@ const (
 	flappingFactor = 3
 )
 
-// FaultClass is an agent's word on what may end a failure without a restart.
+// FaultClass is what an agent reports about a failed check: what may end the failure without a restart.
 type FaultClass uint8
 
 // The kinds of faults.
@@ -73,7 +79,9 @@ func (f Findings) Undecided() bool { return f.Unfinished || f.Interrupted }
 type outage struct {
 	active    bool // the last check has found one
 	checkedAt time.Time
-	// length is how long the present one has lasted. excess grows with it, and shrinks while the resource works.
+	// length is how long the present outage has lasted. excess is the time in outages minus the time in which the
+	// resource has worked since, and is never negative. It exposes a resource that flaps, whose single outages are
+	// short.
 	length, excess time.Duration
 }
 
@@ -110,7 +118,8 @@ func (n *Node) RepeatFailed() {
 	})
 }
 
-// check runs the deepest status check that is due, or returns the last result.
+// check runs the deepest status check of n that is due, applies the remedies, and returns the exit status that counts.
+// If no check is due or the result is undecided, that is the last result.
 func (w *walk) check(n *Node) int {
 	now, best := w.now(), -1
 	if w.mayBeginCheck() {
@@ -136,8 +145,9 @@ func (w *walk) check(n *Node) int {
 	if res.Fault.OnPurpose() {
 		return w.awaitOrResume(n, best, res.Fault)
 	}
-	// A resource that comes before it may be the cause, if that has changed during the check. So the check is repeated
-	// once.
+	// Resources are checked one after the other. An earlier one, such as an address, may have failed after its own
+	// check had passed, and may be the cause of this failure. If an earlier one has changed, this check is therefore
+	// repeated once, so that the earlier one is checked first.
 	lastingFault := res.Exit != 0 && res.Fault == Lasting
 	mayRepeat := !n.doubted && w.sh.Tolerance > 0
 	n.doubted = lastingFault && mayRepeat && slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
@@ -147,6 +157,7 @@ func (w *walk) check(n *Node) int {
 		res, undecided = w.remedy(n, &n.Actions[best], res, now)
 	}
 	n.outage.note(now, res.Exit != 0 && res.Fault == Transient)
+	// Moving the service would not help, so the outage starts anew at each check and never becomes a failure.
 	if n.outage.active && w.isStranded(n) {
 		n.outage.length, n.outage.excess, n.lastExit = 0, 0, 0
 	}
@@ -155,7 +166,7 @@ func (w *walk) check(n *Node) int {
 		n.checkedAt[best] = time.Time{}
 		w.findings.Unfinished = true
 		return n.lastExit
-	case n.outage.active && n.toleratesFailure(now):
+	case n.outage.active && n.tolerateFailure(now):
 		res.Exit = 0
 	}
 	n.lastExit, n.lastCheck = res.Exit, best
@@ -181,8 +192,9 @@ func (n *Node) repeatSoon(check int, now time.Time) {
 	n.checkedAt[check] = now.Add(pause - interval)
 }
 
-// awaitOrResume takes a check that has found a resource down on purpose, and returns the result that counts. One that
-// comes after a resource that has just been started does not wait, because it may have stopped with that.
+// awaitOrResume handles a resource that somebody has stopped on purpose, and returns the result that counts. It waits
+// until the agent reports Resumable, and then starts the resource. It does not wait if it has just started an earlier
+// resource of the service, because the stop of that one may have stopped this one too.
 func (w *walk) awaitOrResume(n *Node, check int, fault FaultClass) int {
 	stoppedAlong := w.resumed && fault == Requested
 	due := fault == Resumable || stoppedAlong
@@ -199,12 +211,13 @@ func (w *walk) awaitOrResume(n *Node, check int, fault FaultClass) int {
 }
 
 func (w *walk) mayResume(n *Node) bool {
-	return w.sh.MayRepair == nil || w.sh.MayRepair(n, true) == RepairNow
+	const afterOutage = true // A stop on purpose counts as an outage.
+	return w.sh.MayRepair == nil || w.sh.MayRepair(n, afterOutage) == RepairNow
 }
 
 // remedy takes a failed check, and returns the result that counts. undecided is true if the check must be repeated.
 func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res Step, undecided bool) {
-	if failed.Fault != Repairable && n.toleratesFailure(now) {
+	if failed.Fault != Repairable && n.tolerateFailure(now) {
 		return Step{}, false
 	}
 	repair := findAction(n.Actions, "recover", 0)
@@ -236,8 +249,8 @@ func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res S
 	return res, undecided
 }
 
-// toleratesFailure counts a failed check against MaxFailures, and reports whether it is within that limit.
-func (n *Node) toleratesFailure(now time.Time) bool {
+// tolerateFailure reports whether one more failed check is within MaxFailures, and records the failure if it is.
+func (n *Node) tolerateFailure(now time.Time) bool {
 	if n.MaxFailures <= 0 || n.FailureWindow <= 0 {
 		return false
 	}

@@ -1,3 +1,10 @@
+// This file compares the resources of two configurations, and marks what has to be stopped, started or reconfigured
+// when the new one replaces the old one. The operations CondStop and CondStart then act on the marks. Throughout the
+// file, l ("left") is from the old configuration, and r ("right") from the new one.
+//
+// A Resource is a definition, and a Node is one occurrence of it in a service. An unchanged resource hands its count
+// of started occurrences, Resource.users, on to its successor.
+
 package resource
 
 import "slices"
@@ -114,8 +121,9 @@ func Inherit(old, now *Set) {
 	}
 }
 
-// Continues reports whether Inherit has led from the resource of old to that of n, in
-// any number of steps. If not, old has to stop before n starts.
+// Continues reports whether the resource of n is the same running resource as that of old, from an earlier
+// configuration. If not, old has to stop before n starts. It compares the pointers: Inherit and Delta hand the counter
+// on only to a resource that needs no restart.
 func (n *Node) Continues(old *Node) bool { return n.Resource.users == old.Resource.users }
 
 // DeltaNode is Delta for one resource group, after Inherit. No operation may be under way
@@ -146,8 +154,9 @@ func deltaNodes(old, now []*Node) {
 		}
 		found := false
 		candidates := after.like(l)
-		// If a resource is there as often as before, its occurrences pair up in order.
-		// Compared each with each, the children of one would be missing in the other.
+		// If a resource occurs as often as before, its first old occurrence is compared only with its first new one,
+		// and so on. Otherwise the children of one occurrence would seem to be missing from another, and would be
+		// stopped.
 		if twins := before.named(l); len(twins) > 1 && len(twins) == len(after.named(l)) {
 			candidates = after.named(l)[slices.Index(twins, l):][:1]
 		}
@@ -192,7 +201,7 @@ func deltaNodes(old, now []*Node) {
 // thousands of services are not compared with each other.
 type siblingIndex struct {
 	all   []*Node
-	exact map[string][]*Node // type NUL value of slot 0
+	exact map[string][]*Node // by type and name, with a NUL between them
 }
 
 func siblings(nodes []*Node) siblingIndex {
@@ -204,8 +213,8 @@ func siblings(nodes []*Node) siblingIndex {
 	return x
 }
 
-// like returns the nodes that compare can call equal to l. A slot 0 that may
-// change in place gives no shortcut.
+// like returns the nodes that may be the successor of l. These have the name of l, unless the name, which is the first
+// attribute, may change without a restart.
 func (x siblingIndex) like(l *Node) []*Node {
 	if l.Resource.Attrs[0].Reconfig {
 		return x.all

@@ -1,3 +1,7 @@
+// This file shortens the time for which clients lack a replicated database when its primary moves. It sits between an
+// operation on a service and the function that runs the agents, and changes the order of the calls. The service has a
+// <promote>: its start promotes the database on this node, and its stop demotes it.
+
 package resource
 
 import (
@@ -32,7 +36,8 @@ type handover struct {
 	runAll   func([]Call) []Step
 }
 
-// withHandover returns what runs the agents of an operation on the service top, in the place of w.runAll.
+// withHandover returns the function that runs the agents for an operation on the service top. That is w.runAll itself,
+// unless the operation starts or stops the service that promotes Shell.Database.
 func (w *walk) withHandover(op Op, top *Node) func([]Call) []Step {
 	if w.sh.Database == "" {
 		return w.runAll
@@ -57,6 +62,7 @@ func (w *walk) withHandover(op Op, top *Node) func([]Call) []Step {
 	return w.runAll
 }
 
+// start runs the calls. Together with the promotion it runs PrepareStart of each address, and drops those results.
 func (h *handover) start(calls []Call) []Step {
 	asked := len(calls)
 	if calls[0].Node == h.role && calls[0].Action == "start" {
@@ -67,6 +73,8 @@ func (h *handover) start(calls []Call) []Step {
 	return h.runAll(calls)[:asked]
 }
 
+// stop runs the calls, but first demotes the database if no resource is left that may need it. When the operation
+// later asks for the stop of the <promote>, it gets the saved result of that demotion.
 func (h *handover) stop(calls []Call) []Step {
 	next := calls[0].Node
 	mayDemote := next == h.role || len(h.users) == 0

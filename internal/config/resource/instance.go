@@ -1,4 +1,9 @@
-// This file has what rgmanager and the agents tell each other about the instances of a clone.
+// This file has what rgmanager and the agents tell each other about the instances of a clone. A clone is a service
+// that runs on several nodes at once, and one of its instances may be promoted to be the primary.
+//
+// A "synchronous resource" is a replicated database for which rgmanager chooses one standby that every commit waits
+// for. That standby has all acknowledged commits, so it can be promoted without loss. A Position says which data an
+// instance holds, and a Timeline is the part of the log that one primary has written.
 
 package resource
 

@@ -1,12 +1,14 @@
+// This file lets a service run without an independent subtree that does not start, and describes what is missing then.
+// An independent subtree (__independent_subtree) is a part of a service that is restarted by itself after a failure. A
+// non-critical one may also stay stopped. A subtree that is "left out" has the state Disabled, and is tried again
+// later.
+
 package resource
 
 import (
 	"strings"
 	"time"
 )
-
-// A service can run without an independent subtree that does not start. This file says when, and what is missing
-// then.
 
 // Lack says which independent subtrees of a service do not run. It is zero if all do.
 type Lack struct {
@@ -21,10 +23,16 @@ type Lack struct {
 }
 
 // Lack returns what the service n runs without.
-func (n *Node) Lack() Lack { return n.lack(false) }
+func (n *Node) Lack() Lack { return n.lack(onlyDisabled) }
 
 // Damage is like Lack, but includes the subtrees that a status check has marked for a repair.
-func (n *Node) Damage() Lack { return n.lack(true) }
+func (n *Node) Damage() Lack { return n.lack(alsoMarked) }
+
+// These are the values of the argument marked of Node.lack.
+const (
+	onlyDisabled = false
+	alsoMarked   = true
+)
 
 func (n *Node) lack(marked bool) (l Lack) {
 	var names []string
@@ -49,7 +57,8 @@ func (n *Node) lack(marked bool) (l Lack) {
 			x.All(func(*Node) { l.Critical++ })
 		}
 	}
-	visit(n, true)
+	const critical = true // The service itself is.
+	visit(n, critical)
 	l.Subtrees = strings.Join(names, ", ")
 	if l.Critical > 0 && !serves {
 		l.Essential = true // Only storage and addresses are left.
@@ -63,8 +72,9 @@ func (n *Node) isStorageOrAddress() bool { return n.IsStorage() || n.Resource.Ru
 // IsStorage reports whether a resource is a disk or a file system.
 func (n *Node) IsStorage() bool { return n.Traits().Storage }
 
-// mayBeLeftOut reports whether the start of a service may go on when that of the subtree n has failed. A role is
-// nothing without its promotion, and a server must not start without the storage and addresses that come before it.
+// mayBeLeftOut reports whether the start of a service may go on after that of the subtree n has failed. The subtree
+// must be independent, and must take no part in a promotion. If it is critical and has storage or an address, it must
+// also be the last to start, because a later server would otherwise start without its disk or its address.
 func (n *Node) mayBeLeftOut() bool {
 	if !n.Independent || n.holdsRole {
 		return false
@@ -76,6 +86,7 @@ func (n *Node) mayBeLeftOut() bool {
 	}
 	var last *Node
 	n.Parent.inStartOrder(func(x *Node) { last = x })
+	// Find out whether the last resource to start is n, or is below n.
 	for last != nil && last != n {
 		last = last.Parent
 	}
@@ -133,8 +144,8 @@ func (n *Node) Readmit() {
 	})
 }
 
-// rareCheck is the interval above which PassedSince does not wait for a check. Ours: the agents' own intervals are
-// at most five minutes, except for the hourly check of a service itself, which looks at nothing.
+// rareCheck is the interval above which PassedSince does not wait for a check. Our choice: the agents' own intervals
+// are at most five minutes, except for the hourly check of a service itself, which looks at nothing.
 const rareCheck = 10 * time.Minute
 
 // PassedSince reports whether each resource that runs has passed a check at or after t.

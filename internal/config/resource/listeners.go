@@ -35,7 +35,9 @@ func (n *Node) addresses() (out []string) {
 	return out
 }
 
-// deltaListeners marks the servers of the services whose addresses change, after deltaNodes.
+// deltaListeners marks the servers of a service for a restart if the addresses of the service change. If a service
+// with such a server gets an address to start, it also makes CondStart keep the order of a normal start, so that the
+// address is there before the server. It must run after deltaNodes.
 func deltaListeners(old, now []*Node) {
 	after := siblings(now)
 	for _, l := range old {

@@ -1,3 +1,11 @@
+// This file starts, stops and checks the tree of a service. A "walk" is one such operation: it visits the resources in
+// order, and has the caller run their agents.
+//
+// The rule of a resource type can give each child type a start level and a stop level, which decide the order.
+// Children without a level are "loose": they start last, in the order of the file, and stop first. An independent
+// subtree is restarted by itself after a failure, and a non-critical one may stay stopped. [quirk] marks odd behaviour
+// that is copied from rgmanager 3.2 on purpose.
+
 package resource
 
 import (
@@ -132,8 +140,9 @@ func (w *walk) group(n *Node, op Op) Result {
 // recentStop is how long a resource is taken to stay stopped. Our choice: a restart in place must not stop it twice.
 const recentStop = 2 * time.Second
 
-// stopStrays stops the units of a service before its file systems are mounted. A server that is already running has
-// the node's own data. It would serve those, and might save them over the shared ones.
+// stopStrays stops the systemd units of a service before the service mounts its file systems. A unit that somebody has
+// started outside the cluster uses the files on the node's own disk. It would go on serving those, and might write
+// them over the files on the shared disk.
 func (w *walk) stopStrays(top *Node) Result {
 	var units []*Node
 	mounts := false
@@ -189,6 +198,8 @@ type Operation struct {
 func BeginNode(op Op, n *Node, sh Shell) *Operation {
 	o := &Operation{}
 	o.next, o.stop = iter.Pull(func(yield func([]Step) bool) {
+		// The walk runs as a coroutine, and pauses in yield until the caller has run the agents. After Close, it runs
+		// to its end without pausing, and each remaining call keeps the exit status 1.
 		w, closed := walk{sh: sh, target: n.Resource}, false
 		w.runAll = func(calls []Call) []Step {
 			steps := make([]Step, len(calls))
@@ -227,7 +238,7 @@ func (o *Operation) Close() { o.stop() }
 type walk struct {
 	sh     Shell
 	target *Resource
-	inside int // how many nodes above and including the present one are meant
+	inside int // above 0 while the walk is at or below an occurrence of target
 	// runAll runs agents side by side; nil if the caller cannot.
 	runAll func([]Call) []Step
 	// exits holds the results of the batch that has just run.
@@ -253,6 +264,14 @@ func (w *walk) note(kind Kind, text string) {
 func (w *walk) list(nodes []*Node, op Op) Result {
 	return w.each(nodes, op, op == Stop, op != Stop)
 }
+
+// These name the boolean arguments of the methods of walk.
+const (
+	inFileOrder, inReverse      = false, true // backward of each
+	pastFailures, untilFailure  = false, true // abort of each
+	keepRestarts, clearRestarts = false, true // fresh of start
+	failureBelow, ownFailure    = false, true // own of markFailed
+)
 
 // each applies op to the nodes; abort ends the list at the first Failure.
 func (w *walk) each(nodes []*Node, op Op, backward, abort bool) Result {
@@ -291,11 +310,11 @@ func (w *walk) children(n *Node, op Op) Result {
 		if res&Failure != 0 {
 			return res
 		}
-		return res | w.each(loose, op, false, true)
+		return res | w.each(loose, op, inFileOrder, untilFailure)
 	}
 	// Stop takes the loose children first and backward, and does not end at a failure
 	// there. So do the conditional operations, even those that start. [quirk]
-	res := w.each(loose, op, true, false)
+	res := w.each(loose, op, inReverse, pastFailures)
 	return res | w.levels(n, op)
 }
 
@@ -332,8 +351,8 @@ func (w *walk) levels(n *Node, op Op) Result {
 	slices.SortStableFunc(order, func(a, b entry) int { return cmp.Compare(a.level, b.level) })
 	var res Result
 	for i, e := range order {
-		// For everything but Stop, a level that returned anything but success
-		// is the last one.
+		// For everything but Stop, a level that returned anything but success is the last one. res is 0 in the first
+		// round, so order[i-1] exists.
 		endsWithLevel := op != Stop && res != 0
 		if endsWithLevel && e.level != order[i-1].level {
 			break
@@ -362,7 +381,7 @@ func (w *walk) node(n *Node, op Op) Result {
 	defer func() { w.inside-- }()
 	switch op {
 	case Start:
-		return w.start(n, Start, "start", true)
+		return w.start(n, Start, "start", clearRestarts)
 	case Stop:
 		return w.stop(n)
 	case Status:
@@ -383,15 +402,15 @@ func (w *walk) node(n *Node, op Op) Result {
 		if n.NeedStart {
 			w.note(KindNote, "Node "+n.ID()+" - CONDSTART")
 			if n.Reconfig {
-				return w.start(n, CondStart, "reconfig", false)
+				return w.start(n, CondStart, "reconfig", keepRestarts)
 			}
-			return w.start(n, Start, "start", false)
+			return w.start(n, Start, "start", keepRestarts)
 		}
 	case Convalesce:
 		if n.State == Disabled {
 			w.note(KindNote, "Node "+n.ID()+" - Convalesce")
 			n.All(func(x *Node) { x.State, x.NeedStart = Stopped, true })
-			return w.start(n, Start, "start", true)
+			return w.start(n, Start, "start", clearRestarts)
 		}
 	}
 	return w.children(n, op)
@@ -424,7 +443,7 @@ func (w *walk) startAll(n *Node, op Op, action string) Result {
 		}
 		return Failure
 	}
-	n.setUser(true)
+	n.setUser(inUse)
 	n.State = Started
 	now := w.now()
 	for i := range n.checkedAt {
@@ -471,7 +490,7 @@ func (w *walk) stop(n *Node) Result {
 	}
 	n.NeedStop = false
 	if exit == 0 {
-		n.setUser(false)
+		n.setUser(notInUse)
 		n.State, n.stoppedAt = Stopped, w.now()
 	}
 	if exit != 0 || res&Failure != 0 {
@@ -497,7 +516,7 @@ func (w *walk) status(n *Node) Result {
 		return 0
 	}
 	if w.check(n) != 0 {
-		return w.failed(n, true)
+		return w.markFailed(n, ownFailure)
 	}
 	n.State, n.NeedStop = Started, false
 	if n.interrupted {
@@ -506,13 +525,17 @@ func (w *walk) status(n *Node) Result {
 	}
 	res := w.children(n, Status)
 	if res&Failure != 0 && w.recovery == "" {
-		res = res&^Failure | w.failed(n, false)
+		res = res&^Failure | w.markFailed(n, failureBelow)
 	}
 	return res
 }
 
-// failed marks what a failure of the node itself (own) or below it calls for, and returns its result.
-func (w *walk) failed(n *Node, own bool) Result {
+// markFailed handles a failed check of n itself (own), or of a resource below n. There are three outcomes:
+//
+//   - Failure: the service has to be recovered. n is not independent, or it is critical and may not restart in place.
+//   - Recoverable and Partial: n is non-critical and may not restart. It is marked to be stopped and left stopped.
+//   - Recoverable: n is marked for a restart in place.
+func (w *walk) markFailed(n *Node, own bool) Result {
 	if !n.Independent {
 		w.recovery = n.Recovery
 		return Failure
@@ -634,7 +657,7 @@ func (n *Node) migratesAlone() bool {
 func (n *Node) Adopt() {
 	n.All(func(x *Node) {
 		if x.State == Started {
-			x.setUser(true)
+			x.setUser(inUse)
 		}
 	})
 }
@@ -642,7 +665,7 @@ func (n *Node) Adopt() {
 // Release counts n and what is below it as stopped here: a status check saw that, and somebody else has stopped it.
 func (n *Node) Release() {
 	n.All(func(x *Node) {
-		x.setUser(false)
+		x.setUser(notInUse)
 		x.State = Stopped
 	})
 }

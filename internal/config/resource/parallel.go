@@ -43,8 +43,9 @@ func (w *walk) sameType(nodes []*Node, op Op) Result {
 		if len(batch) > 1 {
 			ran = w.runBatch(batch, action)
 		}
-		// Every agent that has run must be accounted for, even after a failure.
-		res |= w.each(batch, op, false, op == Start && !ran)
+		// If the batch has run, each only collects the results from w.exits. It must then visit all nodes even after a
+		// failure, or a resource that has started would not be recorded as started.
+		res |= w.each(batch, op, inFileOrder, op == Start && !ran)
 		w.exits = nil
 	}
 	return res

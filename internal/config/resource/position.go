@@ -1,3 +1,8 @@
+// This file compares the data of the instances of a replicated database, so that a failover can tell whether a standby
+// has all commits. The database writes one log, and each promotion begins a new timeline at the offset that the new
+// primary has reached. Offsets alone prove nothing: if timeline 2 begins at 100, an old primary that has written up to
+// 120 on timeline 1 has commits that timeline 2 lacks, however long that grows.
+
 package resource
 
 import (

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// AllInstances is Relations.Copies for copies="all".
+	// AllInstances is Relations.Instances for copies="all".
 	AllInstances = -1
 	// MaxConditions is how many conditions one attribute may have. Our choice: each is a bit of a rank.
 	MaxConditions = 32
@@ -215,6 +215,8 @@ func (n *Node) Notified() (all []*Node) {
 	return all
 }
 
+// inStartOrder calls visit for n and the resources below it, in the order of a start. It uses the operation Validate
+// with a Shell that runs no agent, so it skips a resource whose agent lacks the action validate-all.
 func (n *Node) inStartOrder(visit func(*Node)) {
 	OperateNode(Validate, n, Shell{Run: func(c Call) int { visit(c.Node); return 0 }})
 }

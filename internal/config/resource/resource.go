@@ -1,3 +1,7 @@
+// This file reads one resource from its element, and finds resources by what a reference names. A Rule is the metadata
+// of the resource's agent. The "slots" are the places of the rule's parameters, and slot 0 has the primary one, which
+// is the name of the resource.
+
 package resource
 
 import "github.com/haobox/haobox/internal/util/xmldoc"

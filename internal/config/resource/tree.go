@@ -1,3 +1,8 @@
+// This file builds the trees of the services from <rm>. A Node is a node of such a tree, not of the cluster: it is one
+// occurrence of a resource. A Rule is the metadata of a resource type. The messages and the order of loading are those
+// of rgmanager 3.2, because the output of rg_test must stay the same. [quirk] marks odd behaviour that is copied on
+// purpose.
+
 package resource
 
 import (
@@ -480,9 +485,8 @@ func (s *Set) readOccurrence(n *Node) {
 			n.Independent, n.NonCritical = true, true
 		}
 	}
-	// The mark is kept on the resource: an occurrence that finds it there, or
-	// brings it to one that was referenced before, clears it. The occurrence
-	// that was read first keeps its own. [quirk]
+	// A resource that occurs more than once must not be non-critical. rgmanager notices that only at the second
+	// occurrence, and makes that one critical. The first occurrence stays non-critical. [quirk]
 	r := n.Resource
 	marked := r.nonCritical || n.NonCritical
 	switch {

@@ -1,3 +1,6 @@
+// This file counts how many started occurrences a shared resource has on this node. The agent gets that number, so
+// that it can leave a resource running that another service still uses.
+
 package resource
 
 // use records whether one occurrence counts as a user of its resource. State cannot tell:
@@ -11,6 +14,12 @@ func (n *Node) Others() int {
 	}
 	return *n.Resource.users
 }
+
+// These are the arguments of setUser.
+const (
+	inUse    = true
+	notInUse = false
+)
 
 // setUser makes n a user of its resource, or ends that. Repeating it changes nothing.
 func (n *Node) setUser(user bool) {

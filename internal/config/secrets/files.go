@@ -1,4 +1,7 @@
-// This file reads the record from a node's disk, and compares the files with it.
+// This file reads the Record from a node's disk, and compares the files with it. The record is the list of the keys,
+// secrets and fence files that all nodes share. Each Entry has the right value and a generation, which counts its
+// changes. The files that other programs read are copies of those values. A file with generation 0 is not recorded
+// yet, and is used as it is.
 
 package secrets
 
@@ -168,9 +171,11 @@ func (e Entry) Edit(files platform.FS) []byte {
 	if bytes.Equal(text, e.Value) || brokenPEM {
 		return nil
 	}
+	// A file that has only the beginning of the secret, without a newline, was truncated and not edited. An editor
+	// would have added a newline, which OnDisk removes, so that the file would be longer than text.
 	if e.Kind == Secret && bytes.HasPrefix(e.Value, text) {
 		if info, err := files.Stat(e.Path()); err != nil || info.Size() == int64(len(text)) {
-			return nil // It is cut short. A shorter password from an editor would end with a newline.
+			return nil
 		}
 	}
 	return text
@@ -220,8 +225,11 @@ func Decode(text []byte) (r Record) {
 
 // Load returns this node's record. It takes the newest generation of each entry from the two copies, and the value
 // from wherever it matches the checksum. It fails only if a copy cannot be read and the other one has nothing.
+//
+// It needs no lock. A writer replaces RecordPath first and IndexPath second, and Load reads them in the opposite
+// order. So the values that it reads are never older than the index.
 func Load(files platform.FS) (r Record, err error) {
-	for _, file := range []string{IndexPath, RecordPath} { // A writer takes the opposite order, so this needs no lock.
+	for _, file := range []string{IndexPath, RecordPath} {
 		text, unreadable := files.ReadFile(file)
 		if unreadable != nil && !errors.Is(unreadable, fs.ErrNotExist) {
 			err = unreadable

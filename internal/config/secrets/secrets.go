@@ -26,7 +26,7 @@ const (
 	Unknown = "the-secret-comes-back"
 	// MaxValue is the longest value in bytes: half of what a fence agent gets in all (fenced(8)).
 	MaxValue = 2048
-	// maxName is the longest name in bytes. Ours.
+	// maxName is the longest name in bytes. The value is our choice.
 	maxName = 64
 )
 

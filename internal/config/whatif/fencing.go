@@ -1,3 +1,9 @@
+// This file works out whether the members that are left after an event could still fence the lost nodes, the
+// "victims". No service moves until they have. Each fence device has a Need, such as the victim's hypervisor, and the
+// event may have destroyed that too. A method is "proven" if a test has shown that it works. An SSI cluster is a group
+// of z/VM systems between which guests can move, and the HMC is the console that controls the partitions (LPARs) of a
+// mainframe.
+
 package whatif
 
 import (
@@ -34,6 +40,7 @@ func (q question) checkFencing(a *Answer, victim Node, left group) {
 	case len(proven) == 0:
 		a.lack(OfFencing, fmt.Sprintf("the fence method %s of %s is not proven", possible[0].Name, victim.Name), "")
 	default:
+		// If every method has one of these two conditions, IndexFunc returns -1, and the first method is taken.
 		best := proven[max(0, slices.IndexFunc(proven, func(m Method) bool {
 			_, conditions := q.methodWorks(m, victim, left)
 			return !slices.Contains(conditions, ifSeenDown) && !slices.Contains(conditions, ifDeactivated)

@@ -1,3 +1,7 @@
+// This file works out which members would have quorum after an event. The Arbiter is the quorum disk or the quorum
+// device, whose votes break a tie. Members can count on those votes only if they still reach the Arbiter's site, and
+// if the Arbiter does not prefer the other side of a split. "left" are always the members that remain.
+
 package whatif
 
 import (
@@ -25,6 +29,7 @@ func (q question) reach(left group) (reached bool, condition string) {
 		return true, "the quorum device is at a third site"
 	case q.sparesArbiter:
 		return true, ""
+	// The side that is cut off reaches an Arbiter in its own site, or at a place without nodes.
 	case e.Kind == LinkLoss && left[0].Site == e.Name:
 		return at == e.Name || !q.isSite(at), ""
 	}
@@ -71,8 +76,9 @@ func (q question) checkQuorum(a *Answer, left group) bool {
 // IfNoRival is the condition of survivors that a quorum device would not prefer to the nodes that are missing already.
 const IfNoRival = "no missing node is running behind a broken link"
 
-// unrivalled returns IfNoRival or "". corosync-qnetd decides again when the members change, and also counts nodes that
-// were fenced and have booted since.
+// unrivalled returns IfNoRival if the quorum device might give its votes to the nodes that are offline now, and
+// otherwise "". Such a node may be running behind a broken link, for example because it was fenced and has booted
+// since. corosync-qnetd still counts it, and chooses a side again whenever the members change.
 func (q question) unrivalled(left group) (condition string) {
 	offline := group(q.Nodes).where(func(n Node) bool { return q.States[n.Name].Offline })
 	if q.Arbiter.Disk || q.favours(left, offline) {

@@ -4,6 +4,9 @@
 // The package imports nothing of ours, so that even the validator of cluster.conf can ask. Its facts are handed in:
 // config.Config.Layout has those of cluster.conf, statuspage.Facts.Cluster adds those of a running cluster, and
 // state.State.Depart runs the scheduler.
+//
+// A Gap is a reason why the cluster would not survive the event. The Arbiter is the quorum disk or the quorum device.
+// A node "roams" if it is not known which of several hosts is running it.
 package whatif
 
 import "slices"
