@@ -8,6 +8,10 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file simulates an administrator who moves a service without rgmanager. The administrator freezes the service or
+// begins maintenance mode, moves its resources, and then lets rgmanager manage it again. rgmanager must find the
+// service on its new node and leave it there.
+
 // handLimit is how long work by hand takes, and how long the cluster has afterwards to find out about it. No other
 // fault happens meanwhile.
 const handLimit = 45 * time.Second
@@ -37,7 +41,8 @@ func (w *world) switchByHand(s *service, to *host) {
 	})
 }
 
-// mayMoveByHand reports whether the cluster is at rest, and its rules have nothing against a service on a host.
+// mayMoveByHand reports whether the cluster is healthy and idle, and its placement rules allow the service on the
+// host.
 func (w *world) mayMoveByHand(s *service, to *host) bool {
 	if s.only != 0 || s.keepOnAdd {
 		return false
@@ -61,7 +66,8 @@ func (w *world) mayMoveByHand(s *service, to *host) bool {
 	}) && !slices.ContainsFunc(w.services, func(o *service) bool { return o.avoids(s) && o.touches(to) })
 }
 
-// healthyApartFromHandWork reports whether the cluster is healthy, apart from the work by hand.
+// healthyApartFromHandWork reports whether the network is whole, and every host is a working member. Unlike healthy,
+// it ignores the services, which the administrator is changing.
 func (w *world) healthyApartFromHandWork() bool {
 	return !w.partitioned && !slices.ContainsFunc(w.hosts, func(h *host) bool { return !h.ready() })
 }

@@ -12,10 +12,17 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 )
 
-// This file has what the clients of a service see, and the rules about loops and the status. All limits are ours.
+// This file checks three rules while resource agents have lasting faults (see Defect):
+//   - "backs off": the cluster does not repeat a failing action, or reset a node, in a tight loop.
+//   - "loops are shown": if it keeps repeating an action, "haobox status" counts failures for the service.
+//   - "green means served": "haobox status" does not exit with 0 while a wanted service stays down.
+//
+// A service "serves" while all resources that its clients need are up on one host. It is "steady" once it has served
+// for longer than a defect needs to show. A part is one resource. All limits are our own choice.
 
 const (
-	// peopleLimit is when people have undone what people did, after the other faults have ended (repair).
+	// peopleLimit is how long the simulated administrator needs, after the faults have ended, to undo earlier requests
+	// such as a freeze or a standby (see world.repair).
 	peopleLimit = 5 * time.Minute
 	// loopWindow and loopLimit say what a loop is: so many starts, promotions or demotions of one resource on one
 	// node, with no fault or request between them. Retries that begin at once and back off to a minute need half.
@@ -24,7 +31,7 @@ const (
 	// resetWindow and resetLimit say the same of a node that has itself fenced: twice for each defect.
 	resetWindow = 20 * time.Minute
 	resetLimit  = 2 * maxDefects
-	// shownRepeats is how many of those the status may keep quiet about.
+	// shownRepeats is how often an action may be repeated before the status must count a failure.
 	shownRepeats = 3
 	// statusGrace is how long the status may be 0 for an outage that checks have had time to find: a service that is
 	// starting or stopping needs no person.
@@ -75,7 +82,7 @@ func (s *service) loadMembers(top *resource.Node) {
 	s.sensor = !slices.ContainsFunc(s.members, func(part string) bool { return !strings.HasPrefix(part, "ping:") })
 }
 
-// below reports whether something is true of a resource, or of one above it.
+// below reports whether is returns true for a resource, or for one of its ancestors.
 func below(n *resource.Node, is func(*resource.Node) bool) bool {
 	for ; n != nil; n = n.Parent {
 		if is(n) {
@@ -198,7 +205,8 @@ func (ck *checker) watchStatus(round int) {
 	}
 }
 
-// overdue reports whether a service is down, and the cluster has had the time to find out that this does not pass.
+// overdue reports whether a service has been down for so long that the status must report it. That needs time for the
+// checks and statusGrace, counted from the last fault, and from the last move of this or a linked service.
 func (ck *checker) overdue(s *service) bool {
 	c := &s.clients
 	since := max(c.troubledSince, ck.w.disturbedAt, ck.w.faultEnd)
@@ -237,7 +245,8 @@ func (ck *checker) wanted(st *executor.Status, s *service, x api.Service) bool {
 	return true
 }
 
-// repeated returns an action of a service that the cluster goes on repeating, or nil.
+// repeated returns an action of a service that the cluster keeps repeating, or nil. It also drops the recorded times
+// that are no longer recent.
 func (ck *checker) repeated(s *service) *repeat {
 	for _, r := range s.clients.repeats {
 		r.at = ck.recent(r.at)
@@ -271,7 +280,7 @@ func (ck *checker) linked(s, o *service) bool {
 	return slices.ContainsFunc(ck.w.services, func(x *service) bool { return near(s, x) && near(x, o) })
 }
 
-// noteReset takes a node's own decision to go down, and checks that it is not part of a loop.
+// noteReset records that a node resets itself, and checks that this is not part of a loop.
 func (h *host) noteReset() {
 	w := h.w
 	if len(w.defects) == 0 {
@@ -309,7 +318,8 @@ func (h *host) statusPage(st executor.Status) *statuspage.Page {
 	return statuspage.Judge(f)
 }
 
-// countGreen counts a run that ends with status 0. If none did, the rule about the status would say nothing.
+// countGreen counts a run with defects that ends with status 0. A status that is never 0 would satisfy the rule "green
+// means served" trivially; this count shows that it is not so.
 func (ck *checker) countGreen() {
 	h := ck.w.hosts[0]
 	if !ck.w.cfg.hasDefects() || !h.ready() {

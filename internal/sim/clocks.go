@@ -70,11 +70,11 @@ func (h *host) setClock() {
 	r := h.w.clockRNG
 	most := []time.Duration{0, time.Minute, maxClockError, maxClockError}[r.IntN(4)]
 	h.clockError = (time.Duration(r.Int64N(int64(2*most)+1)) - most).Round(time.Millisecond)
-	h.w.line(h.id, true, platform.LevelDebug, "the clock of %s is off by %v", h.name, h.clockError)
+	h.w.line(h.id, platform.LevelDebug, "the clock of %s is off by %v", h.name, h.clockError)
 }
 
-// watchesClock reports whether the host's daemons would notice a jump. One that they miss before all nodes go down
-// counts as time that has passed.
+// watchesClock reports whether the host's daemons are running and would notice a jump of its clock. Only such clocks
+// jump: if all nodes went down after an unnoticed jump, the daemons would take it for time that has passed.
 func (h *host) watchesClock() bool {
 	w := h.w
 	if !h.running() {
@@ -105,7 +105,8 @@ func (h *host) tick() {
 	}
 }
 
-// shows reports whether a time of day of the host means a true time. The zero time means itself.
+// shows reports whether shown, a time by the host's wrong clock, is within clockSlack of the true time want. A zero
+// time matches only another zero time.
 func (h *host) shows(shown, want time.Time) bool {
 	if shown.IsZero() || want.IsZero() {
 		return shown.IsZero() && want.IsZero()

@@ -11,9 +11,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file is the truth about replicated data: a log on the disk of each node, a writer, and the links between the
-// nodes. It knows nothing of rgmanager. Time passes in it only when somebody calls replicateData, so it costs no
-// events.
+// This file models a replicated database, so that the simulation can tell whether a failover loses commits. Each node
+// has a replica with a log. The promoted replica (the primary) appends commits, and streams them to its standbys. It
+// acknowledges a commit once the synchronous standby has it, or at once if it waits for none. Each promotion forks a
+// new timeline, as in PostgreSQL. A promoted replica must have every acknowledged commit.
+//
+// The model knows nothing of rgmanager. It has no timers: data moves only when somebody calls replicateData. A "role"
+// is the service whose <promote> element promotes an instance of the database.
 
 // linkDelay is how long a commit needs to reach the disk of a standby.
 const linkDelay = 3 * time.Millisecond
@@ -32,7 +36,8 @@ type position struct {
 	commits int
 }
 
-// has reports whether a log has all commits of another.
+// has reports whether the log p contains all commits of the log o. It walks back through the forks of p until it is on
+// the timeline of o.
 func (p position) has(o position) bool {
 	for p.line != o.line && p.line != nil {
 		if p.line.fork.commits < o.commits {
@@ -61,7 +66,8 @@ type database struct {
 	// timelines counts the promotions.
 	timelines    uint32
 	everPromoted bool
-	// misled says that a record or a copy has been damaged; see datadamage.go.
+	// misled says that a replica's data, or rgmanager's record of it, may be wrong, so that an administrator may be
+	// needed; see datadamage.go.
 	misled bool
 	// ambush says that the link of the next standby stalls as it is chosen, and that its primary dies then.
 	ambush bool
@@ -186,7 +192,8 @@ func (w *world) replicateData() {
 	}
 }
 
-// write sends what has had time to arrive, and commits once more. The writer is as hasty as the primary allows.
+// write adds one commit to the log of a primary. Once per linkDelay, it first sends the log to the standbys. A primary
+// that waits for a standby commits only at those times.
 func (r *replica) write() {
 	if now := r.h.w.sim.Now(); now >= r.wroteAt+linkDelay {
 		r.send()
@@ -242,7 +249,7 @@ func (r *replica) promote(standby *replica) {
 		w.violation("lost commit", "%s is promoted on %s, which lacks acknowledged commits", d.clone, r.h.name)
 	}
 	w.count("promotions")
-	w.line(r.h.id, true, platform.LevelInfo, "%s is promoted on %s", d.clone, r.h.name)
+	w.line(r.h.id, platform.LevelInfo, "%s is promoted on %s", d.clone, r.h.name)
 	r.promoted, r.source, d.everPromoted = true, nil, true
 	d.timelines++
 	line := &timeline{id: d.timelines + 1, fork: r.log, inSplit: w.partitioned}
@@ -260,8 +267,9 @@ func (r *replica) demote() {
 	}
 }
 
-// follow makes a standby follow a primary, or nobody. It throws away what that primary does not have if the facts
-// allow that, and otherwise fails.
+// follow is the agent's action that makes a standby follow facts.Primary, or nobody. If the standby has commits that
+// the primary lacks, follow discards them only if rgmanager asks for a rebuild, or names their timeline as abandoned.
+// Otherwise it fails, and keeps the data.
 func (r *replica) follow(facts *resource.Instance) (report resource.Report, ok bool) {
 	if r.promoted {
 		return report, true
@@ -313,8 +321,8 @@ func (r *replica) followers() (all []resource.Follower) {
 	return all
 }
 
-// showRole lets the <promote> of an instance run as long as any of its resources is promoted, so that all rules about
-// services hold for it.
+// showRole updates the true state of the role on this host: its <promote> is up while any resource of the instance is
+// promoted. That way, all rules about services apply to roles, too.
 func (r *replica) showRole() {
 	h, clone := r.h, r.db.clone
 	role := h.w.roleOn(h, clone)

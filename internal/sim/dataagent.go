@@ -12,11 +12,17 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file simulates the resource agent of a replicated database, on top of the model in data.go. A replica is the
+// database on one host; a role is the service that promotes it. There are two kinds of database. A synchronous one has
+// data, and an empty database.score. An OCF one has no data, and tells rgmanager a promotion score instead.
+
 // syncLimit is how long the action sync waits for a standby that does not catch up.
 const syncLimit = 2 * time.Second
 
-// dataAgent returns the agent for an action of a promotable resource, or nil if that is like the action of any other.
-// It has its effect at a random moment of its run, so one that fails or is killed may have had it.
+// dataAgent returns the agent for an action of a promotable resource, or nil if the ordinary agent handles the action.
+//
+// The agent runs in two halves, each of a random length, and has its effect between them. So an agent that fails or is
+// killed may already have had its effect.
 func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 	h, w, action := p.h, p.h.w, a.Call.Action
 	if a.Call.Instance == nil || !slices.Contains(dataActions, action) {
@@ -185,7 +191,7 @@ func (r *replica) applyAction(p *rgmanagerProcess, action string, facts *resourc
 			end.Report.Health = r.health()
 		}
 		if d.score != "" && !hasScore(p.Core(), r) {
-			r.setScore(p, 5)
+			r.setScore(p, runningScore)
 		}
 	case action == resource.ActionPromote && r.diskPreventsPromotion():
 		ok, r.source = false, nil
@@ -239,6 +245,9 @@ func (r *replica) holdsRole(p *rgmanagerProcess) bool {
 	})
 }
 
+// runningScore is the promotion score that an OCF agent sets for a server that runs.
+const runningScore = 5
+
 // setScore writes the promotion score of an OCF resource. 0 deletes it.
 func (r *replica) setScore(p *rgmanagerProcess, score int) {
 	p.Submit(state.SetAttribute{Delete: score == 0, Attribute: api.Attribute{
@@ -262,14 +271,15 @@ func (r *replica) changed(c condition) {
 	}
 	switch c {
 	case up:
-		p.After(0, func() { r.setScore(p, 5) })
+		p.After(0, func() { r.setScore(p, runningScore) })
 	case down:
 		p.After(0, func() { r.setScore(p, 0) })
 	}
 }
 
-// saveSettings writes the settings to the disk. The pairs take time, and are lost if the process ends first. For the
-// other settings the rule "decided" assumes a disk that works.
+// saveSettings simulates rgmanager's write of its settings to the disk. The settings about replicated data (isOfData)
+// take time to write, and are lost if the process ends first. All others are saved at once, because the rule "decided"
+// assumes a disk that works.
 func (p *rgmanagerProcess) saveSettings(all []state.Setting) {
 	h, w := p.h, p.h.w
 	if len(w.databases) == 0 {
@@ -297,6 +307,7 @@ func (p *rgmanagerProcess) saveSettings(all []state.Setting) {
 	p.After(w.upTo(60*time.Millisecond), write)
 }
 
+// isOfData reports whether a setting is about replicated data, such as the record of the primary and its standby.
 func isOfData(c state.Setting) bool {
 	return c.What == state.SettingPair || c.What == state.SettingPosition || c.What == state.SettingReceipt
 }

@@ -9,11 +9,15 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// This file has the faults after which a record or a copy is not what it seems, and the administrator who deals with
-// them. A story has at most one of them: nobody can tell that a record and the data that would refute it are both old.
+// This file has the faults that damage a replicated database, and the administrator who deals with them. A "copy" is
+// the data on one host. A "record" is what rgmanager has saved there about the database, such as which nodes were
+// primary and standby.
+//
+// A run has at most one fault that falsifies a copy or a record (see mislead). With two, an old record could agree
+// with an old copy, and no cluster could notice that. Each fault gets any replica r, and the primary.
 
-// mislead switches a host off and damages its disks, or does nothing if the story has had such a fault. Often the
-// others have failed a moment before, or fail with it.
+// mislead crashes the host of r and calls damage, unless the database has no data or was damaged before. Often the
+// primary dies shortly before, or all nodes lose their power, so that the damaged node may be the first one back.
 func (r *replica) mislead(primary *replica, damage func()) {
 	d, w := r.db, r.h.w
 	if d.score != "" || d.misled {
@@ -38,12 +42,13 @@ func (r *replica) mislead(primary *replica, damage func()) {
 	w.soon(30*time.Second, inject)
 }
 
+// loseRecord deletes rgmanager's record on the host of r.
 func loseRecord(r, primary *replica) {
 	r.mislead(primary, func() { r.h.savedSettings = slices.DeleteFunc(slices.Clone(r.h.savedSettings), isOfData) })
 }
 
-// restoreRecord brings the present record back later. One in which this node goes on alone is left out: only a node
-// that may be absent could refute it.
+// restoreRecord saves the present record of a host, and later puts it back, as a restore from a backup does. It skips
+// a record that names this host as the primary: only another node could refute it, and that node may be absent.
 func restoreRecord(r, primary *replica) {
 	old := slices.DeleteFunc(slices.Clone(r.h.savedSettings), func(c state.Setting) bool { return !isOfData(c) })
 	if pair := state.Settings(old).Pair(r.db.clone); pair.Primary == r.h.name {
@@ -140,9 +145,12 @@ func (r *replica) stranded() bool {
 	return r.log.line != nil && r.log.line.inSplit && r.log.line != r.db.acked.line
 }
 
-// attend is the administrator after mislead, or for a stranded copy. They do at once what status calls safe. All
-// else waits until the faults have ended: then they mount the missing disk, accept a loss on a node that they know to
-// have lost nothing, or have a copy rebuilt.
+// attend acts as the administrator of a database that was damaged, or has a stranded copy. If the role waits for a
+// decision and the status calls a copy complete, the administrator promotes that copy at once. After the faults have
+// ended, the administrator also:
+//   - mounts a disk whose data was hidden,
+//   - forces the promotion of a copy that really has all acknowledged commits,
+//   - asks for the rebuild of a copy that refuses to follow the primary.
 func (d *database) attend() {
 	w := d.w
 	h := w.hosts[w.rng.IntN(len(w.hosts))]

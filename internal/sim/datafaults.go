@@ -10,6 +10,11 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file has the faults that test the failover of a replicated database, and the checks after them. A replica is
+// the database on one host, and a role is the service that promotes one replica. The "pair" is rgmanager's saved
+// record of the primary and its synchronous standby. A database with an empty score is synchronous and has data; the
+// others are OCF resources with a promotion score.
+
 // roleFaultShare of a hundred faults are roleFaults, if the configuration has anything to promote.
 const roleFaultShare = 40
 
@@ -78,7 +83,8 @@ func stallAndDie(r, primary *replica) {
 	r.h.w.soon(5*time.Second, primary.h.dies)
 }
 
-// stallLagAndDie also keeps the standby from hearing that it has lost its right.
+// stallLagAndDie is stallAndDie, but also delays the messages to the rgmanager of r. If r is the synchronous standby,
+// its node may not yet know that the primary has gone on without it.
 func stallLagAndDie(r, primary *replica) {
 	if p := r.h.rgmanager; p != nil {
 		p.lag(r.h.w.noteFaultDuration(10 * time.Second))
@@ -97,8 +103,10 @@ func dieInTurn(r, primary *replica) {
 	w.soon([]time.Duration{3 * time.Second, 15 * time.Second}[w.rng.IntN(2)], primary.h.dies)
 }
 
-// dieUnheard lets the primary go on without its standby while the ring stands still, and die before it can tell a
-// third node of that. The standby is back first.
+// dieUnheard tests that an outdated standby is not promoted:
+//  1. The synchronous standby is logged off, which stalls corosync's ring.
+//  2. The primary may go on without a standby, but cannot tell a third node while the ring is stalled.
+//  3. The primary is logged off, and the standby boots first.
 func dieUnheard(r, primary *replica) {
 	w := r.h.w
 	if primary.waitsFor == nil || !r.h.watched {
@@ -165,8 +173,9 @@ func newScore(r, _ *replica) {
 	}
 }
 
-// nameFirstPrimaries is the person who names the first primary of each synchronous resource, until that has worked.
-// They also attend to what mislead has done. Nobody ever accepts a real loss.
+// nameFirstPrimaries acts as the administrator of the databases, and calls itself every 3 s while one may be needed.
+// It asks for the first promotion of each synchronous database until that has worked. From then on it calls attend,
+// which never accepts a real loss of data.
 func (w *world) nameFirstPrimaries() {
 	again := false
 	for _, d := range w.databases {

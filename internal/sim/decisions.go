@@ -9,8 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// This file has the rule that what a person decided outlives every daemon. It binds the
-// node that has confirmed the decision: others may have been off at that time.
+// This file checks that an administrator's decision survives restarts of all daemons and nodes. A decision is that a
+// service is disabled or frozen, or that a node is on standby. The rule applies only to the node whose rgmanager has
+// confirmed the request, because the others may have been off at that time. A request to the contrary ends the
+// decision.
 
 const (
 	// decisionGap is how long after a contrary request a decision is not relied on. Their

@@ -11,7 +11,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file lets defects appear, strike and end. clients.go has the rules that hold meanwhile.
+// This file injects defects: lasting faults of one action of one resource agent, such as "the start of script:web
+// fails on n1". A defect "strikes" each time rgmanager runs that action. A part is a resource ("type:name"), and a key
+// is "service/part". clients.go and endure.go have the rules that hold while defects last.
 
 const (
 	// holdLimit is how long an effect lasts that does not hold. Ours: less than the usual interval of a check.
@@ -100,7 +102,7 @@ func (w *world) placeOf(d Defect) (*service, *host) {
 
 // addDefect lets a defect begin, and something happen that needs its action.
 func (w *world) addDefect(d Defect) {
-	w.line(0, true, platform.LevelInfo, "from now on: %s", d)
+	w.line(0, platform.LevelInfo, "from now on: %s", d)
 	w.defects = append(w.defects, &defect{Defect: d, since: w.elapsed(), watched: w.chance(50)})
 	w.noteFaultDuration(peopleLimit)
 	for _, data := range w.databases {
@@ -131,7 +133,8 @@ func (w *world) addDefect(d Defect) {
 	}
 }
 
-// defectOf returns how an action that begins now goes wrong.
+// defectOf records the start of an agent's action, and returns the defect that strikes it. That uses up a defect that
+// strikes only once. If the action works, the result is an empty defect, not nil.
 func (h *host) defectOf(a executor.RunAgent) *defect {
 	w, part := h.w, a.Call.Node.ID()
 	if !w.cfg.hasDefects() {
@@ -150,7 +153,8 @@ func (h *host) defectOf(a executor.RunAgent) *defect {
 	return &defect{}
 }
 
-// exposes reports whether an action of an agent is that of a defect, and has something to do.
+// exposes reports whether an action triggers a defect. A stop, a check or a demotion does so only if the resource is
+// in a state in which the defect makes a difference.
 func (h *host) exposes(d *defect, key, action string) bool {
 	switch action {
 	case "start", "recover":
@@ -175,7 +179,7 @@ func (h *host) exposes(d *defect, key, action string) bool {
 	return d.Action == action
 }
 
-// exit returns the exit status of an action that would have returned another.
+// exit returns the exit status of an action with this defect. sound is the status without the defect.
 func (d *defect) exit(sound int) int {
 	switch {
 	case d.Manner.reportsFailure():
@@ -245,7 +249,7 @@ func (r *replica) undo(action string) func() {
 	return func() { r.relapsed, r.relapsedAt = r.runs(), r.h.w.sim.Now() }
 }
 
-// mendOldDefects is the administrator in a long run, who has repaired a random defect by the next fault.
+// mendOldDefects repairs all random defects once the oldest has lasted for Config.Settle, as an administrator would.
 func (w *world) mendOldDefects() {
 	given := len(w.cfg.Defects)
 	if len(w.defects) > given && w.elapsed()-w.defects[given].since > w.cfg.Settle {
@@ -255,7 +259,7 @@ func (w *world) mendOldDefects() {
 
 // mendDefects ends all defects but the first few, and has the services started that wait for a person.
 func (w *world) mendDefects(keep int) {
-	w.line(0, true, platform.LevelInfo, "somebody repairs the defects")
+	w.line(0, platform.LevelInfo, "somebody repairs the defects")
 	w.defects, w.disturbedAt = w.defects[:keep], w.sim.Now()
 	for _, h := range w.hosts {
 		clear(h.leftovers)

@@ -15,6 +15,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file connects the simulated hosts to the quorum disk of package disksim. That package runs the real qdiskd,
+// injects the faults of the disk and checks its rules. It needs a machine (diskHost) and a process (qdiskdProcess)
+// from this one.
+
 const (
 	// diskFaults of a hundred faults are those of the quorum disk, if there is
 	// one.
@@ -153,7 +157,7 @@ func (h diskHost) LeaveCluster() {
 	if !h.engineRuns() {
 		return
 	}
-	h.w.line(h.id, true, platform.LevelInfo, "%s leaves the cluster", h.name)
+	h.w.line(h.id, platform.LevelInfo, "%s leaves the cluster", h.name)
 	h.engineUp = false
 	h.w.sim.Stop(h.id)
 	h.engineEnded()
@@ -166,7 +170,8 @@ func (h diskHost) Reboot(reason string) {
 	h.bootLater()
 }
 
-// Publish tells fenced who is master, and qdiskd what the services count. Both ask about once a second.
+// Publish passes data between the daemons of a host, after up to a second, as their polling does. fenced learns which
+// node is the master of the disk, and qdiskd learns the weight of the services that run here.
 func (h diskHost) Publish(r quorumdisk.Report) {
 	if h.w.diskOnly {
 		return
@@ -178,6 +183,7 @@ func (h diskHost) Publish(r quorumdisk.Report) {
 		if d := h.Daemon(); d != nil {
 			var ev quorumdisk.Weight
 			if p := h.rgmanager; p != nil && !p.dead {
+				// No weight is -1, so a working rgmanager answers before the cancel.
 				cancel := p.AwaitWeight(-1, func(n int, _ error) { ev.Weight = n })
 				cancel()
 			}
@@ -251,5 +257,5 @@ func (q *qdiskdProcess) Log(l quorumdisk.Log) {
 	if l.Level < quorumdisk.Info && !q.h.w.diskOnly {
 		return
 	}
-	q.h.w.line(q.h.id, false, l.Level, "qdiskd: %s", l.Text)
+	q.h.w.daemonLine(q.h.id, l.Level, "qdiskd: %s", l.Text)
 }

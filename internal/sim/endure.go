@@ -10,7 +10,10 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
-// This file has the rules that say what must run while defects last.
+// This file checks what must run while defects (lasting faults of resource agents) are still present, and all other
+// faults have ended. The main rule: if some node could run a service despite the defects, the service must end up
+// serving steadily. The members of a service are its resources that can have a defect. A service is "blind" if a
+// defective check hides its failure; nothing is expected of it then.
 
 // endure lets the cluster live with its defects after all other faults have ended, and then mends them.
 func (w *world) endure() {
@@ -33,7 +36,7 @@ func (w *world) endure() {
 	w.mendDefects(0)
 }
 
-// checkEndured checks that all runs that the defects allow.
+// checkEndured checks that every service runs, as far as the defects allow.
 func (ck *checker) checkEndured() {
 	if i := slices.IndexFunc(ck.w.hosts, func(h *host) bool { return !h.ready() }); i >= 0 {
 		ck.w.violation("back again", "%s is not a working member while defects last", ck.w.hosts[i].name)
@@ -121,8 +124,9 @@ func (s *service) needed() []string {
 	})
 }
 
-// checkUnfenced checks that a service with hardrecovery, which could not be stopped on a host, keeps nothing from
-// running. Other faults, or the fencing of another node, may have made it unsafe to fence.
+// checkUnfenced checks a service with hardrecovery whose stop has failed on h. The cluster should have fenced h, so it
+// is a violation if the service could run elsewhere, or if another service waits for it. The check is skipped if h
+// cannot be fenced, or if other faults may have made fencing unsafe.
 func (ck *checker) checkUnfenced(st *executor.Status, s *service, h *host) {
 	if !s.hardRecovery || h == nil {
 		return

@@ -13,6 +13,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file simulates z/VM's guest events, and the faults that test them. fenced subscribes to these events, so it can
+// learn of a logoff or a panic before corosync's token timeout. A service's successor is the node that may start it as
+// soon as its owner is proven off; that right has a lease. Events may be false, late or lost, and none of that may get
+// a healthy node fenced or a service started twice.
+
 // wholeRun is the lease of a simulated subscription. Heartbeats are not simulated; only the time that they need to
 // detect a broken subscription is.
 const wholeRun = 100 * 365 * 24 * time.Hour
@@ -50,7 +55,7 @@ func (w *world) eventFault(h *host, s *service) {
 	}
 	f := eventFaults[w.rng.IntN(len(eventFaults))]
 	w.count(f.name)
-	w.line(h.id, true, platform.LevelInfo, "%s: %s", h.name, f.name)
+	w.line(h.id, platform.LevelInfo, "%s: %s", h.name, f.name)
 	w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed()) // who is off now did not lose a race
 	f.do(h)
 }
@@ -219,7 +224,7 @@ func (h *host) diesWithRgmanager() {
 	h.dies()
 	w.soon(2*time.Second, func() {
 		if life := o.bootCount; o.rgmanager != nil && !w.sim.Frozen(o.id) {
-			w.line(o.id, true, platform.LevelInfo, "rgmanager of %s is killed", o.name)
+			w.line(o.id, platform.LevelInfo, "rgmanager of %s is killed", o.name)
 			o.rgmanager.kill()
 			w.sim.After(w.upTo(15*time.Second), func() { o.startRgmanager(life) })
 		}
@@ -250,8 +255,9 @@ func (p *rgmanagerProcess) catchUp() {
 	}
 }
 
-// checkEarlyAttempt checks an attempt that starts before the token timeout: a false event must not switch off a
-// member of a working ring.
+// checkEarlyAttempt checks an attempt to fence that starts before the token timeout. It may switch a node off only if
+// z/VM has reported a failure of that node, and the ring really is or just was disturbed. Otherwise one false event
+// would take down a healthy member.
 func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 	w := d.h.w
 	if a.StatusOnly || a.SwitchOn {

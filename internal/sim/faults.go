@@ -12,6 +12,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file injects the random faults of a run, and repairs them at its end. nextFault is the loop, and fault picks
+// one fault. The first part of the file stands in for fenced in runs without Config.Fencing. A ring is one membership
+// of the cluster engine (corosync); a later ring has a higher seq.
+
 // ring is the membership as a host's engine reports it.
 type ring struct {
 	seq     uint64
@@ -81,14 +85,14 @@ func (w *world) fenceLater(by, h *host) {
 		case !ok || !r.mayFence(h):
 			return // it came back, or the one that shoots is gone itself
 		case w.sim.Now() < w.fencingFailsUntil:
-			w.line(by.id, true, platform.LevelInfo, "fencing of %s fails", h.name)
+			w.line(by.id, platform.LevelInfo, "fencing of %s fails", h.name)
 			return
 		}
 		was := h.poweredOn
 		h.off("fenced by " + by.name)
 		h.offNow, h.offRing = true, r.seq
 		w.markIdle(h)
-		w.line(by.id, true, platform.LevelInfo, "%s is fenced", h.name)
+		w.line(by.id, platform.LevelInfo, "%s is fenced", h.name)
 		w.announceOff(h)
 		if was {
 			h.bootLater()
@@ -215,7 +219,7 @@ func (w *world) commonFault(h *host, s *service) {
 
 // note writes a line about a fault of the host.
 func (h *host) note(format string, args ...any) {
-	h.w.line(h.id, true, platform.LevelInfo, format, args...)
+	h.w.line(h.id, platform.LevelInfo, format, args...)
 }
 
 func (h *host) crash() {
@@ -263,7 +267,7 @@ func (h *host) breakAgents(until map[string]time.Duration, s *service, d time.Du
 }
 
 func (w *world) breakFencing() {
-	w.line(0, true, platform.LevelInfo, "fencing fails for a while")
+	w.line(0, platform.LevelInfo, "fencing fails for a while")
 	if w.fences != nil {
 		w.fences.fail(w.upTo(2 * time.Minute))
 		return
@@ -271,7 +275,8 @@ func (w *world) breakFencing() {
 	w.fencingFailsUntil = w.sim.Now() + w.upTo(30*time.Second)
 }
 
-// endDaemon ends one of the host's daemons. n is the percentile of commonFault.
+// endDaemon ends the host's engine, fenced or rgmanager. n is the number that commonFault has drawn, from 66 to 81; it
+// selects the daemon, and whether rgmanager is killed or restarted cleanly.
 func (h *host) endDaemon(n int) {
 	w, d, p, life := h.w, h.fenced, h.rgmanager, h.bootCount
 	switch {
@@ -299,8 +304,9 @@ func (h *host) endDaemon(n int) {
 	}
 }
 
-// mute keeps fenced and rgmanager of the host from hearing each other for a while. Of
-// what fenced has to say meanwhile, only the last arrives.
+// mute keeps fenced and rgmanager of the host from hearing each other for a while. Afterwards rgmanager gets only
+// fenced's latest view. Sometimes fenced is also stopped meanwhile, and cannot ask rgmanager to hand its services
+// over.
 func (h *host) mute() {
 	w, d := h.w, h.fenced
 	if d == nil || w.sim.Frozen(h.id) {
@@ -351,8 +357,8 @@ func (w *world) randomProtocolVersion() uint8 {
 	return 0
 }
 
-// shortage leaves a node without descriptors, processes or memory for a while, or
-// makes one that knows about a resource silent, and has everything checked.
+// shortage makes agents on a host unable to act or to tell a resource's state, for a while. It affects all resources
+// (no processes left) or a single one. It then has rgmanager check all services.
 func (w *world) shortage(h *host, s *service) {
 	if !h.poweredOn {
 		return
@@ -363,7 +369,7 @@ func (w *world) shortage(h *host, s *service) {
 		key, what = s.name+"/"+part, "nobody knows about "+part+" on "+h.name
 	}
 	d := w.between(100*time.Millisecond, 50*time.Second)
-	w.line(h.id, true, platform.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
+	w.line(h.id, platform.LevelInfo, "%s for %v", what, d.Round(time.Millisecond))
 	h.shortageUntil[key] = w.sim.Now() + w.noteFaultDuration(d)
 	p := h.rgmanager
 	if p == nil {
@@ -382,9 +388,8 @@ func (w *world) shortage(h *host, s *service) {
 // Config.Together.
 const togetherFaults = 8
 
-// pauseSome pauses several nodes at the same moment, or all, as the hypervisor
-// does that they have in common. Around that the network may split, and one that
-// goes on may crash.
+// pauseSome freezes several nodes, or all, at the same moment, as their common hypervisor might. Around that time the
+// network may split, and a node that is not frozen may crash.
 func (w *world) pauseSome() {
 	w.count("pauses")
 	all := w.rng.Perm(len(w.hosts))
@@ -409,7 +414,7 @@ func (w *world) pauseSome() {
 				d = w.between(200*time.Millisecond, last)
 			}
 			if h.poweredOn && !w.sim.Frozen(h.id) {
-				w.line(h.id, true, platform.LevelInfo, "%s is frozen, at the same time as others", h.name)
+				w.line(h.id, platform.LevelInfo, "%s is frozen, at the same time as others", h.name)
 				h.freeze()
 				h.thawIn(d)
 			}
@@ -433,12 +438,12 @@ func (w *world) split() {
 		part = append(part, w.hosts[i].id)
 	}
 	slices.Sort(part)
-	w.line(0, true, platform.LevelInfo, "the network splits: %v on one side", part)
+	w.line(0, platform.LevelInfo, "the network splits: %v on one side", part)
 	w.noteSplit(part)
 	w.partitioned = true
 	w.sim.Partition(part)
 	w.sim.After(w.noteFaultDuration(w.between(time.Second, 40*time.Second)), func() {
-		w.line(0, true, platform.LevelInfo, "the network is whole again")
+		w.line(0, platform.LevelInfo, "the network is whole again")
 		w.partitioned, w.healedAt = false, w.sim.Now()
 		w.sim.Heal()
 	})
@@ -458,7 +463,7 @@ func (w *world) update() {
 	conf := w.cfg.Updates[w.version]
 	w.version++
 	w.loadServices(conf)
-	w.line(0, true, platform.LevelInfo, "configuration %d", conf.Version)
+	w.line(0, platform.LevelInfo, "configuration %d", conf.Version)
 	for _, h := range w.hosts {
 		p := h.rgmanager
 		w.sim.After(w.upTo(3*time.Second), func() {
@@ -558,7 +563,7 @@ func (w *world) migrateByHand(s *service) {
 			return // or nobody would look after it
 		}
 	}
-	w.line(0, true, platform.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
+	w.line(0, platform.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
 	h.migrated(s, to.name)
 	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(20*time.Second)
 	p := h.rgmanager
@@ -569,7 +574,7 @@ func (w *world) migrateByHand(s *service) {
 				return
 			}
 			p.Step(executor.Check{Service: s.name})
-			// Checks of what is well are left out, but this may have been broken off.
+			// Regular checks of healthy services are not simulated, so repeat this one until rgmanager has noticed.
 			if h.parts[s.name+"/"+s.parts[0]] == down &&
 				slices.ContainsFunc(p.Core().Status().Services, func(x api.Service) bool {
 					return x.Name == s.name && x.State == api.ServiceStarted && x.Owner == h.id
@@ -618,15 +623,16 @@ func (w *world) sendRequest(h *host, r state.Request) {
 			}
 		}
 		w.disturbedAt = w.sim.Now()
-		w.line(h.id, true, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, service)
+		w.line(h.id, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, service)
 		p.Submit(r, w.recordRequest(p, r))
 	}
 }
 
-// repair ends all faults.
+// repair ends all faults. In four rounds, a minute apart, an administrator then undoes earlier requests: maintenance
+// mode, locks, standby, and frozen or disabled services.
 func (w *world) repair() {
 	w.faultsOver = true
-	w.line(0, true, platform.LevelInfo, "all faults end")
+	w.line(0, platform.LevelInfo, "all faults end")
 	w.partitioned, w.healedAt = false, w.sim.Now()
 	w.sim.Heal()
 	w.fencingFailsUntil = 0

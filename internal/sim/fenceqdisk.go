@@ -10,6 +10,9 @@ import (
 	"github.com/haobox/haobox/internal/sim/vmsim"
 )
 
+// This file simulates the fence agent fence_qdisk. The agent has no device of its own. It asks the local qdiskd to
+// fence the victim through the quorum disk, which relies on the victim's watchdog, and reports qdiskd's answer.
+
 // These are the defaults of fence_qdisk: how long its action status waits for a qdiskd, and how often it asks.
 const qdiskStatusLimit, qdiskStatusPause = 20 * time.Second, 500 * time.Millisecond
 

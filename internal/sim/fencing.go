@@ -23,6 +23,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file runs the real fenced on each simulated host, and checks what it does against the true state of the
+// machines. The main rule: fenced never reports a node as off ("calls it off") while the boot that it means still
+// runs.
+//
+// A victim is a node that must be fenced. An attempt is one run of its fence methods. An order is a request to a fence
+// device to switch the victim off, and a permit is fenced's consent to one order. A proof is a test that a node can be
+// fenced. A cluster.Member is one process of fenced, so a restarted daemon is another member.
+
 // fenceWorld runs the real fencing code: fenced on every host, the methods of the configuration, and the core of
 // fence_zvmip on simulated z/VM systems. Devices of other kinds are assumed to work most of the time.
 type fenceWorld struct {
@@ -38,7 +46,8 @@ type fenceWorld struct {
 	// toldToLeave has those that were told to leave the domain.
 	wasMember, toldToLeave map[cluster.Member]bool
 	attempts               []*attempt
-	// orders are those that went out to a fence device. calledOff are the reports that a node is off.
+	// orders are those that went out to a fence device. calledOff records each time that a fenced has reported a
+	// victim as off.
 	orders, calledOff []deed
 	// decisions are what fenced has on the disk of each host.
 	decisions map[cluster.NodeID]fencing.MaintenanceDecision
@@ -139,7 +148,7 @@ func input(agent, stdin string) vmsim.Input {
 // configuration, and what of it is not simulated.
 func Assumptions(c *config.Config) (out []string) {
 	var real, systems, modelled, assumed, none []string
-	layout, err := layoutZVM(c, false)
+	layout, err := layoutZVM(c, guestsOnFirst)
 	if err != nil {
 		why, _, _ := strings.Cut(err.Error(), "\n")
 		out = append(out, "z/VM is left out: "+why)
@@ -268,9 +277,9 @@ func (f *fenceWorld) fencedOff(h *host, why string) {
 	h.bootLater()
 }
 
-// checkRaceSurvivor checks, as a host is fenced, that one of two nodes that lose each other survives. That says
-// nothing of a node that was frozen, which finds the other one gone and shoots later, nor of two that came up without
-// each other.
+// checkRaceSurvivor is called when h has been fenced. In a cluster of two, it checks that the nodes have not fenced
+// each other in a fence race. That is excused within a minute of a fault of fencing, a freeze or a start of an engine:
+// a thawed or newly started node finds the other one gone, and rightly fences it later.
 func (f *fenceWorld) checkRaceSurvivor(h *host) {
 	w := f.w
 	race, _ := fencing.ParseRace(w.cfg.Conf.FenceDaemon.Race)
@@ -510,7 +519,7 @@ func (d *fencedProcess) Log(level slog.Level, text string) {
 		d.h.w.violation("one state", "%s: %s", d.h.name, text)
 	}
 	if level >= platform.LevelInfo || d.h.w.story != nil {
-		d.h.w.line(d.h.id, false, level, "fenced: %s", text)
+		d.h.w.daemonLine(d.h.id, level, "fenced: %s", text)
 	}
 }
 
@@ -571,7 +580,7 @@ func (d *fencedProcess) begin(a fencing.Fence) {
 	h, w := d.h, d.h.w
 	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), startedAt: w.sim.Now()}
 	w.fences.attempts = append(w.fences.attempts, at)
-	w.line(h.id, true, platform.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
+	w.line(h.id, platform.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
 	if k := d.reported[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
 		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
 	}
@@ -621,7 +630,12 @@ func (d *fencedProcess) ring() (ring cluster.RingID, quorate bool) {
 // running reports whether the process exists and is not frozen.
 func (d *fencedProcess) running() bool { return d != nil && !d.dead && !d.h.w.sim.Frozen(d.h.id) }
 
-// checkAttemptStart checks the start of an attempt against the rules.
+// checkAttemptStart checks three rules for a new attempt:
+//   - The node that fences has quorum.
+//   - No other node of its ring fences the same victim at the same time.
+//   - No other member of its ring regards the node that fences as a victim.
+//
+// A change needs a moment to reach all daemons, so the rules are judged after disksim.RuleGrace.
 func (d *fencedProcess) checkAttemptStart(at *attempt) {
 	h, w := d.h, d.h.w
 	before, quorateNow := d.ring()
@@ -635,7 +649,7 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 			continue
 		}
 		if !o.d.running() || w.fences.lastMemberAt[at.victim.id] > o.startedAt {
-			continue // one goes on when its victim comes back, to switch it on again
+			continue // An attempt may continue after its victim is back, to switch it on again.
 		}
 		if theirs, _ := o.d.ring(); theirs == before {
 			others = append(others, o)
@@ -702,7 +716,14 @@ func (h *host) program(by *fencedProcess) method.Program {
 	return vmsim.Within(h, func(a method.Start, ended func(method.Ended)) func() { return h.agent(by, a, ended) })
 }
 
-// agent runs an agent.
+// exitOff is the exit status with which the action status of a fence agent says that the node is off.
+const exitOff = 2
+
+// agent simulates a fence agent on this host, and calls over with its result. It is the first of these that applies:
+//  1. An agent that a story makes fail, hang or lie.
+//  2. fence_qdisk.
+//  3. The real core of the z/VM agent, against the simulated z/VM.
+//  4. A generic device that takes up to 8 s.
 func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended)) (kill func()) {
 	w := h.w
 	in := input(a.Agent, string(a.Stdin))
@@ -730,7 +751,7 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 			case o.Err != nil:
 				e.Exit, e.Detail = 1, o.Err.Error()
 			case in.Action == agentproto.Status && !o.On:
-				e.Exit = 2
+				e.Exit = exitOff
 			case o.Deferred:
 				e.Detail = agentproto.ErrOnDeferred.Error()
 			}
@@ -752,7 +773,7 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 			e.Exit, e.Detail = 1, "the device is in a site that is out of reach"
 		case in.Action == agentproto.Status:
 			if !victim.poweredOn {
-				e.Exit = 2
+				e.Exit = exitOff
 			}
 		case in.Action == agentproto.On:
 			victim.boot()
@@ -791,8 +812,11 @@ func (d *fencedProcess) Changed() {
 	d.notifyRgmanager()
 }
 
-// checkReportedNode checks what fenced says of a host against the rules. self is true if fenced's own node is a
-// member.
+// checkReportedNode compares n, which fenced now reports of the host o, with its previous report and with the truth.
+// Then it records n as the previous report. self is true if fenced's own node is a member. The rules are:
+//   - A node is reported as off only after the boot in which it was a member or became a victim has ended.
+//   - A victim whose same daemon becomes a member again must pass checkRejoin.
+//   - A victim does not just disappear from the reports (checkNotForgotten).
 func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
 	w, f := d.h.w, d.h.w.fences
 	old, seen := d.reported[n.ID]
@@ -874,7 +898,7 @@ func (d *fencedProcess) notifyRgmanager() {
 		}
 		gone := n.State == api.NodeOff || n.State == api.NodeLeft
 		if !d.h.rgmanager.KnowsFenceNode(n) && gone {
-			d.h.w.line(d.h.id, true, platform.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
+			d.h.w.line(d.h.id, platform.LevelInfo, "rgmanager hears that %s is %s as of ring %d",
 				n.Name, n.State, n.Ring)
 		}
 		d.h.rgmanager.UpdateFenceNode(n)

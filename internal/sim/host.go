@@ -10,7 +10,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// host is a simulated machine. Its times count from the start of the simulation.
+// host is the true state of a simulated machine: its power, its daemons, its resources and its injected faults. Its
+// times count from the start of the simulation.
+//
+// bootCount rises at each power-on and at each power-off. A timer remembers it (often as "life"), and does nothing if
+// it has changed. A frozen host is a paused virtual machine: its work waits in backlog until it is thawed. The engine
+// is the stand-in for corosync. A part is one resource of a service, with the key "service/type:name".
 type host struct {
 	w               *world
 	id              cluster.NodeID
@@ -25,10 +30,10 @@ type host struct {
 	idle            bool               // its rgmanager has ended with all services stopped
 	rgmanagerOff    bool               // nobody starts its rgmanager
 	savedSettings   []state.Setting    // on its disk
-	savedClock      cluster.SavedClock // with those
+	savedClock      cluster.SavedClock // saved together with savedSettings
 	clockError      time.Duration      // by how much its time of day is ahead
 	clockGain       time.Duration      // by how much its monotonic clock has run ahead
-	diskFailsUntil  time.Duration      // no pair is saved before
+	diskFailsUntil  time.Duration      // until then, settings about replicated data cannot be saved
 	lacks           []api.Shortfall    // what its check of readiness finds
 	replicas        []*replica
 	parts           map[string]condition
@@ -37,7 +42,7 @@ type host struct {
 	changedAt       map[string]time.Duration // when the last action of each part began, apart from checks
 	resets          []time.Duration          // when it went down by itself
 	backlog         []func()                 // what waits while it is frozen
-	paused          bool                     // since its rgmanager was last stepped
+	paused          bool                     // it was frozen since its rgmanager last asked
 	offRing         uint64                   // known to be off as of this ring; 0 for not
 	offNow          bool
 	startFailsUntil map[string]time.Duration
@@ -89,7 +94,7 @@ func (h *host) powerOn() {
 		return
 	}
 	h.fencedOff, h.halted = false, false
-	h.w.line(h.id, true, platform.LevelInfo, "%s boots", h.name)
+	h.w.line(h.id, platform.LevelInfo, "%s boots", h.name)
 	h.recordSpan("off", h.offSince)
 	h.poweredOn, h.offNow, h.offRing = true, false, 0
 	if h.w.story == nil && h.w.clockRNG.IntN(4) == 0 {
@@ -150,7 +155,7 @@ func (h *host) off(why string) {
 	if !h.poweredOn {
 		return
 	}
-	h.w.line(h.id, true, platform.LevelInfo, "%s is off: %s", h.name, why)
+	h.w.line(h.id, platform.LevelInfo, "%s is off: %s", h.name, why)
 	h.w.replicateData()
 	for _, r := range h.replicas {
 		r.promoted, r.relapsed = false, false
@@ -223,7 +228,7 @@ func (h *host) loseEngine() {
 	if !h.engineRuns() {
 		return
 	}
-	w.line(h.id, true, platform.LevelInfo, "the cluster engine of %s ends", h.name)
+	w.line(h.id, platform.LevelInfo, "the cluster engine of %s ends", h.name)
 	h.engineUp = false
 	w.sim.Lose(h.id)
 	h.engineEnded()
@@ -256,7 +261,7 @@ func (h *host) thaw() {
 	if !h.w.sim.Frozen(h.id) {
 		return
 	}
-	h.w.line(h.id, true, platform.LevelInfo, "%s resumes", h.name)
+	h.w.line(h.id, platform.LevelInfo, "%s resumes", h.name)
 	h.recordSpan("frozen", h.frozenSince)
 	h.thawedAt = h.w.elapsed()
 	h.w.sim.Thaw(h.id)
@@ -269,7 +274,7 @@ func (h *host) thaw() {
 }
 
 func (h *host) restartEngine() {
-	h.w.line(h.id, true, platform.LevelInfo, "the cluster engine of %s starts", h.name)
+	h.w.line(h.id, platform.LevelInfo, "the cluster engine of %s starts", h.name)
 	h.startEngine(time.Second, 3*time.Second)
 }
 

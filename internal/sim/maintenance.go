@@ -7,8 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
-// maintenance is the story of a healthy cluster that people work on. Nobody is fenced for
-// that, and every fenced knows what they have decided last.
+// maintenance is the story of a healthy cluster in which administrators set maintenance mode, restart fenced, and
+// switch all nodes off and on. No node may be fenced, and every fenced must know the latest end of maintenance mode.
 func (s *story) maintenance() {
 	w := s.w
 	w.faultsOver = true

@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
+// This file has the stories in which the whole network fails, so that every node loses all others. If z/VM is cut off
+// too, no node can be fenced, and the nodes must rejoin without fencing when the network returns. An order is a
+// request to z/VM to switch a node off; a permit is fenced's consent to send one.
+
 // Outages says which outages of the whole network a [Story] consists of.
 type Outages uint8
 
@@ -263,7 +267,8 @@ func (s *story) ackBlindly(at *host) {
 	at.fenced.Ack(x.name)
 }
 
-// permitted is told of each permit. The network may change just then, so that the news of it stays on one side.
+// permitted is called when the fenced on a host permits an order. If the story asks for it, that host is cut off at
+// this very moment, so that the other nodes do not learn of the order.
 func (s *story) permitted(by *host) {
 	if !s.splitsAtPermit {
 		return

@@ -66,7 +66,7 @@ func playPlot(cfg Config, acts []act) (w *world, places [][]cluster.NodeID) {
 		w.build()
 		for i, a := range acts {
 			w.faults++
-			w.line(0, true, platform.LevelInfo, "act %d: %s", i, a.text)
+			w.line(0, platform.LevelInfo, "act %d: %s", i, a.text)
 			a.do(w)
 			w.run(w.elapsed() + RecoveryLimit)
 			w.check.checkAfterAct()

@@ -12,7 +12,11 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 )
 
-// This file is the oracle: it records what status promises, and compares the outcome with it.
+// This file tests the forecasts of "haobox status". A promise is such a forecast, for example that all services
+// survive the loss of site A. Its gaps are its warnings of what will not survive.
+//
+// A trial records a promise and the services that clients can use. The caller then injects the fault, and awaitVerdict
+// compares the outcome with the promise. An outcome that is worse than promised is a violation.
 
 const (
 	// promiseLimit is how long the cluster has to keep a promise. Ours: twice the limit of fence_qdisk with the
@@ -191,7 +195,8 @@ func (t *trial) needsNews() bool {
 // bindsFully reports whether the promise binds, is about this very fault, and says which side survives it.
 func (t *trial) bindsFully() bool { return t.binds() && t.covers == coversAll && !t.promise.EitherSide }
 
-// rivalled reports whether the promise has the condition whatif.IfNoRival, and that is false.
+// rivalled reports whether the promise assumes that no missing node is running behind a broken link
+// (whatif.IfNoRival), although such a node is running. The quorum device might prefer it to the survivors.
 func (t *trial) rivalled() bool {
 	p := t.promise
 	implied := !p.Survives && t.w.qnetd != nil // A promise with a gap does not name its conditions.
@@ -214,8 +219,9 @@ func (t *trial) owed() []string {
 	})
 }
 
-// await runs until the outcome is known. A good outcome must last until each node has noticed the fault, and until
-// each watchdog that it has starved has expired.
+// await runs the simulation until the outcome is known, and sets t.down and t.outage. A good outcome counts only after
+// it has been stable for a while: long enough for each node to notice the fault, and for a watchdog that is no longer
+// fed to expire. If time runs out, a service that was down within that last while counts as down.
 func (t *trial) await() {
 	w, totem := t.w, t.w.cfg.Conf.Totem
 	began, restless, steadyAt := w.sim.Now(), w.sim.Now(), map[string]time.Duration{}

@@ -11,18 +11,20 @@ import (
 	"github.com/haobox/haobox/internal/sim/vmsim"
 )
 
-// This file checks when a victim may rejoin without being fenced, against what the agents have really sent. An order
-// cannot be taken back, so a node must not rejoin once an order to switch it off has gone out, or once it was called
-// off. The rules are in docs/rules/fencing.md.
+// This file checks when a victim (a node that is to be fenced) may rejoin the cluster without being fenced. It judges
+// by what the fence agents have really sent. An order, which is a request to a fence device to switch a node off,
+// cannot be taken back. So a victim must not rejoin once an order against it has gone out: it could be switched off
+// while it runs services. Nor may it rejoin once it was reported as off ("called off"), because its services may have
+// been taken over. The rules are in docs/rules/fencing.md.
 
 // bootGrace is how long a node that is back in the cluster is safe from the orders for its last boot, at least.
 const bootGrace = 10 * time.Second
 
-// deed is something that one process of fenced has done to another one.
+// deed records that the fenced process "by" has sent an order against the process "to", or has called it off.
 type deed struct{ by, to cluster.Member }
 
-// caller returns what an agent that starts knows of this process. d is nil for those of fence_node. The run of an
-// agent that does not ask for permits is an order.
+// caller returns the callbacks with which an agent asks this fenced for a permit, and reports an order. An agent
+// without a ticket cannot ask, so caller records its order at once. d is nil for the agents of fence_node.
 func (d *fencedProcess) caller(a method.Start, victim *host) (c vmsim.Caller) {
 	switch {
 	case d == nil || !a.SwitchesOff:
@@ -83,7 +85,9 @@ func (d *fencedProcess) noteMembers(ev cluster.Membership) {
 	}
 }
 
-// checkRejoin checks a victim whose very daemon this process calls a member again.
+// checkRejoin is called when this fenced accepts the process back as a member again, although it was a victim and has
+// not restarted. That is a violation if its node uses DLM, or if an order or a report as off stands between the two
+// sides.
 func (d *fencedProcess) checkRejoin(back cluster.Member) {
 	w, f, name := d.h.w, d.h.w.fences, d.h.w.host(back.Node).name
 	w.count("rejoins")
@@ -95,7 +99,8 @@ func (d *fencedProcess) checkRejoin(back cluster.Member) {
 			return n.ID == x.Node && n.Instance == x.Instance && n.State == api.NodeMember
 		})
 	}
-	// Nobody can know what an absent node has done on its own.
+	// A deed against the victim counts only if this fenced can know of it: its author is in the ring, or was when it
+	// sent the order. A deed by the victim counts if its target is a member.
 	counts := func(x deed) bool {
 		_, together := d.memberSince[x.by.Node]
 		by := w.host(x.by.Node).fenced

@@ -9,7 +9,9 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file has the rules about clones, conditions and capacity.
+// This file checks the placement rules between services: the number of instances of a clone, the conditions in
+// "require", and the capacity of nodes. It judges by what really runs on each host, independently of rgmanager's
+// scheduler.
 
 // touches reports whether anything of a service is on a host.
 func (s *service) touches(h *host) bool {

@@ -143,7 +143,9 @@ func (p *rgmanagerProcess) Services(c *config.Config) (*resource.Set, []config.L
 	return c.Set(p.h.w.cfg.Rules), nil
 }
 
-// Stepped has the core woken when something is due.
+// Stepped is called after each step of rgmanager's core. It checks the core's records, and sets a timer for the next
+// time that something is due; that replaces the earlier timer. To save time, regular checks of resources are due only
+// while something may be broken.
 func (p *rgmanagerProcess) Stepped() {
 	if c := p.Core(); c != nil && c.CheckRecords() != nil {
 		p.h.w.violation("one state", "%s: %v", p.h.name, c.CheckRecords())
@@ -187,7 +189,7 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 			w.count("dismissals")
 		}
 		if w.cfg.Trace && a.Level >= platform.LevelInfo {
-			w.line(h.id, false, a.Level, "%s", a.Text)
+			w.daemonLine(h.id, a.Level, "%s", a.Text)
 		}
 	case executor.WatchHealth: // The simulated applications serve whenever they run.
 		if a.Check.Configured() {
@@ -252,8 +254,8 @@ func (h *host) cannotStart(service string) bool {
 		slices.ContainsFunc(h.lacks, func(x api.Shortfall) bool { return x.Service == service })
 }
 
-// agent runs a resource agent: end is called once, with how long it takes and what
-// it returns then.
+// agent simulates an ordinary resource agent. It calls end once, with the duration of the action and a function that
+// applies its effect and returns its exit status. unknown is true if the agent could not find out anything.
 func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, how func() int, unknown bool)) {
 	h, w := p.h, p.h.w
 	s := w.service(a.Service)
@@ -284,7 +286,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		d = w.upTo(100 * time.Millisecond)
 	case "validate-all":
 		if h.cannotStart(a.Service) {
-			exit = 5
+			exit = 5 // OCF_ERR_INSTALLED
 		}
 	case "stop":
 		d = w.between(20*time.Millisecond, time.Second)
@@ -294,7 +296,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 	case "status":
 		d = w.upTo(30 * time.Millisecond)
 		if h.parts[key] != up && !h.leftovers[key] {
-			exit = 7
+			exit = resource.ExitNotRunning
 		}
 	}
 	if now < h.slowUntil[a.Service] && a.Call.Action != "status" {

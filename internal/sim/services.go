@@ -11,6 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
+// This file tracks where each service really runs, and checks the central rules. checkStart has the safety rules, such
+// as that a service never runs on two nodes. checkRecovered has the rules for the end of a run, such as that every
+// service runs again. A part is one resource of a service. Each instance of a clone counts as a service.
+
 // service is the true state of a simulated service.
 type service struct {
 	resource.Relations
@@ -133,7 +137,8 @@ func (w *world) service(name string) *service {
 	return nil
 }
 
-// migrated moves all of a service to another host, if that is there.
+// migrated moves all resources of a service from h to the host named target, and reports whether it did. It does
+// nothing if that host is not running.
 func (h *host) migrated(s *service, target string) bool {
 	for _, o := range h.w.hosts {
 		if o.name != target || !o.running() {

@@ -7,6 +7,9 @@ import (
 	"github.com/haobox/haobox/internal/fencing/fenced"
 )
 
+// fenced watches corosync's heartbeats (knet), so that it can suspect a silent node before the token timeout. This
+// file tells each simulated fenced of the members that it would no longer hear.
+
 // missedHeartbeats is how long after a fault fenced finds a heartbeat overdue, at the earliest.
 const missedHeartbeats = 2 * fenced.HeartbeatPoll
 

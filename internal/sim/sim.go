@@ -9,10 +9,12 @@
 //	result := sim.Run(sim.Config{Conf: cfg, Rules: rules, Seed: 7, Faults: time.Hour, Fencing: true})
 //	for _, v := range result.Violations { ... }
 //
-// A Story is short and has many faults, above all of what fences; tests and "make
-// soak" tell them:
+// A Story is a short random run with many faults, mostly of fencing. Tests and "make soak" run them:
 //
 //	result := sim.StoryOf(7).Run(false)
+//
+// The world holds the true state of all machines. The checker compares what the daemons do with that state, and
+// records each broken rule as a violation. The engine is the stand-in for corosync.
 //
 // What it leaves out: real resource agents, the content of services, and, unless
 // Config.Fencing is set, fenced.
@@ -182,8 +184,8 @@ type world struct {
 	manual            bool          // nothing restarts by itself
 	meter             *meter        // nil unless a test counts what the daemons do
 	sameClocks        bool          // all clocks show the true time
-	// skipped is how much of the story's time skipTo has left out. Nothing is skipped before faultEnd, nor until
-	// the cluster has been healthy for failureMemory.
+	// skipped is the idle time that skipTo has left out. It skips nothing before faultEnd, the end of the last fault,
+	// and nothing until the cluster has been healthy for failureMemory.
 	skipped, faultEnd, failureMemory time.Duration
 }
 
@@ -210,9 +212,9 @@ func (w *world) recordPanic(why any, stack []byte) {
 	at := w.elapsed().Round(time.Millisecond)
 	text, _, _ := strings.Cut(fmt.Sprint(why), "\n")
 	w.res.Failure = fmt.Sprintf("%v into the story: %s", at, text)
-	w.line(0, true, slog.LevelError, "the story cannot continue: %s", text)
+	w.line(0, slog.LevelError, "the story cannot continue: %s", text)
 	for line := range strings.Lines(string(stack)) {
-		w.line(0, true, platform.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
+		w.line(0, platform.LevelDebug, "%s", strings.TrimSuffix(line, "\n"))
 	}
 	w.res.Length = w.elapsed()
 }
@@ -228,6 +230,7 @@ func Run(cfg Config) (r *Result) {
 	return newWorld(cfg, 0x72676d).runProtected((*world).play)
 }
 
+// newWorld returns an empty world. stream is any constant; it gives each kind of run its own random numbers.
 func newWorld(cfg Config, stream uint64) *world {
 	w := &world{cfg: cfg, sim: clustersim.New(clustersim.Config{}), rng: rand.New(rand.NewPCG(cfg.Seed, stream)),
 		res: &Result{Seed: cfg.Seed, Counts: map[string]int{}}, seen: map[string]bool{}}
@@ -288,7 +291,8 @@ func (w *world) build() {
 	}
 }
 
-// play is the run of a configuration.
+// play runs a configuration: it boots the nodes, injects faults for Config.Faults, repairs them, and checks that the
+// cluster recovers.
 func (w *world) play() {
 	w.build()
 	if w.disk != nil {
@@ -331,10 +335,11 @@ func (w *world) play() {
 // count counts an event, so that a test can see that the faults have an effect.
 func (w *world) count(what string) { w.res.Counts[what]++ }
 
-// elapsed is the time of the story.
+// elapsed returns the time since the start of the run, including the idle time that was skipped. The daemons and the
+// timers use sim.Now, which does not include it.
 func (w *world) elapsed() time.Duration { return w.sim.Now() + w.skipped }
 
-// run goes on until a time of the story.
+// run continues the simulation until elapsed reaches end, or Config.Stop ends it.
 func (w *world) run(end time.Duration) {
 	w.until(end-w.elapsed(), func() bool {
 		if !w.res.Stopped && w.cfg.Stop != nil {
@@ -344,8 +349,8 @@ func (w *world) run(end time.Duration) {
 	})
 }
 
-// until goes on until done says so, for limit at most, and returns what it says
-// then. After every event the rules of the disk are looked at.
+// until continues the simulation until done returns true, for limit at most, and returns the last result of done. It
+// checks the rules of the quorum disk after every event.
 func (w *world) until(limit time.Duration, done func() bool) bool {
 	return w.sim.Until(limit, func() bool {
 		if w.disk != nil {
@@ -375,20 +380,31 @@ func (w *world) host(id cluster.NodeID) *host {
 	return nil
 }
 
-func (w *world) line(id cluster.NodeID, fault bool, level slog.Level, format string, args ...any) {
+// line adds a line of the simulation itself to the timeline. id is 0 if it concerns no single node.
+func (w *world) line(id cluster.NodeID, level slog.Level, format string, args ...any) {
+	w.addLine(Line{Node: id, Fault: true, Level: level}, format, args...)
+}
+
+// daemonLine adds a line of a daemon's log to the timeline.
+func (w *world) daemonLine(id cluster.NodeID, level slog.Level, format string, args ...any) {
+	w.addLine(Line{Node: id, Level: level}, format, args...)
+}
+
+func (w *world) addLine(l Line, format string, args ...any) {
 	if w.cfg.Trace {
-		w.res.Lines = append(w.res.Lines, Line{w.elapsed(), id, fault, level, fmt.Sprintf(format, args...)})
+		l.At, l.Text = w.elapsed(), fmt.Sprintf(format, args...)
+		w.res.Lines = append(w.res.Lines, l)
 	}
 }
 
-// violation records a broken rule, once for each rule.
+// violation records a broken rule, once for each rule. During a trial check (see passes), it only counts.
 func (w *world) violation(rule, format string, args ...any) {
 	if w.doubts != nil {
 		*w.doubts++
 		return
 	}
 	text := fmt.Sprintf("%v %s: ", w.elapsed().Round(time.Millisecond), rule) + fmt.Sprintf(format, args...)
-	w.line(0, true, slog.LevelError, "VIOLATION %s", text)
+	w.line(0, slog.LevelError, "VIOLATION %s", text)
 	if !w.seen[rule] {
 		w.seen[rule] = true
 		w.res.Violations = append(w.res.Violations, text)
@@ -405,7 +421,7 @@ func (w *world) conf() *config.Config {
 	return w.cfg.Conf
 }
 
-// pauseLimit is Options.Pause.
+// pauseLimit returns the longest pause of a machine that rgmanager does not notice (executor.Options.Pause).
 func (w *world) pauseLimit() time.Duration { return executor.PauseFor(w.cfg.Conf) }
 
 // finish completes the statistics of the run.
@@ -447,10 +463,10 @@ func (r *Result) String() string {
 func (w *world) dump() {
 	for _, h := range w.hosts {
 		if h.rgmanager != nil {
-			w.line(h.id, true, platform.LevelDebug, "%s", h.rgmanager.Core().Dump())
+			w.line(h.id, platform.LevelDebug, "%s", h.rgmanager.Core().Dump())
 			for _, x := range h.rgmanager.Core().Report().Services {
 				if x.Wait.For != "" {
-					w.line(h.id, true, platform.LevelDebug, "%s: %s", x.Name, x.Wait.Text)
+					w.line(h.id, platform.LevelDebug, "%s: %s", x.Name, x.Wait.Text)
 				}
 			}
 		}

@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file has the faults of a cluster in two sites. Each one tests a promise: what "haobox status" has forecast for
+// that kind of event. The arbiter is the quorum disk or quorum device; ideally it is at a third place, outside both
+// sites. A loss is "seen" if the HMC and the other z/VM systems know of it.
+
 // arbiterLoss is the event in which sites cannot use the quorum disk or device. Status has no answer for it.
 const arbiterLoss whatif.Kind = "third place"
 
@@ -26,25 +30,25 @@ type siteFault struct {
 
 // siteFaults are the faults of the stories. Result.Counts has them by name.
 var siteFaults = []siteFault{
-	{"node logged off", 4, whatif.NodeLoss, coversAll, false, logOffForGood},
-	{"node halted", 3, whatif.NodeLoss, coversAll, false, haltForGood},
-	{"node hung", 2, whatif.NodeLoss, coversAll, false, hangForGood},
-	{"node drained", 3, whatif.Standby, coversAll, false, drain},
-	{"node shut down", 2, whatif.Leave, coversAll, false, shutDown},
+	{"node logged off", 4, whatif.NodeLoss, coversAll, lossUnseen, logOffForGood},
+	{"node halted", 3, whatif.NodeLoss, coversAll, lossUnseen, haltForGood},
+	{"node hung", 2, whatif.NodeLoss, coversAll, lossUnseen, hangForGood},
+	{"node drained", 3, whatif.Standby, coversAll, lossUnseen, drain},
+	{"node shut down", 2, whatif.Leave, coversAll, lossUnseen, shutDown},
 
-	{"site lost", 6, whatif.SiteLoss, coversAll, false, func(_ *siteStory, h *host) { h.site.lose(false) }},
-	{"site deactivated", 4, whatif.SiteLoss, coversAll, true, func(_ *siteStory, h *host) { h.site.lose(true) }},
-	{"site frozen and thawed", 2, whatif.SiteLoss, coversServices, false, freezeSite},
-	{"site lost piece by piece", 2, whatif.SiteLoss, coversNothing, true, loseInPieces},
+	{"site lost", 6, whatif.SiteLoss, coversAll, lossUnseen, loseSite},
+	{"site deactivated", 4, whatif.SiteLoss, coversAll, lossSeen, deactivateSite},
+	{"site frozen and thawed", 2, whatif.SiteLoss, coversServices, lossUnseen, freezeSite},
+	{"site lost piece by piece", 2, whatif.SiteLoss, coversNothing, lossSeen, loseInPieces},
 
-	{"link cut", 6, whatif.LinkLoss, coversAll, false, func(_ *siteStory, h *host) { h.site.block(linkTraffic) }},
-	{"link cut for corosync", 1, whatif.LinkLoss, coversServices, false, cutRing},
-	{"link cut for replication", 1, whatif.LinkLoss, coversServices, false, cutReplication},
-	{"link healed during the wait", 2, whatif.LinkLoss, coversServices, false, flap(1, 90*time.Second)},
-	{"link flapping", 1, whatif.LinkLoss, coversServices, false, flap(4, 30*time.Second)},
+	{"link cut", 6, whatif.LinkLoss, coversAll, lossUnseen, cutLink},
+	{"link cut for corosync", 1, whatif.LinkLoss, coversServices, lossUnseen, cutRing},
+	{"link cut for replication", 1, whatif.LinkLoss, coversServices, lossUnseen, cutReplication},
+	{"link healed during the wait", 2, whatif.LinkLoss, coversServices, lossUnseen, flap(1, 90*time.Second)},
+	{"link flapping", 1, whatif.LinkLoss, coversServices, lossUnseen, flap(4, 30*time.Second)},
 
-	{"third place away", 3, arbiterLoss, coversAll, false, loseArbiter},
-	{"disk back blank or old", 1, arbiterLoss, coversNothing, false, replaceDisk},
+	{"third place away", 3, arbiterLoss, coversAll, lossUnseen, loseArbiter},
+	{"disk back blank or old", 1, arbiterLoss, coversNothing, lossUnseen, replaceDisk},
 }
 
 // randomFault returns a fault that can happen now. A site that is alone has no link, and is seldom lost.
@@ -139,7 +143,7 @@ func loseInPieces(s *siteStory, h *host) {
 		func() { h.site.block(fenceTraffic) },
 		func() { h.site.block(arbiterTraffic) },
 		func() { haltForGood(s, h) },
-		func() { h.site.loseMachines(true) },
+		func() { h.site.loseMachines(lossSeen) },
 	}
 	at, longest := time.Duration(0), pick(s.world, []time.Duration{5 * time.Second, 20 * time.Second, time.Minute})
 	for _, i := range s.rng.Perm(len(pieces)) {
@@ -147,6 +151,12 @@ func loseInPieces(s *siteStory, h *host) {
 		at += s.between(time.Second, longest)
 	}
 }
+
+func loseSite(_ *siteStory, h *host) { h.site.lose(lossUnseen) }
+
+func deactivateSite(_ *siteStory, h *host) { h.site.lose(lossSeen) }
+
+func cutLink(_ *siteStory, h *host) { h.site.block(linkTraffic) }
 
 func cutRing(_ *siteStory, h *host) { h.site.block(ringTraffic) }
 

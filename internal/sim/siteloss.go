@@ -10,7 +10,7 @@ import (
 // SiteLoss is what became of the services when a site or its link failed and stayed away.
 type SiteLoss struct {
 	Site string `json:"site"`
-	// Link is true if only the link to the site was cut, and false if all in it stopped without a word.
+	// Link is true if only the link to the site was cut, and false if all its machines stopped without notice.
 	Link bool `json:"link"`
 	// Promise is what status had said about that.
 	Promise string `json:"promise"`
@@ -75,7 +75,7 @@ func (w *world) playSiteLoss(index int, l *SiteLoss) {
 	t := w.beginTrial(promiseOf(facts, event))
 	site.block(linkTraffic)
 	if !l.Link {
-		site.loseMachines(false)
+		site.loseMachines(lossUnseen)
 	}
 	t.patience = promiseLimit
 	t.awaitVerdict()

@@ -11,7 +11,9 @@ import (
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
-// This file is the truth about sites: what stands where, and what the links carry.
+// This file models data centres (sites) and the links between them. Each site can block each kind of traffic on its
+// own, so that a link can fail for corosync and still carry replication. The arbiter is the quorum disk or quorum
+// device. It is in one of the sites, or at a third place.
 
 // traffic is a set of the things that cross the border of a site.
 type traffic uint8
@@ -187,8 +189,10 @@ func (w *world) partitionSites() {
 	w.sim.Heal()
 }
 
-// loseMachines switches the nodes and the z/VM systems of the site off for good. If seen is true, the HMC and the
-// other members of an SSI cluster know of that.
+// These say whether the HMC and the other members of an SSI cluster know that a site's machines are lost.
+const lossSeen, lossUnseen = true, false
+
+// loseMachines switches the nodes and the z/VM systems of the site off for good. seen is lossSeen or lossUnseen.
 func (s *site) loseMachines(seen bool) {
 	for _, h := range s.hosts {
 		h.unplugged, h.systemLost, h.lparOff = true, true, seen

@@ -11,6 +11,13 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 )
 
+// This file tests that "haobox status" promises no more than a cluster in two sites delivers. One round is:
+//  1. Sometimes weaken the cluster, for example by putting a node on standby.
+//  2. Ask status what would happen after the loss of a node, a site or a link. The answer is the promise.
+//  3. Inject that fault, and compare the outcome with the promise (a trial).
+//
+// After the last round everything is repaired, and the cluster must recover.
+
 // siteStory is a story of a cluster in two sites, in which each fault is a trial of what status has promised.
 type siteStory struct {
 	*world
@@ -159,8 +166,9 @@ func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 	t.awaitVerdict()
 }
 
-// bindingAnswer asks with the facts of one member. For the millisecond in which a message has reached only some
-// members, the most cautious one counts, because that message can be lost together with them.
+// bindingAnswer returns the promise that the cluster must keep. Usually that is the answer for the facts of one
+// member. While a message has reached only some members, it is the answer with the most warnings of any member,
+// because the fault may destroy all nodes that have the message.
 func (s *siteStory) bindingAnswer(facts statuspage.Facts, e whatif.Event) whatif.Answer {
 	a := s.ask(facts, e)
 	if s.sim.Delivered() {

@@ -10,6 +10,10 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file has the extra troubles of a story with two sites, in which a main fault tests a forecast (promise) of
+// "haobox status". A weakness begins before status is asked, so the promise must allow for it. A complication comes
+// after the promise, so only the safety rules are checked then. The "third place" is the quorum disk or device.
+
 // noticeTime is how long status has to learn of a weakness. Ours: three cycles of tko for the quorum disk.
 const noticeTime = 15 * time.Second
 
@@ -40,7 +44,7 @@ var complications = []trouble{
 		return s.disk != nil
 	}},
 	{"another site lost", func(s *siteStory, h *host) bool {
-		s.soon(90*time.Second, func() { h.site.lose(false) })
+		s.soon(90*time.Second, func() { h.site.lose(lossUnseen) })
 		return true
 	}},
 	{"third place lost too", func(s *siteStory, h *host) bool {

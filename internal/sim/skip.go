@@ -9,6 +9,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file lets a run cover months by skipping the idle time between faults, and decides when a cluster counts as
+// healthy. Skipped time is added to world.elapsed, but the daemons' clocks do not see it.
+
 const (
 	// longGap is the shortest time between two faults of which a part is skipped.
 	longGap = 3 * time.Minute
@@ -31,10 +34,9 @@ func (w *world) noteFaultDuration(d time.Duration) time.Duration {
 	return d
 }
 
-// skipTo calls then at a time of the story. Once the cluster is well and has forgotten
-// its last failure, nothing but heartbeats would happen until then. So only the story's
-// clock goes on, and those of the daemons stand still. The same goes for a cluster that
-// has had Config.Settle to recover: it waits for a person.
+// skipTo calls then when world.elapsed reaches at. It simulates normally until the cluster is healthy and rgmanager
+// has forgotten its last failure. Nothing but heartbeats would follow, so it skips the rest. A cluster that is still
+// unhealthy after Config.Settle waits for an administrator, so its time is skipped, too.
 func (w *world) skipTo(at time.Duration, then func()) {
 	began, unwell := w.sim.Now(), w.sim.Now()
 	var look func()
@@ -50,7 +52,7 @@ func (w *world) skipTo(at time.Duration, then func()) {
 		case now-unwell <= w.failureMemory+wait:
 			w.sim.After(wait, look)
 		default:
-			w.line(0, true, platform.LevelInfo, "nothing happens for %v", left.Round(time.Second))
+			w.line(0, platform.LevelInfo, "nothing happens for %v", left.Round(time.Second))
 			w.skipped += left
 			then()
 		}

@@ -12,8 +12,8 @@ import (
 // the answer is that the work has begun.
 var slowOrders = []string{"stall-id", "stall-id,count=1", "late", "late,count=1", "async"}
 
-// slowZVM is the story of a z/VM that executes orders late. Nodes fail one at a time, and nobody helps. Each must come
-// back by itself, and no order for its old boot may hit the new one.
+// slowZVM is the story of a z/VM that is late in executing orders (requests to log a guest off). Nodes fail one at a
+// time, and no operator helps. Each node must come back by itself, and no order for its old boot may hit the new one.
 func (s *story) slowZVM() {
 	w := s.w
 	s.awaitCalm()
@@ -42,8 +42,8 @@ func (s *story) slowZVM() {
 	}
 }
 
-// loseMaster halts the node that sends the next order, unless z/VM executes one at once. earlier is the number of
-// orders so far.
+// loseMaster waits for the next order against the victim, and halts the node that has sent it, unless z/VM has
+// executed the order at once. earlier is the number of orders so far.
 func (s *story) loseMaster(victim *host, earlier int) {
 	w := s.w
 	if !w.until(time.Minute, func() bool { return len(w.fences.orders) > earlier }) {

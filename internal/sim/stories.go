@@ -20,9 +20,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Story is a short story of a random cluster of z/VM guests: many faults in a row,
-// above all of what fences. Then all faults are repaired, an operator starts what is
-// off, and everything has to be well within a bound.
+// This file has the stories: short runs of a random cluster that stress fencing. A story writes its own cluster.conf,
+// boots the nodes as z/VM guests, and plays one plot: random faults, a fence race, or one of those in other files. A
+// fence race is a split of two nodes in which each tries to fence the other. An order is a request to z/VM to log a
+// guest off, and a permit is fenced's consent to one order.
+
+// Story describes a short run of a random cluster of z/VM guests, with many faults in a row, mostly of fencing. Then
+// all faults are repaired, an operator starts the guests that are off, and the cluster must recover in time.
 type Story struct {
 	Seed  uint64
 	Nodes int
@@ -123,7 +127,7 @@ func (s *story) play() {
 
 // note writes a line of the simulation's doing.
 func (w *world) note(format string, args ...any) {
-	w.line(0, true, platform.LevelInfo, format, args...)
+	w.line(0, platform.LevelInfo, format, args...)
 }
 
 // bootTime is how long a node takes until its cluster is started.
@@ -149,7 +153,8 @@ func (s *story) delays() zvmsim.Delays {
 // having done anything, but its status is right.
 const falseSuccessAgent = "fence_old"
 
-// badAgent says how an agent fails before it has done anything; nil if it hangs.
+// badAgent draws whether a fence agent misbehaves without doing anything. If bad is true, how is its result: a
+// failure, a false success, or nil if it hangs.
 func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 	r := s.w.rng
 	agentsMustWork := s.Split || s.Outages == CleanOutages || s.SlowZVM
@@ -411,8 +416,8 @@ func (s *story) split() {
 		if h.id != cluster.NodeID(master) {
 			w.violation("fence race", "node %d had the master of the disk and did not survive the split", master)
 		}
-		// The engine notices; post_fail_delay is up to 3 s, a node's delay up to 4 s;
-		// who is second waits for a turn, which is longer than all that.
+		// The master must fence first. Its delay is the time for the engine to notice the split, up to 3 s of
+		// post_fail_delay, and up to 4 s of the node's delay. The node that comes second waits longer than all that.
 		late := w.fences.lastAttemptAt - split
 		if s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
 			w.violation("fence race",
@@ -427,15 +432,14 @@ func (s *story) split() {
 	}
 }
 
-// beforeSplit prepares the split of two nodes with a disk: in some stories there is a
-// master that both sides know, which is returned, and in others something happens to
-// the disk about then. But one machine keeps all that it needs.
+// beforeSplit prepares the split of two nodes with a quorum disk. In a third of the stories, it waits until both nodes
+// know the master of the disk, and returns that node. In the others it returns 0, and at about the time of the split
+// one node loses its path to the disk, its qdiskd or its clock. The other node stays intact.
 func (s *story) beforeSplit() (master int) {
 	w, q := s.w, s.w.disk
 	mine, last, k := q.Members[w.rng.IntN(2)], w.upTo(q.Span), w.rng.IntN(6)
 	if k > 3 {
-		// The lowest becomes master first; stopped in order, it is followed by the
-		// other one, which stays it.
+		// The lowest node becomes master first. Stop its qdiskd cleanly, so that the other node takes over.
 		if d := q.Members[0].Host.Daemon(); k == 5 && d != nil {
 			s.advance(30 * time.Second)
 			d.Deliver(quorumdisk.Stop{})
@@ -693,8 +697,8 @@ func (s *story) repair() {
 // minute, and guests that take 40 s to log off while the agent waits for 20.
 const operatorWaitRounds = 30
 
-// operate is what an operator does who looks at a node: start what is off; and what
-// hangs for minutes although the cluster should have dealt with it is restarted.
+// operate is one visit of the operator to a node. The operator starts a guest that is off, and forces one off that has
+// not worked for operatorWaitRounds visits. It is a violation if another node is still trying to fence it then.
 func (s *story) operate(h *host) {
 	w := s.w
 	s.start(h)

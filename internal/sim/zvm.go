@@ -32,8 +32,11 @@ func zvmInputs(c *config.Config, n config.Node) (all []vmsim.Input) {
 	return all
 }
 
-// layoutZVM finds the layout. With spread, the guests run on different members. After an
-// error the layout is empty, and the z/VM devices count as any other.
+// These say whether the guests of an SSI cluster run on different members, or each on the first that its device names.
+const spreadGuests, guestsOnFirst = true, false
+
+// layoutZVM derives the z/VM systems and guests from the fence devices. spread is spreadGuests or guestsOnFirst. After
+// an error the layout is empty, and the z/VM devices are simulated like any other device.
 func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 	l := zvmLayout{guests: map[int]string{}}
 	for _, n := range c.Nodes {
@@ -57,7 +60,7 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 			return slices.Contains(o.Addresses, guest.Address)
 		})]
 		if other := homes[guest.Name]; other == home {
-			continue // the story will show what that mistake does
+			continue // Two nodes name the same guest. The run will show what that mistake does.
 		} else if other != nil {
 			return zvmLayout{}, fmt.Errorf("two z/VM systems have a guest %s", guest.Name)
 		}

@@ -56,7 +56,7 @@ func outcome(down []string, seconds float64) string {
 // results have what must never happen. Of cfg it reads Conf, Rules, Seed, Stop and Trace.
 func LoseSystems(cfg Config) (losses []Loss, results []*Result) {
 	cfg.Fencing, cfg.Events = true, 1
-	layout, _ := layoutZVM(cfg.Conf, true) // Assumptions tells of an error
+	layout, _ := layoutZVM(cfg.Conf, spreadGuests) // Assumptions tells of an error
 	for _, c := range layout.clusters {
 		for _, address := range c.Addresses {
 			for _, crashed := range []bool{false, true} {
@@ -92,7 +92,7 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 		s.stats.Longest = 0
 	}
 	w.faults++
-	w.line(0, true, platform.LevelInfo, "the z/VM system %s fails for good", l.System)
+	w.line(0, platform.LevelInfo, "the z/VM system %s fails for good", l.System)
 	for _, h := range lost {
 		h.halted, h.watched, h.systemLost, h.lparOff = true, false, true, !l.Crashed // z/VM reports nothing more
 	}
@@ -116,14 +116,15 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 	return true
 }
 
-// withoutPower is the answer of an agent that switches nothing off. known is false for the other agents.
+// withoutPower returns the result of an agent that cannot switch a node off, but only finds evidence that it is down:
+// the state of its LPAR, or a kernel dump. known is false if the caller must simulate the agent as an ordinary device.
 func withoutPower(agent, action string, victim *host) (e method.Ended, known bool) {
 	switch path.Base(agent) {
 	case config.AgentHostLPAR:
 		switchesOff := action != agentproto.Status && action != agentproto.On
 		switch {
 		case action == agentproto.Status && victim.lparOff:
-			e.Exit = 2
+			e.Exit = exitOff
 		case switchesOff && !victim.lparOff:
 			e.Exit, e.Detail = 1, "the LPAR is not deactivated"
 		}

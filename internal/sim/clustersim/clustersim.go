@@ -13,6 +13,10 @@
 // device was polled in it, or is given up. What it leaves out: the pause of
 // messages meanwhile.
 //
+// A ring is one membership, with a log of its messages in the agreed order. A message waits in its sender's outbox,
+// is appended to the log (order), and reaches each member a moment later (deliverNext). While a member is silent, the
+// ring is broken and orders nothing. After the timeout, reform gives each partition a new ring.
+//
 // A Sim and the engines of its nodes are for one goroutine.
 package clustersim
 
@@ -477,7 +481,7 @@ func (s *Sim) resume() {
 	s.After(s.cfg.Delay, s.reform)
 }
 
-// detect makes silence noticed after the token and the consensus.
+// detect is called when a node may have fallen silent. It schedules new rings after the token and consensus timeouts.
 func (s *Sim) detect() {
 	for _, n := range s.nodes {
 		if !s.cfg.FullTimeout || !n.up {
@@ -609,9 +613,9 @@ func (s *Sim) form(members []cluster.NodeID) {
 	}
 }
 
-// flush delivers what is certain of a ring that ends to those that leave it
-// together, and returns what must be sent again: messages of theirs that did
-// not make it. What the others sent last is lost or not, by chance.
+// flush ends the ring r for the nodes that move to the next ring together. All of them deliver its log up to the same
+// random point, which is at least as far as any of them has got. flush returns their own entries beyond that point, to
+// be sent again in the new ring. The entries of other nodes beyond it are lost.
 func (s *Sim) flush(r *ring, together []*node) (resend []entry) {
 	low := 0
 	for _, n := range together {
@@ -752,7 +756,9 @@ func (n *node) deliverNext() {
 	}
 }
 
-// move brings a node to a new ring.
+// move puts the node into the ring next, and tells its processes who has left and who has joined. from has the
+// previous ring of each new member, and groups has the members of each process group in the new ring. A node that
+// comes from another ring than this one counts as having left and joined, even if both rings list it.
 func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string][]cluster.Member) {
 	old := from[n.id]
 	together := func(id cluster.NodeID) bool { return from[id] == old }
@@ -808,7 +814,7 @@ func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string
 		}
 	}
 	n.notifyWatches(mb)
-	n.recount(true)
+	n.recount(notifyAlways)
 }
 
 // notifyWatches delivers an event to all watches, a moment later.
@@ -853,8 +859,7 @@ func (n *node) quorumVotes() int {
 	return cluster.QuorumNeeded(n.sim.expected, n.totalVotes(), n.sim.cfg.TwoNode, len(n.ring.members))
 }
 
-// count decides whether the node has quorum. With TwoNode, it has none until it has seen all nodes, or one that has
-// quorum.
+// count sets n.quorate. With TwoNode, a node has no quorum until it has seen all nodes, or one that has quorum.
 func (n *node) count() {
 	established := func(id cluster.NodeID) bool { return !n.sim.node(id).waiting && n.sim.node(id).quorate }
 	waitsForAll := n.waiting && len(n.ring.members) < len(n.sim.ids)
@@ -866,7 +871,11 @@ func (n *node) count() {
 	n.quorate = n.totalVotes() >= n.quorumVotes()
 }
 
-// recount tells the watches if quorum changed, or in any case.
+// These are the arguments of recount.
+const notifyAlways, notifyIfChanged = true, false
+
+// recount updates n.quorate, and tells the watches if it has changed, or if always is true. It does nothing while a
+// new ring waits for the quorum device.
 func (n *node) recount(always bool) {
 	if n.waitsForDevice() {
 		return
@@ -882,7 +891,7 @@ func (n *node) recount(always bool) {
 func (s *Sim) recountAll() {
 	for _, id := range s.ids {
 		if n := s.node(id); n.up {
-			n.recount(false)
+			n.recount(notifyIfChanged)
 		}
 	}
 }
@@ -1024,7 +1033,7 @@ func (e *engine) Close() error {
 	}
 	for _, g := range e.groups {
 		if !g.leaving && !g.gone {
-			_ = g.Leave()
+			_ = g.Leave() // It cannot fail: the engine works, and the process is in the group.
 		}
 		g.gone = true
 	}

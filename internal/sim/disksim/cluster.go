@@ -11,6 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/sim/clustersim"
 )
 
+// This file injects the faults of a quorum disk, and checks its main rule: the disk's votes never count in two
+// partitions. Each node's qdiskd writes heartbeats to the disk. One of them is the master, which evicts nodes that
+// have stopped writing. The engine is the simulated corosync, and a ring is one of its memberships.
+
 // Host is a machine of the simulation around a Cluster.
 type Host interface {
 	// Executes reports whether the machine is running and not frozen. Woke reports whether it was thawed within
@@ -41,9 +45,10 @@ type Member struct {
 	Setup quorumdisk.Setup
 	Port  *Port
 	Clock *Clock
-	// Softdog is true if the node's watchdog is not a proof.
+	// Softdog is true if the node has only a software watchdog, which does not prove that the node was reset.
 	Softdog bool
-	// Impatient is true if its daemon reads the lowest standing for all nodes, so the disk is never reserved for one.
+	// Impatient makes the node's daemon read quorumdisk.StandingOutside for all nodes, as if the cluster had gone on
+	// without each. So it never keeps the disk reserved for one of them.
 	Impatient bool
 	// Network is what its daemon finds in each second. If it is nil at the daemon's start, the daemon does not look,
 	// like that of release 0.3.0.
@@ -252,6 +257,7 @@ func (c *Cluster) Fault(m *Member) {
 		later(func() { c.Disk.Torn = 0 })
 	case k < 9:
 		c.Trace("%s clock is stuck", m.Name)
+		// This updates the time at which the clock will stand.
 		m.Clock.Wall()
 		m.Clock.Stuck = true
 		later(func() { m.Clock.Stuck = false })

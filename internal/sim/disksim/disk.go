@@ -21,8 +21,8 @@ var errIO = errors.New("input/output error")
 // Disk is a quorum disk that machines share, in the time of a simulated
 // cluster. It is for one goroutine.
 type Disk struct {
-	// Slow is the longest time of a call, Torn the chance of a write to lie on
-	// the disk half for a while, or forever.
+	// Slow is the longest time of a call. Torn is the probability that a write leaves a half-written block, for a
+	// while or forever.
 	Slow time.Duration
 	Torn float64
 
@@ -140,7 +140,8 @@ func (p *Port) reach(do func()) {
 	do()
 }
 
-// call queues a call.
+// call queues an I/O call. When its turn comes, do runs and later calls done. done takes tell, the function that gives
+// the result to the daemon; tell runs only if the daemon is still alive.
 func (p *Port) call(do func(done func(tell func()))) {
 	p.queue = append(p.queue, do)
 	p.next()
@@ -194,7 +195,8 @@ func (p *Port) ReadFence(tell func(*quorumdisk.FenceBlocks, error)) {
 	})
 }
 
-// read calls look in the middle of a call, and its result at the end.
+// read queues a read. Halfway through its latency, look takes the content of the disk, and returns the function that
+// gives the result to the daemon at the end.
 func (p *Port) read(look func(error) (tell func())) {
 	d := p.disk
 	p.call(func(done func(func())) {

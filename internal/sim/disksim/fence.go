@@ -9,6 +9,9 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
+// This file simulates fencing through the quorum disk (fence_qdisk), which relies on the victim's watchdog. The
+// daemons use one fence block per node on the disk for that. Daemon.fenced checks that a reported success is true.
+
 // ReadFence reads the fence blocks.
 func (d *Daemon) ReadFence(done func(*quorumdisk.FenceBlocks, error)) {
 	d.m.Port.ReadFence(func(b *quorumdisk.FenceBlocks, err error) { d.run(func() { done(b, err) }) })

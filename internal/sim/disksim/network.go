@@ -7,6 +7,9 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
+// This file simulates the network between a node and its clients, and checks one rule. If the cluster splits, and
+// clients cannot reach the master of the quorum disk, that master must give the disk up to a side that they can reach.
+
 // Watch lets the node's next daemon look at its network, which may have a router that answers.
 func (m *Member) Watch(router bool) {
 	m.Network, m.hasRouter = &quorumdisk.Network{}, router

@@ -2,7 +2,8 @@ package disksim
 
 import "slices"
 
-// This file has what the stories of sites need beyond the random faults.
+// This file tells the surrounding simulation about a machine's watchdogs. Each run of qdiskd arms one of its own, and
+// an armed watchdog outlives its daemon.
 
 // WatchdogExpired reports whether a watchdog that fence_qdisk relies on has expired in the machine's present boot.
 func (m *Member) WatchdogExpired() bool {

@@ -12,12 +12,13 @@ import (
 // watchdogCheckInterval is how often the rules of a watchdog are checked, besides after each step of its daemon.
 const watchdogCheckInterval = 250 * time.Millisecond
 
-// watchdog is the watchdog that one daemon has armed. It outlives that daemon, and no later one
-// feeds it. A frozen machine is reset when it goes on. These are its rules:
+// watchdog is the watchdog that one run of qdiskd has armed. It outlives that daemon, and no later daemon feeds it. A
+// frozen machine is reset when it is thawed. "Quorum of nodes" means quorum without the votes of the disk. The
+// simulation checks two rules:
 //
-//   - A node is reset if it has had neither a heartbeat on the disk nor quorum of nodes in a
-//     working ring for the timeout and the limit of a proof.
-//   - A node is not reset if, within the timeout, its daemon had time to see such a quorum.
+//   - The daemon feeds the watchdog only after a heartbeat has reached the disk, if the node has had a quorum of nodes
+//     within Setup.ProofLimit, or under a lease while the storage pauses (see feed).
+//   - The watchdog does not reset a node whose daemon had time to see a quorum of nodes (see resetIfExpired).
 type watchdog struct {
 	armed bool
 	boot  uint64
@@ -38,7 +39,7 @@ func (d *Daemon) arm() {
 	}
 }
 
-// resetIfExpired resets the machine when the watchdog has expired.
+// resetIfExpired resets the machine if the watchdog has expired. Otherwise it schedules itself again.
 func (d *Daemon) resetIfExpired() {
 	m, w, now := d.m, &d.watchdog, d.m.c.Sim.Now()
 	if !w.armed {
@@ -104,7 +105,7 @@ func (m *Member) lacksObserver() bool {
 	})
 }
 
-// feed restarts the watchdog's time.
+// feed restarts the watchdog's timeout, and checks that the daemon had a reason to feed it.
 func (d *Daemon) feed() {
 	m, w, now := d.m, &d.watchdog, d.m.c.Sim.Now()
 	d.recordActualState()

@@ -14,6 +14,10 @@ import (
 	"time"
 )
 
+// This file answers the HMC's Web Services API. A client logs on and gets a session. It then lists machines (CPCs) and
+// their partitions (LPARs), and starts operations on partitions. Each operation is a job that the client polls. An
+// error has an HTTP status and the API's numeric reason code.
+
 // Limits of our own choice.
 const (
 	// maxBody bounds the body of a request, in bytes.

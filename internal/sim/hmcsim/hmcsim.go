@@ -109,7 +109,7 @@ type Effect int
 
 // The effects.
 const (
-	Kill   Effect = iota // Kill ends the system without a word.
+	Kill   Effect = iota // Kill ends the system abruptly.
 	Boot                 // Boot starts it.
 	Freeze               // Freeze stops its processors.
 	Thaw                 // Thaw lets them go on.
@@ -232,7 +232,8 @@ func (l *lpar) status() string {
 	return classic
 }
 
-// shown returns the status that clients see. It lags, and it stands still while the link to the machine is lost.
+// shown returns the status that clients see, and drops older ones from the partition's history. That status lags by
+// Config.Lag, and stands still while the link to the machine is lost. It is called with mu held.
 func (h *HMC) shown(l *lpar) string {
 	at := h.clock.Now()
 	if !l.cpc.lost.IsZero() {

@@ -11,6 +11,10 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 )
 
+// This file simulates clmgr, the command that configures and starts a PowerHA cluster. Its output follows the
+// transcripts of the paper, where there are any. "The paper" is IBM's "Achieving KSYS high availability through IBM
+// PowerHA".
+
 // The times of the long commands. Our choice: of the order of the paper's
 // transcripts, so that progress has something to show.
 const (

@@ -12,6 +12,10 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 )
 
+// This file simulates the AIX commands that the KSYS scripts call: those of SRC (the manager of daemons), RSCT (the
+// peer domain) and PowerHA. Exec applies the injected faults, and then runs the command against the World. "The paper"
+// is IBM's "Achieving KSYS high availability through IBM PowerHA".
+
 // Names are the commands that are simulated.
 func Names() []string {
 	return []string{"chrsrc", "clRGinfo", "cl_rsh", "clcmd", "clmgr", "ksysmgr", "lslpp", "lspv", "lsrpdomain",

@@ -18,6 +18,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file keeps a World in a folder, so that real processes can share one simulation. The simulated commands are
+// links to haobox in that folder. Each process locks the state file, loads the World, changes it and saves it
+// (Dir.With). Special exit statuses tell the caller that a command is missing or hangs, or that its node is down.
+
 // The environment of the simulated commands. Only they and phasim read it.
 const (
 	EnvDir   = "PHASIM_DIR"
@@ -363,7 +367,7 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 		fmt.Fprintf(env.Stderr, "%s: simulated; it works only below phasim (PHASIM_DIR is not set)\n", args[0])
 		return codeMissing
 	}
-	speed, _ := strconv.ParseFloat(env.Getenv(EnvSpeed), 64)
+	speed, _ := strconv.ParseFloat(env.Getenv(EnvSpeed), 64) // Without a number it is 0: purely virtual time.
 	d, err := OpenDir(env, open, dir, speed)
 	if err != nil {
 		fmt.Fprintln(env.Stderr, err)
@@ -421,7 +425,7 @@ func (n nodeFS) ReadFile(name string) ([]byte, error) {
 	return n.FS.ReadFile(name)
 }
 
-// Resolve gives every name the address that the paper's nodes would have.
+// Resolve gives every name a fixed address in 10.40.0.0/24, from a hash of the name.
 func Resolve(_ context.Context, name string) ([]string, error) {
 	sum := 0
 	for i := range len(name) {

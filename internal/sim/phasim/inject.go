@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// This file injects faults into a World. An Injection is a request, such as "node crash", that is due now or later.
+// Some change the World once; others leave a Fault that the simulated commands look up while it lasts. "vmr" is the
+// KSYS daemon IBM.VMR, and "flag" is the flag file of the KSYS scripts.
+
 // Injection is a fault that is due at a time.
 type Injection struct {
 	At   int64  `json:"at_ms"`
@@ -162,7 +166,7 @@ func (w *World) applyToDaemon(n *Node, i Injection) {
 	case "vmr stuck-stopping":
 		v.StuckUntil = w.Now + seconds(i.Value, forever)
 	case "vmr fail-start":
-		v.FailStarts, _ = strconv.Atoi(i.Value)
+		v.FailStarts, _ = strconv.Atoi(i.Value) // A count with a fraction means 0.
 	case "vmr flap":
 		v.Flap = true
 		if i.For > 0 {

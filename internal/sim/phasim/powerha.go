@@ -5,6 +5,13 @@ import (
 	"time"
 )
 
+// This file models how PowerHA runs one resource group with the KSYS scripts:
+//  1. To acquire the group, a node runs the startup monitor. If that fails, it runs the start script, and repeats the
+//     monitor until it succeeds or the stabilization interval ends.
+//  2. While the group is online, the long-running monitor runs at intervals. After a failure, the stop and start
+//     scripts restart the application, up to RestartCount times.
+//  3. If the start fails or the restarts are used up, the stop script releases the group, and the next node tries.
+
 // Settings are the parameters of the application monitors, as phaksyssetup
 // configures them.
 type Settings struct {
@@ -21,8 +28,7 @@ type Settings struct {
 	Detect time.Duration
 }
 
-// DefaultSettings are the ones that give the paper's restart interval of
-// 198 s.
+// DefaultSettings returns the settings that give the restart interval of 198 s in IBM's paper on KSYS with PowerHA.
 func DefaultSettings() Settings {
 	return Settings{
 		Interval: 60 * time.Second, Stabilization: 120 * time.Second, RestartCount: 1, Repeat: 10 * time.Second,
@@ -51,7 +57,7 @@ type PowerHA struct {
 
 	state    groupState
 	node     string
-	run      int // id of the script that counts
+	run      int // ID of the script that is awaited, or 0
 	ids      int
 	timer    int
 	deadline time.Time // end of the stabilization interval
@@ -230,7 +236,7 @@ func (m *PowerHA) online(now time.Time) []any {
 	return []any{SetState{m.node, "ONLINE"}, m.wait(now.Add(m.Settings.Stabilization))}
 }
 
-// done handles the end of the script that counts.
+// done handles the end of the script that the state machine waits for.
 func (m *PowerHA) done(now time.Time, code int) []any {
 	switch m.state {
 	case groupStartup:

@@ -113,8 +113,8 @@ type simFile struct {
 
 func (f simFile) held() bool { return f.holder != nil && !f.holder.ended }
 
-// write is the fault that keeps the script from writing.
-func (p *proc) write() error {
+// writeError returns the error that a write of the script would get now, or nil.
+func (p *proc) writeError() error {
 	if p.ended {
 		return ErrNodeDown
 	}
@@ -140,7 +140,7 @@ func (p *proc) Create(name string, data []byte) error {
 }
 
 func (p *proc) Replace(name string, data []byte) error {
-	if err := p.write(); err != nil {
+	if err := p.writeError(); err != nil {
 		return err
 	}
 	p.files()[name] = simFile{data: data, changed: p.Now()}
@@ -148,7 +148,7 @@ func (p *proc) Replace(name string, data []byte) error {
 }
 
 func (p *proc) Remove(name string) error {
-	if err := p.write(); err != nil && err != errNoSpace {
+	if err := p.writeError(); err != nil && err != errNoSpace {
 		return err
 	}
 	delete(p.files(), name)

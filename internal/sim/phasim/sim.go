@@ -217,4 +217,7 @@ func (s *Sim) Close() {
 }
 
 // Status is the cluster as ksysstatus sees it.
-func (s *Sim) Status() ksys.Report { return ksys.Judge(s.World.Observe(), false) }
+func (s *Sim) Status() ksys.Report {
+	const preconfig = false
+	return ksys.Judge(s.World.Observe(), preconfig)
+}

@@ -9,6 +9,9 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 )
 
+// This file prints a demonstration of a KSYS failover, with the commands and tables of the paper. "The paper" is IBM's
+// "Achieving KSYS high availability through IBM PowerHA".
+
 // The times of the story in seconds.
 const (
 	storyVMCrash   = 300
@@ -130,8 +133,7 @@ func (t *story) table(title string) {
 	w := t.sim.World
 	t.print("\n    KSYS node   KSYS daemon   Group leader\n")
 	for _, n := range w.Nodes {
-		// Stopping is not yet and no more active: the paper's tables know
-		// only two words.
+		// The paper's tables have only two states, so a daemon that is stopping counts as inoperative.
 		daemon, leader := "Inoperative", "No"
 		if n.VMR().State == stateActive {
 			daemon = "Active"

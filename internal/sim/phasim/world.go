@@ -8,6 +8,10 @@
 // thousands of failures, or in a folder (Dir) for commands that run as
 // programs. The same seed and the same calls give the same answers.
 //
+// KSYS is the controller of IBM's VM Recovery Manager; its daemon is IBM.VMR. RSCT joins the nodes into a peer domain
+// with one group leader. SRC is AIX's manager of daemons (subsystems).
+// "The paper" is IBM's "Achieving KSYS high availability through IBM PowerHA".
+//
 // It simulates what the paper and public documentation say, with the same
 // assumptions as the scripts; it proves nothing about a real AIX.
 package phasim

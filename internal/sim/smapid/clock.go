@@ -23,7 +23,7 @@ type Clock struct {
 
 	mu   sync.Mutex
 	rate float64
-	// At the time from of the machine it was at.
+	// When the machine's clock showed from, this clock showed at.
 	from, at time.Time
 	// changed is closed when rate or at have changed.
 	changed chan struct{}

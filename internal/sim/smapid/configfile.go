@@ -75,7 +75,7 @@ func (r *reader) relative(name string) string {
 	return path.Join(path.Dir(r.name), name)
 }
 
-// globals are the keys for the whole simulator.
+// globals returns the keys for the whole simulator. *wait stays nil unless the file has the key hooks.wait.
 func (r *reader) globals(s *Setup, wait **bool) []field {
 	file := func(to *string) setter {
 		return value(r, to, func(name string) (string, error) { return r.relative(name), nil })
@@ -155,7 +155,8 @@ type system struct {
 	members []*member
 }
 
-// authority is where the AUTHLIST and NAMELIST come from.
+// authority has the text of an AUTHLIST and a NAMELIST. given says that the file has named an AUTHLIST, and missing
+// that it has the key no_authlist.
 type authority struct {
 	authList, nameList []byte
 	given, missing     bool

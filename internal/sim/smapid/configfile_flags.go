@@ -78,7 +78,7 @@ func (f Flags) Setup(read func(name string) ([]byte, error)) (Setup, error) {
 	return setup, nil
 }
 
-// apply puts the options on top of setup.
+// apply puts the options on top of setup. note records the error of an option, and returns true if there is none.
 func (f Flags) apply(setup *Setup, read func(name string) ([]byte, error), note func(string, error) bool) {
 	for _, text := range f.Listen {
 		if e, err := ParseEndpoint(text); note("listen", err) {

@@ -15,6 +15,9 @@ import (
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 )
 
+// This file is a small YAML reader without reflection. The caller describes a mapping as a list of fields, each with a
+// setter that stores its value. Errors are collected with their line and key path.
+
 // reader reads one YAML file. It collects the faults, so that a person sees all
 // of them at once.
 type reader struct {

@@ -16,8 +16,13 @@ import (
 	"github.com/haobox/haobox/internal/util/gate"
 )
 
-// maxConns is how many connections of each kind an endpoint serves at a time; see
-// gate.Room for who gives way. Our choice: agents of a large cluster come nowhere near.
+// This file keeps the listeners of the simulated z/VM systems (members). A listener follows the state of its member:
+// it is closed while the member refuses connections, and reopened on the same port afterwards. It is also reopened
+// when a test changes its TLS fault, such as an expired certificate. Each change closes a channel, which wakes those
+// who wait for it.
+
+// maxConns is how many connections of each kind an endpoint serves at a time; gate.Room says which one is dropped
+// beyond that. The number is our choice, and far above what the agents of a large cluster need.
 const maxConns = 512
 
 // reopenPause is the time between attempts to open a listener again, ours.

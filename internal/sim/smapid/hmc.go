@@ -144,7 +144,7 @@ func (d *Daemon) affect(ctx context.Context, l hmcsim.LPAR, e hmcsim.Effect) err
 	return nil
 }
 
-// killMember ends a z/VM system without a word, and runs the logoff hooks of all its guests.
+// killMember crashes a z/VM system, and runs the logoff hooks of all its guests.
 func (d *Daemon) killMember(ctx context.Context, m *memberState) error {
 	var errs []error
 	if state, _ := m.now(); !state.Gone() {

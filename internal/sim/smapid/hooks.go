@@ -13,6 +13,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A hook is a command that runs when a simulated guest is logged off or on. It lets the guest stand for something
+// real, such as a container, so that fencing the guest really stops a node.
+
 // DefaultHookLimit bounds a hook: our choice. A power switch or the end of a
 // container takes seconds.
 const DefaultHookLimit = 30 * time.Second

@@ -264,7 +264,7 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	close(d.opened)
 	<-ctx.Done()
 	if cfg.ReadyFile != "" {
-		_ = cfg.FS.Remove(cfg.ReadyFile)
+		_ = cfg.FS.Remove(cfg.ReadyFile) // The simulator ends in any case.
 	}
 	return nil
 }

@@ -10,6 +10,9 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
+// This file runs the real core of fence_zvmip against the simulated z/VM. An order is a request to log a guest off.
+// The agent asks fenced for a permit before each order, and records its open requests in its machine's ledger.
+
 // Machine is where agents run. After has do called in d, if the machine still
 // runs by then; while it is frozen it waits.
 type Machine interface {

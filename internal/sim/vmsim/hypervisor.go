@@ -23,7 +23,7 @@ type Hypervisor struct {
 	core    *zvmsim.Core
 	conns   []*conn // those that are open
 	last    zvmsim.ConnID
-	due     time.Duration
+	due     time.Duration // when the next Tick is scheduled, or -1
 	// Members are the names of its systems, addresses what fence devices call them.
 	Members, addresses []string
 	// Unreachable says that the network carries nothing between the machines and z/VM.
@@ -98,7 +98,7 @@ func New(
 
 func (h *Hypervisor) now() time.Time { return h.epoch.Add(h.sim.Now()) }
 
-// Do makes something happen to z/VM.
+// Do gives an event to z/VM, passes the resulting bytes and changes on, and schedules z/VM's next timer.
 func (h *Hypervisor) Do(ev zvmsim.Event) {
 	for _, a := range slices.Clone(h.core.Step(h.now(), ev)) {
 		switch a := a.(type) {
@@ -202,7 +202,7 @@ func (h *Hypervisor) Call(
 	}
 }
 
-// State is what a guest does.
+// State returns the power state of a guest, or -1 if there is no such guest.
 func (h *Hypervisor) State(guest string) zvmsim.State {
 	g, err := h.core.Guest("", guest)
 	if err != nil {

@@ -9,7 +9,11 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// The columns of an AUTHLIST record, counted from 1, as the manual 4.4.3 shows
+// This file reads and applies the two files that say who may do what in SMAPI. Each record of the AUTHLIST grants one
+// requester one function on one target guest (an image). The NAMELIST defines lists whose names may stand in any of
+// these three fields.
+
+// The columns of an AUTHLIST record, counted from 1, as section 4.4.3 of the manual (see docs/rhel6/sources.md) shows
 // them above its example. Each field is 64 characters wide; one blank stands
 // between two fields.
 const (

@@ -10,6 +10,10 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
+// This file carries out the SMAPI functions, and builds their answers. An image is SMAPI's word for a guest, and a
+// member is one z/VM system of an SSI cluster. With pretend, a function returns its answer but changes nothing;
+// injected faults use that to report work that was not done.
+
 // execute does what a request asks for that was admitted. With pretend it
 // works out the answer and changes nothing.
 func (c *Core) execute(j *job, pretend bool) answer {
@@ -23,13 +27,19 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 	case smapi.QueryAPIFunctionalLevel:
 		return answer{reason: j.conn.member.sys.Level}
 	case smapi.ImageActivate:
-		return c.each(j, 28, func(g *guest) (int, int) { return c.activate(j, g, pretend) })
+		return c.each(j, rsSomeNotActivated, func(g *guest) (int, int) {
+			return c.activate(j, g, pretend)
+		})
 	case smapi.ImageRecycle:
-		return c.each(j, 36, func(g *guest) (int, int) { return c.recycle(j, g, pretend) })
+		return c.each(j, rsSomeNotRecycled, func(g *guest) (int, int) {
+			return c.recycle(j, g, pretend)
+		})
 	case smapi.ImageDeactivate:
 		text, _, _ := smapi.CutString(j.req.Params) // checkSyntax has seen it
 		ft, _ := smapi.ParseForceTime(text)
-		return c.each(j, 32, func(g *guest) (int, int) { return c.deactivate(j, g, ft, pretend) })
+		return c.each(j, rsSomeNotDeactivated, func(g *guest) (int, int) {
+			return c.deactivate(j, g, ft, pretend)
+		})
 	case smapi.ImageStatusQuery:
 		return c.status(j)
 	case smapi.ImageNameQueryDM:
@@ -65,7 +75,7 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 	case smapi.EventStreamAdd:
 		return c.eventStreamAdd(j, pretend)
 	}
-	return answer{ret: 900, reason: 4}
+	return answer{ret: rcServer, reason: rsNotImplemented}
 }
 
 // directoryNames is Image_Name_Query_DM.
@@ -83,7 +93,7 @@ func (c *Core) directoryNames(j *job) answer {
 func (c *Core) directoryEntry(j *job) answer {
 	g := j.conn.member.sys.byName[smapi.Upper(j.req.Target)]
 	if g == nil || g.def.Undefined {
-		return answer{ret: 400, reason: 4}
+		return answer{ret: rcDirectoryEntry, reason: rsNotDefined}
 	}
 	return answer{data: smapi.EncodeRecordArray(g.statements()), arrayAt: 1}
 }
@@ -102,7 +112,7 @@ func (c *Core) systemInformation(j *job) answer {
 func (c *Core) consoleGet(j *job, pretend bool) answer {
 	g, _ := c.active(j)
 	if g == nil {
-		return answer{ret: 8, reason: 8}
+		return answer{ret: rcError, reason: rsNotThere}
 	}
 	if !pretend {
 		c.operatorLine(j.conn.member, "RDR FILE SENT FROM %s CON TO %s", g.name, j.requester)
@@ -118,7 +128,7 @@ func (c *Core) savedResponse(j *job) answer {
 			return answer{ret: r.Return, reason: r.Reason, data: r.Data}
 		}
 	}
-	return answer{ret: 4, reason: 4}
+	return answer{ret: rcWarning, reason: rsUnknownRequest}
 }
 
 // eventSubscribe is Event_Subscribe.
@@ -164,8 +174,8 @@ func (c *Core) eventStreamAdd(j *job, pretend bool) answer {
 	return answer{}
 }
 
-// each does something to the guest or to every guest of the list that is the
-// target. some is the reason code when it failed for a part of a list.
+// each calls do for the request's target, which is one guest or a list of guests. some is the reason code if do fails
+// for any guest of a list.
 func (c *Core) each(j *job, some int, do func(*guest) (ret, reason int)) answer {
 	s := j.conn.member.sys
 	names := []string{smapi.Upper(j.req.Target)}
@@ -174,27 +184,27 @@ func (c *Core) each(j *job, some int, do func(*guest) (ret, reason int)) answer 
 	case list != nil:
 		names = list
 	case len(names[0]) > smapi.MaxNameLength:
-		return answer{ret: 200, reason: 24}
+		return answer{ret: rcImage, reason: rsNoList}
 	}
 	var failing []smapi.Failing
 	var a answer
 	for _, name := range names {
 		// IBM's tables have "no such image" for Image_Activate and
 		// Image_Recycle only.
-		a.ret, a.reason = 200, 4
+		a.ret, a.reason = rcImage, rsNoImage
 		if g := s.byName[name]; g != nil {
 			a.ret, a.reason = do(g)
 		} else if j.fn.Name == smapi.ImageDeactivate {
-			a.reason = 12
+			a.reason = rsNotActive
 		}
 		if a.ret != 0 {
 			failing = append(failing, smapi.Failing{Name: name, Return: a.ret, Reason: a.reason})
 		}
 	}
 	if list != nil {
-		a.ret, a.reason = 0, 0
+		a.ret, a.reason = rcOK, 0
 		if len(failing) > 0 {
-			a.ret, a.reason = 200, some
+			a.ret, a.reason = rcImage, some
 		}
 	}
 	if list == nil && a.ret == 0 {
@@ -236,7 +246,7 @@ func (c *Core) status(j *job) answer {
 			}
 		}
 		if len(names) == 0 {
-			return answer{reason: 28, data: smapi.EncodeNameArray(nil), arrayAt: 1}
+			return answer{reason: rsEmpty, data: smapi.EncodeNameArray(nil), arrayAt: 1}
 		}
 	case list != nil:
 		for _, n := range list {
@@ -248,7 +258,7 @@ func (c *Core) status(j *job) answer {
 	if len(names) > 0 {
 		return answer{data: smapi.EncodeNameArray(names), arrayAt: 1}
 	}
-	a := answer{reason: 12}
+	a := answer{reason: rsInactive}
 	if m.sys.Switches.InactiveArray {
 		a.data, a.arrayAt = smapi.EncodeNameArray(nil), 1
 	}
@@ -260,7 +270,7 @@ func (c *Core) status(j *job) answer {
 func (c *Core) active(j *job) (*guest, answer) {
 	g := j.conn.member.sys.byName[smapi.Upper(j.req.Target)]
 	if g == nil || !c.visible(j.conn.member, g) {
-		return nil, answer{ret: 200, reason: 12}
+		return nil, answer{ret: rcImage, reason: rsNotActive}
 	}
 	return g, answer{}
 }
@@ -315,7 +325,7 @@ func (g *guest) statements() []string {
 func (c *Core) ssiQuery(j *job) answer {
 	s := j.conn.member.sys
 	if !s.ssi() {
-		return answer{ret: 4, reason: 3008}
+		return answer{ret: rcWarning, reason: rsNotInSSI}
 	}
 	out := smapi.SSI{Name: s.Name, Mode: "Stable", CrossSystemTimeouts: "Enabled", PDR: "SSIPDR_on_EC30"}
 	beat := c.now.Format("01/02/2006_15:04:05")
@@ -344,12 +354,12 @@ func (c *Core) ssiQuery(j *job) answer {
 func (c *Core) diskLinks(j *job) answer {
 	g, _ := c.active(j)
 	if g == nil {
-		return answer{ret: 8, reason: 12}
+		return answer{ret: rcError, reason: rsOwnerNotActive}
 	}
 	disks, at := g.disks(), address(keyword(j.req.Params, "vdev"))
 	i := slices.IndexFunc(disks, func(d disk) bool { return d.at == at })
 	if i < 0 {
-		return answer{ret: 8, reason: 8}
+		return answer{ret: rcError, reason: rsNotThere}
 	}
 	var links []smapi.DiskLink
 	for _, user := range g.sys.guests {
@@ -407,7 +417,7 @@ func (c *Core) relocations(j *job) answer {
 		})
 	}
 	if len(list) == 0 {
-		return answer{ret: 4, reason: 3001}
+		return answer{ret: rcWarning, reason: rsNoRelocation}
 	}
 	return answer{data: smapi.EncodeRelocations(list)}
 }
@@ -421,14 +431,14 @@ func (c *Core) operation(j *job) answer {
 		}
 		switch {
 		case !o.done:
-			return answer{reason: 104}
+			return answer{reason: rsOperationRunning}
 		case o.failed:
-			return answer{reason: 108}
+			return answer{reason: rsOperationFailed}
 		default:
-			return answer{reason: 100}
+			return answer{reason: rsOperationDone}
 		}
 	}
-	return answer{ret: 4, reason: 4}
+	return answer{ret: rcWarning, reason: rsUnknownRequest}
 }
 
 // authorizationList is Authorization_List_Add, _Remove and _Query. The target
@@ -441,7 +451,7 @@ func (c *Core) authorizationList(j *job, pretend bool) answer {
 	switch j.fn.Name {
 	case smapi.AuthorizationListAdd:
 		if slices.Contains(auth.entries, e) {
-			return answer{ret: 108}
+			return answer{ret: rcEntryExists}
 		}
 		if !pretend {
 			auth.entries = append(auth.entries, e)
@@ -449,7 +459,7 @@ func (c *Core) authorizationList(j *job, pretend bool) answer {
 	case smapi.AuthorizationListRemove:
 		i := slices.Index(auth.entries, e)
 		if i < 0 {
-			return answer{ret: 112}
+			return answer{ret: rcNoEntry}
 		}
 		if !pretend {
 			auth.entries = slices.Delete(auth.entries, i, i+1)

@@ -220,7 +220,7 @@ var verbs = []Verb{
 	{"code", "answer rc= and rs=; not executed", []string{"rc"},
 		func(e *Effect, p *faultParams) { e.Code, e.Return, e.Reason = true, p.rc, p.rs }},
 	{"auth", "answer 120/0, wrong user or password", nil,
-		func(e *Effect, _ *faultParams) { e.Code, e.Return = true, 120 }},
+		func(e *Effect, _ *faultParams) { e.Code, e.Return = true, rcBadPassword }},
 	{"async", "answer 592 and execute delay= later (3s)", nil,
 		func(e *Effect, p *faultParams) { e.Async, e.AsyncTime = true, p.delayOr(DefaultLate) }},
 }
@@ -456,7 +456,10 @@ type ruleState struct {
 	hits int
 }
 
-// pickFault returns the effect of the first rule that applies, or nil.
+// These tell pickFault to consider only the rules that refuse connections, or only the others.
+const atConnect, atRequest = true, false
+
+// pickFault returns the first rule that applies, or nil, and counts the request against the rule's Skip or Count.
 func (c *Core) pickFault(refuse bool, function, target, member, user string) *ruleState {
 	for _, r := range c.faults {
 		usedUp := r.Count > 0 && r.hits == r.Count

@@ -8,6 +8,11 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
+// This file has the life cycle of a guest: Off, Starting, On, Stopping, and Off again. A timer ends Starting and
+// Stopping; raising guest.gen cancels it. A hook is an external command that stops or starts whatever the guest stands
+// for. A logoff waits for its hook, and a ticket matches the hook's result to the guest. CP is z/VM's control program,
+// and a member is one z/VM system of an SSI cluster.
+
 // disabledWait is the reason of a GuestFailure for a kernel that stopped: any
 // number, no source has the codes.
 const disabledWait = 1
@@ -386,19 +391,19 @@ func (c *Core) setGuest(g *guest, m *member, to State) error {
 func (c *Core) deactivate(j *job, g *guest, ft smapi.ForceTime, pretend bool) (ret, reason int) {
 	sw := &g.sys.Switches
 	if g.state == Off {
-		return 200, 12
+		return rcImage, rsNotActive
 	}
 	if g.member != j.conn.member {
 		if sw.ElsewhereVisible {
-			return 8, 3006
+			return rcError, rsSSINotStable
 		}
-		return 200, 12
+		return rcImage, rsNotActive
 	}
 	wait, seconds := c.forceDelay(g, ft)
 	immediate := ft.Kind == smapi.ForceNow
 	tooLong := g.sys.Delays.MaxForce > 0 && wait > g.sys.Delays.MaxForce
 	if !immediate && tooLong {
-		return 200, 36
+		return rcImage, rsForceTimeTooLong
 	}
 	if g.state == Stopping {
 		if !pretend {
@@ -406,11 +411,11 @@ func (c *Core) deactivate(j *job, g *guest, ft smapi.ForceTime, pretend bool) (r
 		}
 		shortens := immediate && !g.immediate && sw.ImmediateOverrides
 		if !shortens {
-			return 200, 16
+			return rcImage, rsBeingDeactivated
 		}
 	}
 	if pretend {
-		return 0, seconds
+		return rcOK, seconds
 	}
 	g.recycle = nil
 	g.immediate = immediate
@@ -420,7 +425,7 @@ func (c *Core) deactivate(j *job, g *guest, ft smapi.ForceTime, pretend bool) (r
 	} else {
 		c.stop(g, wait, j.worker(), j.cause())
 	}
-	return 0, seconds
+	return rcOK, seconds
 }
 
 // forceDelay is the time until a guest is off for a force_time, and the reason
@@ -451,44 +456,44 @@ func (c *Core) activate(j *job, g *guest, pretend bool) (ret, reason int) {
 	m := j.conn.member
 	if g.state != Off && g.member != m {
 		if sw.ElsewhereActivate != 0 {
-			return 8, sw.ElsewhereActivate
+			return rcError, sw.ElsewhereActivate
 		}
-		return 200, 8
+		return rcImage, rsAlreadyActive
 	}
 	switch {
 	case g.state == Stopping && !sw.StoppingIsActive:
-		return 200, 16
+		return rcImage, rsBeingDeactivated
 	case g.state != Off:
-		return 200, 8
+		return rcImage, rsAlreadyActive
 	case g.def.Undefined:
-		return 200, 4
+		return rcImage, rsNoImage
 	case m.state == MemberIsolated && m.sys.ssi(), m.sys.crashed():
-		return 8, 3006
+		return rcError, rsSSINotStable
 	}
 	if !pretend {
 		c.start(g, m, j.worker(), j.cause())
 	}
-	return 0, 0
+	return rcOK, 0
 }
 
 // recycle is Image_Recycle for one guest.
 func (c *Core) recycle(j *job, g *guest, pretend bool) (ret, reason int) {
 	switch {
 	case g.state == Off:
-		return 200, 12
+		return rcImage, rsNotActive
 	case g.member != j.conn.member && g.sys.Switches.ElsewhereVisible:
-		return 8, 3006
+		return rcError, rsSSINotStable
 	case g.member != j.conn.member:
-		return 200, 12
+		return rcImage, rsNotActive
 	case g.state == Stopping:
 		if !pretend {
 			c.retryHook(g)
 		}
-		return 200, 16
+		return rcImage, rsBeingDeactivated
 	}
 	if !pretend {
 		g.recycle, g.immediate = g.member, true
 		c.stop(g, c.logoffTime(g), j.worker(), j.cause())
 	}
-	return 0, 0
+	return rcOK, 0
 }

@@ -10,13 +10,19 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
+// This file takes an SMAPI request through a z/VM system (a member), in these steps:
+//  1. request checks the syntax, and picks an injected fault, if one matches.
+//  2. accept sends the request id, and queues the job if no worker server is free.
+//  3. begin checks the user's authority, and executes the function.
+//  4. finish sends the response after the worker's delay, and frees the worker.
+
 // job is one request on its way through a member.
 type job struct {
 	conn *conn
 	req  smapi.Request
 	fn   smapi.Function
-	// fault is the result of the checks that the request server itself makes;
-	// with it no worker is asked.
+	// fault is the error answer to a request that is malformed or names an unknown function; no worker sees such a
+	// request. effect is that of an injected Fault.
 	fault  *answer
 	effect Effect
 	id     uint32
@@ -74,12 +80,12 @@ func (c *Core) request(ev Request) {
 	if ret, reason, ok := smapi.RequestFault(ev.Err); ok {
 		j.fault = &answer{ret: ret, reason: reason}
 	} else if fn, ok := smapi.LookupFunction(j.req.Function); !ok {
-		j.fault = &answer{ret: 900, reason: 12}
+		j.fault = &answer{ret: rcServer, reason: rsUnknownFunction}
 	} else {
 		j.fn = fn
 		j.fault = c.checkSyntax(j)
 	}
-	if r := c.pickFault(false, j.req.Function, j.req.Target, cn.member.name, j.req.User); r != nil {
+	if r := c.pickFault(atRequest, j.req.Function, j.req.Target, cn.member.name, j.req.User); r != nil {
 		j.effect, j.audit.Fault = r.Effect, r.ID
 	}
 	c.schedule(j.effect.BeforeID, timer{kind: timerAccept, job: j})
@@ -90,12 +96,12 @@ func (c *Core) accept(j *job) {
 	m := j.conn.member
 	e := &j.effect
 	if m.state.Refuses() {
-		c.auditEnd(j, false)
+		c.auditEnd(j, notAnswered)
 		return
 	}
 	separateID := e.Cut != CutBeforeID && !e.OneWrite
 	if e.Cut == CutAfterID || separateID {
-		c.send(j, true, false)
+		c.send(j, withID, withoutBody)
 	}
 	if j.fault != nil {
 		j.answer = *j.fault
@@ -109,7 +115,7 @@ func (c *Core) accept(j *job) {
 	}
 	if len(m.queue) > 0 || !slices.Contains(m.busy, false) {
 		if m.sys.Switches.NoQueue {
-			j.answer = answer{ret: 900, reason: 8}
+			j.answer = answer{ret: rcServer, reason: rsNoWorker}
 			c.finish(j)
 			return
 		}
@@ -149,7 +155,7 @@ func (c *Core) work(j *job) answer {
 			c.ops = slices.Delete(c.ops, 0, len(c.ops)-maxSavedResponses)
 		}
 		c.schedule(e.AsyncTime, timer{kind: timerLate, job: j})
-		return answer{ret: 592, data: smapi.AppendInt4(nil, j.id)}
+		return answer{ret: rcAsync, data: smapi.AppendInt4(nil, j.id)}
 	}
 	if granted {
 		a = c.execute(j, how != ExecuteYes)
@@ -169,7 +175,8 @@ func (c *Core) executeLate(j *job) {
 	if m := j.conn.member; m.state.Gone() {
 		return
 	}
-	a := c.execute(j, false)
+	const pretend = false
+	a := c.execute(j, pretend)
 	for i := range c.ops {
 		if j.effect.Async && c.ops[i].id == j.id {
 			c.ops[i].done, c.ops[i].failed = true, a.ret != 0
@@ -184,13 +191,13 @@ func (c *Core) finish(j *job) {
 	e := &j.effect
 	switch {
 	case e.cutsResponse():
-		c.auditEnd(j, false)
+		c.auditEnd(j, notAnswered)
 		c.closeConn(j.conn.id, e.End)
 	case j.answer.idOnly:
-		c.auditEnd(j, true)
+		c.auditEnd(j, wasAnswered)
 		c.closeConn(j.conn.id, EndClose)
 	case j.answer.keepOpen && c.conns[j.conn.id] != nil:
-		c.auditEnd(j, true)
+		c.auditEnd(j, wasAnswered)
 		if m.sys.Switches.OneSubscription {
 			c.unsubscribe(m, j.requester)
 		}
@@ -199,7 +206,7 @@ func (c *Core) finish(j *job) {
 	default:
 		c.saveResponse(j)
 		c.auditEnd(j, c.conns[j.conn.id] != nil)
-		c.send(j, e.OneWrite, true)
+		c.send(j, e.OneWrite, withBody)
 		if e.Cut == CutInside {
 			c.closeConn(j.conn.id, e.End)
 		} else {
@@ -228,6 +235,13 @@ func (c *Core) saveResponse(j *job) {
 func (j *job) response() smapi.Response {
 	return smapi.Response{RequestID: j.id, Return: j.answer.ret, Reason: j.answer.reason, Data: j.answer.data}
 }
+
+// These name the arguments of send and auditEnd.
+const (
+	withID                   = true
+	withBody, withoutBody    = true, false
+	wasAnswered, notAnswered = true, false
+)
 
 // send emits a part of the reply if the client is still there.
 func (c *Core) send(j *job, id, body bool) {
@@ -292,7 +306,7 @@ type paramChecker struct {
 
 func (p *paramChecker) fail(field int, kind smapi.SyntaxKind) {
 	if p.first == nil {
-		p.first = &answer{ret: 24, reason: smapi.SyntaxReason(field, kind)}
+		p.first = &answer{ret: rcSyntax, reason: smapi.SyntaxReason(field, kind)}
 	}
 }
 
@@ -390,33 +404,33 @@ func (c *Core) admit(j *job) (a answer, granted bool) {
 	default:
 		u := s.users[user]
 		if u == nil || !samePassword(u.Password, j.req.Password, s.Switches.PasswordAnyCase) {
-			return no(120, 0)
+			return no(rcBadPassword, 0)
 		}
 		if u.Expired {
-			return no(128, 0)
+			return no(rcPasswordExpired, 0)
 		}
 		j.requester = user
 	}
 	j.audit.User = j.requester
 	if containsFold(s.SecurityDenies, j.requester) {
-		return no(100, 8)
+		return no(rcNotAuthorized, rsBySecurityManager)
 	}
 	harmless := j.fn.Name == smapi.CheckAuthentication || j.fn.Name == smapi.QueryAPIFunctionalLevel
 	lenient := s.Switches.LenientCheck && harmless
 	if !lenient {
 		if m.auth.missing {
-			return no(104, 0)
+			return no(rcNoAuthList, 0)
 		}
 		if !c.authorized(j) {
-			return no(100, 16)
+			return no(rcNotAuthorized, rsByAuthList)
 		}
 	}
 	if j.fn.Directory {
 		if containsFold(s.DirectoryDenies, j.requester) {
-			return no(100, 12)
+			return no(rcNotAuthorized, rsByDirectoryManager)
 		}
 		if s.DirectoryDown {
-			return no(500, 8)
+			return no(rcDirectoryManager, rsUnavailable)
 		}
 	}
 	return answer{}, true

@@ -14,6 +14,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file connects a Core, which only decides, to a clock and to real connections. The core's actions for a
+// connection go into its outbox, and the goroutine that serves the connection writes them.
+
 // RequestLimit is how long a client may take to send its request: our choice.
 // Agents send it in one write, and a server has to get rid of those that send
 // a byte now and then.
@@ -213,10 +216,9 @@ func (s *Server) ServeConn(ctx context.Context, conn smapi.Conn, client Client) 
 	return session.Serve(ctx, conn)
 }
 
-// Serve reads the request and sends the reply. It closes the connection when
-// the reply is sent, the client is gone or ctx is done. The error says why
-// there was no reply; it is nil after one, right or bent, and after a fault
-// that ends the connection. Call it once.
+// Serve reads the request and sends the reply. It closes the connection when the reply is sent, the client is gone or
+// ctx is done. The error says why there was no reply. It is nil after a reply, even a corrupted one, and after an
+// injected fault that ends the connection. Call Serve once.
 func (x *Session) Serve(ctx context.Context, conn smapi.Conn) error {
 	s, id, box := x.s, x.id, x.box
 	defer conn.Close()
