@@ -73,8 +73,9 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	return err
 }
 
-// isHaoboxCommand reports whether words that begin with a name of an applet are a command of haobox. "haobox service"
-// is; only a link of that name is the applet.
+// isHaoboxCommand reports whether words, whose first is a name of the applet a, are a command of haobox instead. For
+// example, "service" is both an alias of the resource agent service.sh and a command. "haobox service list" means the
+// command; the alias reaches the agent only through a symlink of that name.
 func isHaoboxCommand(a *applet.Applet, words []string) bool {
 	noSubcommand := len(words) == 1 || strings.HasPrefix(words[1], "-")
 	if a.Name == words[0] && noSubcommand {

@@ -204,6 +204,7 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 	if err != nil {
 		return err
 	}
+	// commit may close the store early, so a second call must do nothing.
 	p.close = sync.OnceFunc(p.close)
 	defer p.close()
 	old, err := p.read()
@@ -238,7 +239,8 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 	return t.commit(c, p, old, now, message)
 }
 
-// commit saves the result of a command, prints its message and distributes the file if asked.
+// commit saves the result of a command, prints its message, and with --sync distributes the file. With --sync, all
+// nodes are asked first, so that a refusal leaves the file unchanged. c is nil for a bare --sync.
 func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, message string) (err error) {
 	var hosts []string
 	if t.has("sync") {
@@ -278,7 +280,8 @@ type store struct {
 	close func()
 }
 
-// open goes to the configuration of -f or -h. A command that changes the file of -f locks it.
+// open returns the store of the configuration that -f or -h names. If the command changes the file of -f, open locks
+// that file until store.close is called.
 func (t *tool) open(c *edit.Command) (*store, error) {
 	file := t.set["file"]
 	sends := c != nil && c.Name == "setconf"
@@ -304,7 +307,7 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 	p.write = func(_, now *xmldoc.Document) error {
 		warn := func(line string) { t.warn("%s", line) }
 		if t.has("sync") {
-			warn = nil // approve has done that.
+			warn = nil // With --sync, approve has already printed the warnings.
 		}
 		if err := assemble.Rollout(t.env).CheckEdit(t.ctx, file, now, warn); err != nil {
 			return fail("ccs: %v", err)
@@ -388,6 +391,7 @@ func (t *tool) change(
 		return nil, "", fail("ccs: the changed configuration cannot be read: %v", err)
 	}
 	issues := edit.NewIssues(old, now, config.Options{})
+	// fault is an error for which the edit is refused. open is a contradiction that a later edit has to repair.
 	fault, open, warnings := issues.Fault, issues.Open, issues.Warnings
 	switch {
 	case fault != nil && !t.has("ignore"):
@@ -399,7 +403,8 @@ func (t *tool) change(
 		t.warn("the file needs another edit before the cluster can use it: %v", open)
 	}
 	for _, w := range warnings {
-		// What was added is not finished: the next commands repair the rest.
+		// A command such as --addnode makes only a part of something, and the next commands add the rest. So after
+		// such a command, only the warnings that have a Rule are printed.
 		if w.Rule != "" || !strings.HasPrefix(c.Name, "add") {
 			t.warn("%v", w)
 		}

@@ -1,3 +1,9 @@
+// This file has the parts of ccs that talk to ricci, the agent on each node. "--sync --activate" has these steps:
+//  1. approve asks all nodes whether they accept the new file, and runs the preflight: a member of the running cluster
+//     checks whether the file would work on all nodes.
+//  2. sync stores the file on the nodes that have answered.
+//  3. sync has the running cluster activate the file.
+
 package ccs
 
 import (
@@ -15,7 +21,7 @@ import (
 	"github.com/haobox/haobox/platform/argv"
 )
 
-// host is that of -h.
+// host returns the host that -h names, or else localhost.
 func (t *tool) host() string {
 	if h := t.set["host"]; h != "" {
 		return h
@@ -23,8 +29,9 @@ func (t *tool) host() string {
 	return "localhost"
 }
 
-// ricci makes the client of this call. conf says which cluster is meant, and how else its nodes
-// can be reached. With nil it is the host of -h, whichever cluster that belongs to.
+// ricci returns the one client of this call, and points it at the cluster that conf describes. With --usealt, the
+// client also tries the alternate node names in conf. If conf is nil, the client is for the host of -h, whichever
+// cluster that host belongs to.
 func (t *tool) ricci(conf *xmldoc.Document) *client.Dialer {
 	c := t.client
 	if c == nil {
@@ -61,7 +68,8 @@ func (t *tool) session() (*client.Session, error) {
 	return s, nil
 }
 
-// openHost goes to the configuration of a node. With replaces it need not be readable.
+// openHost returns the store for the cluster.conf of the host of -h. replaces says that the command overwrites that
+// file, so a file that ricci cannot read counts as missing.
 func (t *tool) openHost(replaces bool) (*store, error) {
 	s, err := t.session()
 	if err != nil {
@@ -90,7 +98,8 @@ func (t *tool) openHost(replaces bool) (*store, error) {
 	}, nil
 }
 
-// changeCluster lets the host of -h take the file of another cluster, with -i. The nodes of --sync never do.
+// changeCluster returns the variable that lets the host of -h accept the file of another cluster, if -i was given. The
+// nodes that get the file through --sync never get this variable.
 func (t *tool) changeCluster() []ricci.Var {
 	if t.has("ignore") {
 		return []ricci.Var{ricci.Bool(ricci.ChangeCluster, true)}
@@ -114,7 +123,8 @@ func (t *tool) setConfig(s *client.Session, doc *xmldoc.Document, more []ricci.V
 		return fail("ccs: %v", err)
 	}
 	if !t.has("sync") {
-		problems, _ := s.Preflight(doc) // The activation asks again.
+		// If the preflight cannot run, only warnings are lost: the activation runs its own preflight.
+		problems, _ := s.Preflight(doc)
 		t.warnOf(problems)
 	}
 	return nil
@@ -133,7 +143,8 @@ func (t *tool) preflight(doc *xmldoc.Document, v configapply.CheckResults) error
 		return nil
 	}
 	var problems []string
-	_ = t.ricci(doc).With(t.ctx, members[0], func(s *client.Session) (err error) { // The activation asks again.
+	// If the preflight cannot run, ccs continues: the activation runs its own preflight.
+	_ = t.ricci(doc).With(t.ctx, members[0], func(s *client.Session) (err error) {
 		problems, err = s.Preflight(doc)
 		return err
 	})
@@ -190,7 +201,8 @@ func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 	conf := config.Decode(doc)
 	stored, errs := configapply.StoreOn(t.ctx, t.ricci(doc), hosts, doc)
-	failed := t.report(errs) + len(conf.Nodes) - len(hosts)
+	unreached := len(conf.Nodes) - len(hosts)
+	failed := t.report(errs) + unreached
 	if !t.has("activate") {
 		return exit.With(min(failed, exitFailed))
 	}

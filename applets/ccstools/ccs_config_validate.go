@@ -42,7 +42,7 @@ const (
 	validateExitError         = 255 // usage, temporary file, no configuration
 )
 
-// loader is the only one of the cluster manager's loaders that there is here.
+// loader is the only configuration loader that haobox has. cman had several, and -C chose among them.
 const loader = "xmlconfig"
 
 func runValidate(ctx context.Context, env platform.Env, args []string) error {

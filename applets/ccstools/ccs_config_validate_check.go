@@ -40,6 +40,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 		t.warnIfWorldReadable(doc)
 	}
 	conf := config.Decode(doc)
+	// With -v, the notes say how this cluster would cope with large failures, if all its nodes were healthy.
 	healthy := whatif.Cluster{Layout: conf.Layout()}
 	if report.Valid() && c.Bool("verbose") {
 		healthy.Schedule = state.Imagine(conf, conf.Set(rules))

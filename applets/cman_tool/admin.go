@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// admin is kill, expected and votes.
+// admin runs the commands kill, expected and votes. If a node cannot be killed, it prints that and still succeeds.
 func (t *tool) admin() error {
 	switch {
 	case t.command == "kill" && len(t.names) == 0:
@@ -57,7 +57,9 @@ func (t *tool) admin() error {
 	return nil
 }
 
-// refuseDiskMaster fails if the command could give quorum to this side while another one has the quorum disk.
+// refuseDiskMaster fails if a missing node is still running as the master of the quorum disk. That node's side of a
+// split cluster may be running the services. If "expected" or "votes" gave quorum to this side too, the services could
+// run twice. "kill" cannot give quorum, so it is always allowed.
 func (t *tool) refuseDiskMaster() error {
 	if t.command == "kill" {
 		return nil
@@ -66,7 +68,7 @@ func (t *tool) refuseDiskMaster() error {
 	return status.RefuseDiskMaster(t.ctx, t.env, facts.Awaited()...)
 }
 
-// warnOfSigns says if a node is alive that the cluster waits for.
+// warnOfSigns prints a warning if a missing node that the cluster is waiting for shows a sign of life.
 func (t *tool) warnOfSigns() {
 	facts, _ := status.Facts(t.ctx, t.env, localnode.CallLimit) // After an error, no node is awaited.
 	nodes := facts.Awaited()
@@ -123,7 +125,7 @@ func (t *tool) services() error {
 	return nil
 }
 
-// debug switches corosync's debug messages: any bit of the mask is on.
+// debug turns corosync's debug messages on if any bit of the mask of -d is set, and otherwise off.
 func (t *tool) debug() error {
 	mask, err := strconv.ParseUint(t.set["d"], 0, 32)
 	if t.set["d"] != "" && err != nil {

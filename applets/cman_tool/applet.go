@@ -38,7 +38,7 @@ const (
 )
 
 const (
-	// maxList is how many nodes and fields are taken.
+	// maxList is the largest number of nodes (-n), and of fields (-F), on one command line.
 	maxList = 10
 )
 
@@ -51,10 +51,10 @@ type tool struct {
 	command       string
 	remove, force bool
 	check         bool
-	names         []string // -n
-	format        []string // -F
-	set           map[string]string
-	numbers       map[string]int
+	names         []string          // -n
+	format        []string          // -F
+	set           map[string]string // the last value of each option, by its letter
+	numbers       map[string]int    // the same for the options that are numbers
 	fingerprints  client.Fingerprints
 }
 
@@ -105,8 +105,7 @@ func (t *tool) run(c *cli.Context) error {
 	return t.admin()
 }
 
-// onCorosync reports whether the command is one to corosync, whatever the engine
-// of the daemons is.
+// onCorosync reports whether the command works only with corosync, and not with the embedded cluster engine.
 func (t *tool) onCorosync() bool {
 	switch t.command {
 	case "join", "prepare", "retry", "leave", "debug":
@@ -117,7 +116,7 @@ func (t *tool) onCorosync() bool {
 
 func (t *tool) has(option string) bool { _, set := t.set[option]; return set }
 
-// die is an error of cman_tool: its name and a text.
+// die returns an error that begins with the name of the command, and has the exit status 1.
 func (t *tool) die(format string, args ...any) error {
 	return exit.Errorf(exitError, "%s: %w", t.name, fmt.Errorf(format, args...))
 }
@@ -128,7 +127,7 @@ func (t *tool) open() (cluster.Engine, error) {
 	return e, t.fail(err)
 }
 
-// errnoText is an error as the old tool put it: by the errno of its daemon.
+// errnoText returns the text that the original cman_tool printed for an error. That was the text of an errno.
 func errnoText(err error) string {
 	switch {
 	case errors.Is(err, cluster.ErrNotMember):

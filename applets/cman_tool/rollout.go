@@ -39,7 +39,8 @@ func (t *tool) prepare() error {
 	return t.fail(assemble.Rollout(t.env).PrepareBoot(t.ctx, t.rolloutOptions()))
 }
 
-// retry follows a start until this node has quorum.
+// retry watches the start of this node at boot, until the node has quorum or was stopped. Meanwhile it repeats the
+// checks that keep the node out of the cluster, and sends an alert if the start is held up.
 func (t *tool) retry() error {
 	lifecycle.FollowStart(t.ctx, t.env, func(text string) { t.warn(text) })
 	return nil
@@ -93,7 +94,8 @@ func (t *tool) version() error {
 	return t.fail(assemble.Rollout(t.env).Activate(t.ctx, o))
 }
 
-// step is "version step": it carries out one order of an activation, which it reads as JSON.
+// step is "version step". It reads one step of the activation of a new cluster.conf as JSON from standard input,
+// carries it out on this node, and prints the answer as JSON.
 func (t *tool) step() error {
 	var order configapply.StepRequest
 	err := json.NewDecoder(t.env.Stdin).Decode(&order)

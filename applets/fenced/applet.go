@@ -65,10 +65,13 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 	o.debug = o.debug || env.Getenv("FENCED_DEBUG") != ""
 	o.foreground = o.foreground || o.AfterStop
 	o.Version, o.Drivers = cmdline.SuiteVersion, hypervisor.Drivers()
+	// systemd runs "fenced --after-stop" once the unit is at rest. That run has work to do only if the unit was
+	// stopped in the middle of a restart: the old daemon has then exited without leaving the fence domain.
 	if o.AfterStop && !fencedhost.StopUnfinished(ctx) {
 		return nil
 	}
-	node := daemon.NewRollout(env) // The safeguards of a change are the worker's job.
+	// The daemon gets no Safeguards, which try and verify a change of cluster.conf. ricci's worker does that.
+	node := daemon.NewRollout(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}
 	return daemon.Run(ctx, env,
 		daemon.Config{
@@ -89,6 +92,7 @@ func wakeWorker(ctx context.Context, env platform.Env, cluster string) {
 	if !slices.ContainsFunc(all, api.Operation.Unfinished) {
 		return
 	}
+	// The connection alone makes systemd start the worker (socket activation).
 	if conn, err := api.NewClient(env.FS).Dial(ctx, api.NodeAPI); err == nil {
 		conn.Close()
 	}

@@ -98,11 +98,13 @@ func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) e
 	if proc.IsTerminal(env.Stdin) {
 		io.WriteString(env.Stderr, "Continue [NO/absolutely]? ")
 	}
+	// A read error needs no handling: anything but the exact word aborts.
 	answer, _ := bufio.NewReader(env.Stdin).ReadString('\n')
 	if strings.TrimSuffix(answer, "\n") != "absolutely" {
 		fmt.Fprintln(env.Stdout, "Aborted.")
 		return exit.With(ackExitError)
 	}
+	// A node that is still the master of the quorum disk is certainly running, whatever the administrator has typed.
 	err := status.RefuseDiskMaster(ctx, env, node)
 	if err == nil {
 		err = ondemand.Acknowledge(ctx, env, pipe, node)

@@ -179,13 +179,14 @@ func (t *checkCmd) config() (*config.Config, error) {
 
 func (t *checkCmd) print(format string, args ...any) { fmt.Fprintf(t.out, format+"\n", args...) }
 
-// unable is a check that failed.
+// unable prints why the check cannot run, and returns an error with the exit status code.
 func (t *checkCmd) unable(code int, reason string) error {
 	t.print("Unable to perform fence_check: %s", reason)
 	return exit.With(code)
 }
 
-// checkCluster checks that the cluster is in order and this node is to do it.
+// checkCluster fails unless this node has quorum and is the master of the fence domain, and no node is waiting to be
+// fenced. checkNodes calls it before each node, so that the check ends when a real fencing begins. -f skips it.
 func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error {
 	if t.forced {
 		return nil

@@ -1,8 +1,7 @@
 //go:build linux
 
-// This file lets a lock manager that fences by itself (dlm_controld 4)
-// leave that to fenced: it is called for a node id, as an agent of
-// "fence_all", and ends when the fence domain knows that the node is off.
+// This file is fence_domain. dlm_controld 4 normally fences failed nodes by itself. If fence_domain is its "fence_all"
+// agent, it leaves that to fenced: the agent gets a node ID, and only waits until fenced knows that the node is off.
 
 package fencetools
 

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file is fence_qdisk. It only asks this node's qdiskd, which has the disk and does the work.
+// This file is fence_qdisk, the agent that fences a node through the quorum disk. It only passes the request to this
+// node's qdiskd, which does the work. The method depends on the victim's "watchdog guarantee": the victim's qdiskd has
+// announced that a hardware watchdog resets the node if it does not react.
 
 package fencetools
 
@@ -93,7 +95,8 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 	if action == agentproto.Monitor {
 		return agentproto.ExitOK
 	}
-	text, _ := agentproto.Result(action, true, false)
+	const isOn, alreadyDone = true, false // This agent never reports that a node is off already.
+	text, _ := agentproto.Result(action, isOn, alreadyDone)
 	return agentproto.Print(env, text+"\n")
 }
 

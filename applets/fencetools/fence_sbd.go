@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file is our fence_sbd. It has sbd(8) write the poison pill, and never touches a disk itself.
+// This file is our fence_sbd. It has sbd(8) write a poison pill, and never touches a disk itself. A poison pill is a
+// message in the victim's slot on a shared disk, which tells the victim's sbd daemon to reset or power off its node.
 
 package fencetools
 
@@ -20,7 +21,8 @@ import (
 	"github.com/haobox/haobox/platform/sbd"
 )
 
-// SBD answers to fence_sbd. That file and its manual page stay the distribution's, for Pacemaker.
+// SBD also answers to the name fence_sbd. haobox installs no file and no manual page of that name, because Pacemaker
+// needs those of the distribution.
 var SBD = applet.Applet{
 	Name: "haobox-fence-sbd", Section: 8, Class: applet.Agent,
 	Summary: "fence a node with a poison pill on the disks of sbd",
@@ -87,7 +89,8 @@ func sbdAction(ctx context.Context, env platform.Env, action string, v *agentpro
 	if action == agentproto.Monitor {
 		return agentproto.ExitOK
 	}
-	text, _ := agentproto.Result(action, true, false)
+	const isOn, alreadyDone = true, false // This agent never reports that a node is off already.
+	text, _ := agentproto.Result(action, isOn, alreadyDone)
 	return agentproto.Print(env, text+"\n")
 }
 

@@ -142,11 +142,11 @@ func (t *toolCmd) warn(format string, args ...any) {
 	fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, fmt.Sprintf(format, args...))
 }
 
-// pollUntil looks once a second until look says that it is done, at most seconds
-// (-1 forever). Every ten times it says what it waits for.
-func (t *toolCmd) pollUntil(seconds int, waiting string, look func() bool) bool {
+// pollUntil calls done once a second until it returns true, and reports whether it has. It gives up after the given
+// seconds; -1 means never. Every ten seconds, it prints the text waiting.
+func (t *toolCmd) pollUntil(seconds int, waiting string, done func() bool) bool {
 	for n := 0; ; n++ {
-		if look() {
+		if done() {
 			return true
 		}
 		timeIsUp := seconds >= 0 && n >= seconds
@@ -247,12 +247,14 @@ func (t *toolCmd) join() error {
 	case err != nil:
 		return t.unreachable("join: can't communicate with fenced", err)
 	}
-	t.wait("join", true)
+	t.wait("join")
 	return nil
 }
 
-// wait waits for the result. That it does not come is not a failure: fence_tool(8).
-func (t *toolCmd) wait(op string, joined bool) {
+// wait waits, as long as -w says, until the operation op ("join" or "leave") has taken effect. A timeout is only a
+// warning, as in the original fence_tool(8).
+func (t *toolCmd) wait(op string) {
+	joined := op == "join"
 	if t.resultWait == 0 {
 		return
 	}
@@ -282,6 +284,6 @@ func (t *toolCmd) leave() error {
 	case err != nil:
 		return t.unreachable("leave: can't communicate with fenced", err)
 	}
-	t.wait("leave", false)
+	t.wait("leave")
 	return nil
 }

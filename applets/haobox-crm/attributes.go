@@ -1,6 +1,9 @@
 //go:build linux
 
-// This file has the commands for node attributes.
+// This file has the commands for node attributes: crm_attribute, crm_master and attrd_updater.
+//
+// An attribute can have a delay, which Pacemaker calls dampening. A change of such an attribute is pending at first,
+// and takes effect only when no node has changed the attribute for that time.
 
 package haoboxcrm
 
@@ -69,6 +72,7 @@ func (t command) crmMaster() *cli.App {
 	}
 }
 
+// score reads, writes or removes the promotion score of a resource, which is the attribute "master-RESOURCE".
 func (t command) score(c *cli.Context, resource, section string) error {
 	resource = cmp.Or(resource, t.env.Getenv("OCF_RESOURCE_INSTANCE"))
 	if resource == "" {
@@ -195,7 +199,7 @@ func (t command) setDelay(c *cli.Context, name string) error {
 	return t.dampen(c.Context, want)
 }
 
-// dampening returns that of an attribute, or the zero value.
+// dampening returns the delay and the pending changes of an attribute, or the zero value if it has no delay.
 func (t command) dampening(ctx context.Context, name string) (api.Dampening, error) {
 	all, err := t.rgmanager.Dampenings(ctx)
 	if err != nil {
@@ -212,9 +216,11 @@ func (t command) dampen(ctx context.Context, d api.Dampen) error {
 	return t.changed("the delay of "+cmp.Or(d.Name, "the attributes"), answer, err)
 }
 
-// printLatest prints what was last written, whether it counts yet or not.
+// printLatest prints the value that was last written, even if that change is still pending.
 func (t command) printLatest(c *cli.Context, node, name string) error {
-	d, err := t.dampening(c.Context, name) // first, so that a change which stops waiting meanwhile is not missed
+	// Read the pending changes first. In the other order, a change that takes effect between the two reads would be
+	// in neither answer.
+	d, err := t.dampening(c.Context, name)
 	if err != nil {
 		return err
 	}
@@ -256,7 +262,8 @@ func (t command) named(ctx context.Context, name string) (all []api.Attribute, e
 	return slices.DeleteFunc(all, func(a api.Attribute) bool { return a.Name != name }), err
 }
 
-// attributes returns all attributes that count, and in front of them those that stand for a status.
+// attributes returns all attributes that are in effect. In front of them are standby and maintenance-mode, which
+// rgmanager does not store as attributes, and which are derived from s.
 func (t command) attributes(ctx context.Context, s *api.Status) ([]api.Attribute, error) {
 	all, err := t.rgmanager.Attributes(ctx)
 	if err != nil {

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file has cibadmin.
+// This file has cibadmin. It builds a CIB, Pacemaker's XML document of configuration and status, from rgmanager's
+// status and cluster.conf.
 
 package haoboxcrm
 

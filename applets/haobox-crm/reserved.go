@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file has the attributes that are orders to Pacemaker. To store one would report success, and do nothing.
+// This file has the attributes that Pacemaker treats as instructions, such as "terminate" and "standby". rgmanager
+// does not act on them. If we simply stored one, the agent would see a success although nothing happens. So
+// "terminate" really fences the node, and a change of any other is refused.
 
 package haoboxcrm
 
@@ -40,7 +42,7 @@ func (t command) obey(ctx context.Context, s api.SetAttribute) error {
 	case s.Name != terminate:
 		return t.refuse(ctx, "%s is an instruction to Pacemaker, which an agent cannot give here", s.Name)
 	case s.Delete || !asksToFence:
-		return nil // no such request is ever pending
+		return nil // The agent withdraws a request. We fence at once and store nothing, so there is none.
 	}
 	return t.fence(ctx, s.Node)
 }

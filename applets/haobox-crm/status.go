@@ -69,7 +69,8 @@ func (t command) printNodes(c *cli.Context) error {
 	return t.printf("0\n")
 }
 
-// primitive is an <ocf> resource, with the records of its service: one, or one for each instance.
+// primitive is Pacemaker's word for a single resource. Here it is an <ocf> resource. records has the status of its
+// service, or for a clone that of each instance.
 type primitive struct {
 	name              string
 	agent             resource.OCFAgent
@@ -78,7 +79,7 @@ type primitive struct {
 	records           []api.Service
 }
 
-// role returns Pacemaker's word for what the resource is in one record.
+// role returns Pacemaker's name for the role that the resource has in one service or instance.
 func (p primitive) role(s api.Service) string {
 	switch {
 	case s.Owner == 0 || !slices.Contains([]api.ServiceState{api.ServiceStarted, api.ServiceChecking,

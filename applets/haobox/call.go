@@ -44,16 +44,16 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 	return out, operationFailed(c, err)
 }
 
-// These say how long a command that has failed looks for the application's error, and how often. Our choice: the owner
-// reads the journal half a second after the failure.
+// These say how long a command that has failed waits for the application's error message, and how often it asks. Our
+// choice: the node that ran the service reads the journal half a second after the failure.
 const (
 	lastErrorLimit = 2 * time.Second
 	lastErrorPause = 100 * time.Millisecond
 )
 
-// lastErrors returns what the applications of the services that a failure names have given as its cause, since a
-// time. The failure itself does not have that, because it is logged and shown to other users. Asking with the user's
-// own rights keeps the errors from those who may not see them.
+// lastErrors returns the error messages that applications have given since a time, for the services that the text of a
+// failure names. The failure does not include these messages, because it is logged and shown to other users.
+// lastErrors asks with the rights of the user, so it gets only the messages that this user may see.
 func (cn connection) lastErrors(ctx context.Context, to rpc.Endpoint, since time.Time, failure string) api.LastErrors {
 	ctx, cancel := context.WithTimeout(ctx, lastErrorLimit)
 	defer cancel()
@@ -61,6 +61,7 @@ func (cn connection) lastErrors(ctx context.Context, to rpc.Endpoint, since time
 	for _, word := range strings.Fields(failure) {
 		names = append(names, strings.TrimPrefix(strings.Trim(word, `"():;,.`), "service:"))
 	}
+	// For these two kinds of failure, the message arrives a little after the failure, so it is worth waiting for.
 	late := strings.Contains(failure, "[systemd] ") || strings.Contains(failure, "health check")
 	for {
 		st, err := clusterops.GetStatus.Run(ctx, to, rpc.None{}, rpc.Dialog{User: cn.requester()})
@@ -79,6 +80,8 @@ func (cn connection) lastErrors(ctx context.Context, to rpc.Endpoint, since time
 	}
 }
 
+// dialog returns the callbacks through which an operation prints its progress and asks its questions. In a dry run of
+// withDeclinedRun, the dialog declines every question.
 func (cn connection) dialog(c *cli.Context) rpc.Dialog {
 	if c.Context.Value(declineKey{}) != nil {
 		decline := func(q rpc.Question) error { return declinedError{q} }
@@ -98,7 +101,8 @@ func operationFailed(c *cli.Context, err error) error {
 	return failed(c, err)
 }
 
-// endpoint returns where the operations of a command go.
+// endpoint returns where the operations of a command go: to this node, or with --server to luci. The first call opens
+// the connection to luci.
 func (cn connection) endpoint(c *cli.Context) (rpc.Endpoint, error) {
 	s := cn.server
 	if s.cluster == nil {
@@ -113,7 +117,8 @@ func (cn connection) endpoint(c *cli.Context) (rpc.Endpoint, error) {
 	return s.cluster, nil
 }
 
-// ask puts the question of a handler to the user. It returns nil if the user agrees.
+// ask puts the question of an operation to the user, and returns nil if the user agrees. If the question has a Word,
+// the user must type exactly that word, and --yes is not enough.
 func (t terminal) ask(c *cli.Context, q rpc.Question) error {
 	for _, line := range q.Plan {
 		t.progress(line)

@@ -120,6 +120,8 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 		return cmdline.Fail(`%w; "haobox config diff %d" shows their changes: merge them into the file and set its `+
 			"version to %d, or discard them with --overwrite", err, config.VersionOf(doc), change.Version)
 	}
+	// An error without a code is not an answer of the node. Unless the request never got there, the node may have
+	// applied the change anyway.
 	unanswered := err != nil && rpc.CodeOf(err) == "" && !errors.Is(err, rpc.ErrUnreachable)
 	mayBeApplied := unanswered && !in.Check
 	if mayBeApplied && cc.server.cluster == nil {
@@ -128,6 +130,7 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 	return cc.changeResult(c, change, changeText(change)+outcomeText(change, in.Check), err)
 }
 
+// application returns the request to apply doc, with the options of the command line.
 func application(c *cli.Context, doc *xmldoc.Document) clusterops.Application {
 	return clusterops.Application{
 		XML: clusterops.XMLOf(doc), File: doc.Name, Overwrite: c.Bool("overwrite"), ChangeOptions: changeOptions(c),

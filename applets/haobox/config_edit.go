@@ -1,4 +1,8 @@
-// This file has "haobox config edit".
+// This file has "haobox config edit":
+//  1. It copies the configuration to a private directory, and opens the copy in an editor.
+//  2. It shows the change, asks, and applies the copy.
+//  3. If someone else has activated a new version meanwhile, it merges that version into the copy, and repeats step 2.
+//  4. It removes the directory, unless the change was not applied and the person's work would be lost.
 
 package haobox
 
@@ -48,8 +52,8 @@ func (cc configCommands) editConfig(c *cli.Context) error {
 		return fmt.Errorf("make a copy to edit: %w", err)
 	}
 	change, err := e.run()
-	text, gone := cc.env.FS.ReadFile(e.file)
-	edited := gone == nil && string(text) != string(e.base.Bytes())
+	text, readErr := cc.env.FS.ReadFile(e.file)
+	edited := readErr == nil && string(text) != string(e.base.Bytes())
 	if !accepted(change, err) && edited {
 		cc.progress(fmt.Sprintf(`your edits were saved; apply them with "haobox config apply %s"`, e.file))
 		return err
@@ -62,7 +66,7 @@ func (cc configCommands) editConfig(c *cli.Context) error {
 	for _, entry := range left { // An editor's copies have the passwords too.
 		_ = cc.env.FS.Remove(path.Join(dir, entry.Name()))
 	}
-	_ = cc.env.FS.Remove(dir) // Only its owner can read what stays.
+	_ = cc.env.FS.Remove(dir) // If this fails, no password is exposed: only the owner can read the directory.
 	return cc.changeResult(c, change, outcomeText(change, false), err)
 }
 
@@ -75,7 +79,8 @@ func (e *editing) run() (change api.Change, err error) {
 		}
 		change, err = e.apply()
 		if change.RolledBack {
-			config.SetVersion(e.base, change.Version) // It is in force again.
+			// The rollback has activated the content of base again, under a new version.
+			config.SetVersion(e.base, change.Version)
 		}
 		final := accepted(change, err) || errors.Is(err, errDeclined) || errors.Is(err, errCannotMerge)
 		mayAsk := !e.c.Bool("yes") && e.c.Err() == nil

@@ -30,7 +30,7 @@ func (fc fileCommands) corosyncConf() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errors.New("config corosync takes no arguments"), true)
+				return cmdline.Misuse(c, errors.New("config corosync takes no arguments"))
 			}
 			return fc.runCorosyncConf(c.Context, c.Bool("check"), c.String("config"))
 		},

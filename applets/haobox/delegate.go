@@ -110,8 +110,9 @@ func (t tool) unfence() *cli.Command {
 	}
 }
 
-// membershipDoubt says why this node may have been cut off from the cluster, or returns "". Quorum alone does not rule
-// that out, because both nodes of a split pair have it.
+// membershipDoubt says why this node may have been cut off from the cluster, or returns "". Such a node must not
+// unfence itself: the others may have taken its storage away, and be running its services. Quorum alone does not rule
+// that out, because in a two-node cluster both nodes keep quorum when the network between them fails.
 func membershipDoubt(quorate bool, d api.FenceDomain) string {
 	fullMember := d.Established && d.Current && !d.Stale
 	switch {

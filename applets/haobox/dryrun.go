@@ -58,7 +58,7 @@ func (cn connection) forecastAction(event string, most int) cli.ActionFunc {
 
 // printForecast fails if the cluster would refuse the request.
 func (cn connection) printForecast(c *cli.Context, event ...string) error {
-	for _, option := range []string{"force", "off"} { // The plan would be that of another command.
+	for _, option := range []string{"force", "off"} { // The forecast would ignore these options.
 		if c.Bool(option) {
 			return usage(c, "--dry-run cannot predict the effect of --%s", option)
 		}
@@ -139,8 +139,10 @@ type declinedError struct{ rpc.Question }
 
 func (e declinedError) Error() string { return "declined: " + e.Text }
 
-// withDeclinedRun adds a --dry-run that makes all checks of the command, and prints the plan that it would ask about.
-// It is only for an operation that never acts without asking first.
+// withDeclinedRun adds a --dry-run that runs the real operation, but answers no to its first question. So the
+// operation makes all its checks, and the command prints the plan that comes with the question.
+//
+// Use it only for an operation that always asks before it changes anything. Any other would really be carried out.
 func (cn connection) withDeclinedRun(command *cli.Command) *cli.Command {
 	act := command.Action
 	return withDryRun(func(c *cli.Context) error {

@@ -25,6 +25,9 @@ type deviceCommands struct {
 	nodes, unset []string
 }
 
+// These are the values of the parameter add, for "haobox fence add" and "haobox fence set".
+const addDevice, setDevice = true, false
+
 const deviceHelp = "Each KEY=VALUE is an option of the fence agent. Do not put a password on the command line: " +
 	"use password= without a value, and you are prompted for it. It is stored as a secret. " +
 	"Nothing changes unless the device works for its nodes."
@@ -38,7 +41,7 @@ func (d *deviceCommands) commands() []*cli.Command {
 		Description: "Example: haobox fence add pdu fence_apc ip=pdu1 username=apc --node n1=3 --node " +
 			"n2=4\n\nWithout --node, the device is used for all nodes. " +
 			"It is tried after their existing devices.\n" + deviceHelp,
-		Flags: d.flags(), Action: d.change(true),
+		Flags: d.flags(), Action: d.change(addDevice),
 	}, {
 		Name: "set", Usage: "change a fence device, its password or its nodes", ArgsUsage: "DEVICE [KEY=VALUE...]",
 		Description: "Example: haobox fence set fence ip=vm2.example.org password=\n\n" + deviceHelp,
@@ -46,7 +49,7 @@ func (d *deviceCommands) commands() []*cli.Command {
 			Name: "unset", Arg: "KEY", Usage: "remove this option from the device",
 			Set: cmdline.NeverFails(func(key string) { d.unset = append(d.unset, key) }),
 		}),
-		Action: d.change(false),
+		Action: d.change(setDevice),
 	}, d.trustCommand(), {
 		Name: "rekey", Usage: "replace the ssh key for the libvirt hosts, on the hosts and on all nodes",
 		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, d.rekey),
@@ -55,7 +58,7 @@ func (d *deviceCommands) commands() []*cli.Command {
 		ArgsUsage: "DEVICE [NODE...]",
 		Flags: []cli.Flag{dryRunFlag(), yesFlag(), jsonFlag(),
 			&cli.BoolFlag{Name: "force", Usage: "remove the device even if that leaves a node without fencing"}},
-		Action: action(1, -1, d.remove),
+		Action: action(1, anyNumber, d.remove),
 	}}
 }
 
@@ -114,7 +117,7 @@ func (d *deviceCommands) change(add bool) cli.ActionFunc {
 	if add {
 		least, op = 2, fencedevice.Add
 	}
-	return action(least, -1, func(c *cli.Context) error {
+	return action(least, anyNumber, func(c *cli.Context) error {
 		in, err := d.input(c, add)
 		if err != nil {
 			return usage(c, "%w", err)

@@ -42,6 +42,8 @@ func (d *deviceCommands) trust(c *cli.Context) (err error) {
 			return err
 		}
 	}
+	// Each call reports at most one server whose certificate is not trusted. The person confirms its fingerprint, and
+	// the next call includes it. A fingerprint that is reported although it was included ends the loop.
 	for { // The device may have several servers.
 		out, err := call(c, d.connection, fencedevice.Trust, in)
 		if out.Untrusted == nil || slices.Contains(in.Fingerprints, out.Untrusted.Fingerprint) {

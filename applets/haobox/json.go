@@ -49,7 +49,7 @@ func outcomeOf(err error) outcome {
 	return outcome{Status: status, Error: strings.TrimSpace(text.String())}
 }
 
-// end prints the error as JSON if the command has printed nothing, and returns it.
+// end returns err. If the command has failed without printing anything, end first prints the error as JSON.
 func (o *jsonOutput) end(err error) error {
 	if err == nil || o.written {
 		return err
@@ -57,7 +57,8 @@ func (o *jsonOutput) end(err error) error {
 	return errors.Join(err, cmdline.PrintJSON(o, outcomeOf(err)))
 }
 
-// addJSON gives --json to a command whose result is a text: a file for another program, or a story.
+// addJSON gives --json to a command that has no JSON of its own, such as one that prints a file or runs a demo. With
+// that option, the output of the command is collected, and printed as the Lines of an outcome.
 func (t terminal) addJSON(command *cli.Command) {
 	if hasFlag(command, "json") {
 		return

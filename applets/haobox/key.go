@@ -25,7 +25,7 @@ func (sc securityCommands) key() *cli.Command {
 		}, jsonFlag()},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errors.New("key takes no arguments"), true)
+				return cmdline.Misuse(c, errors.New("key takes no arguments"))
 			}
 			change, err := callLong(c, sc.connection, rekey.Change, rekey.Request{Force: c.Bool("force")})
 			if err != nil {

@@ -66,16 +66,17 @@ func (l logsCommand) query(c *cli.Context) (q logs.Query, err error) {
 	if err == nil && c.IsSet("until") {
 		q.Until, err = parseLogTime(c.String("until"), now)
 	}
+	// The default of --since is an age. With --until, it counts back from that time instead of from now.
 	if c.IsSet("until") && !c.IsSet("since") {
 		q.Since = q.Until.Add(q.Since.Sub(now))
 	}
-	mayEnd := !c.Bool("follow") && !q.Until.Before(q.Since)
+	untilIsValid := !c.Bool("follow") && !q.Until.Before(q.Since)
 	switch {
 	case err != nil:
 		return q, err
 	case c.Int("lines") < 1 || c.Int("lines") > logs.MaxLines:
 		return q, fmt.Errorf("--lines takes a number from 1 to %d; --until shows older lines", logs.MaxLines)
-	case c.IsSet("until") && !mayEnd:
+	case c.IsSet("until") && !untilIsValid:
 		return q, fmt.Errorf("--until %s must be later than --since, and cannot be combined with --follow",
 			c.String("until"))
 	}

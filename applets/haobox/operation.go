@@ -1,3 +1,6 @@
+// This file has "haobox cluster operation", and the handling of signals in commands that start a long operation. A
+// long operation, such as a drill or a rolling update, is recorded on the nodes, and continues if the command ends.
+
 package haobox
 
 import (
@@ -107,7 +110,12 @@ func callLong[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, O
 var errDetached = errors.New("interrupted; if the operation has started, it continues: " +
 	`see "haobox cluster operation list"`)
 
-// attend gives run a context and a dialog for which signals have the meaning that callLong describes.
+// attend calls run with a context and a dialog for which signals have the meaning that callLong describes.
+//
+// A signal cancels c.Context. run must outlive the first Ctrl-C, so it gets a context of its own, and a goroutine
+// decides what happens when c.Context ends:
+//   - After Ctrl-C, it asks the operation to stop, and lets run wait for the result until a second signal comes.
+//   - After any other signal, it cancels the context of run at once. The operation continues on the node.
 func attend[Out any](
 	c *cli.Context, cn connection, run func(context.Context, rpc.Endpoint, rpc.Dialog) (Out, error),
 ) (out Out, err error) {
@@ -116,7 +124,7 @@ func attend[Out any](
 		return out, failed(c, err)
 	}
 	d := cn.dialog(c)
-	d.Call = rand.Text()
+	d.Call = rand.Text() // By this ID, the node finds the operation that this command has started.
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	ended := c.Context.Done()
@@ -128,7 +136,8 @@ func attend[Out any](
 		case <-ctx.Done():
 		case <-ended:
 		}
-		signal.Stop(interrupts) // When it returns, the signal that has ended the context has arrived.
+		// Stop waits for signals that are being delivered. So if Ctrl-C has ended c.Context, it is in the channel now.
+		signal.Stop(interrupts)
 		if len(interrupts) > 0 && ctx.Err() == nil {
 			cn.interrupt(ctx, to, d.Call)
 		}

@@ -57,13 +57,16 @@ func hasFlag(command *cli.Command, name string) bool {
 	return slices.ContainsFunc(command.Flags, func(f cli.Flag) bool { return f.Names()[0] == name })
 }
 
-// operands returns a usage error unless the command has between least and most operands. most is -1 for any number.
+// anyNumber is the upper limit of a command that takes any number of operands.
+const anyNumber = -1
+
+// operands returns a usage error unless the command has between least and most operands. most may be anyNumber.
 // The message shows the command's ArgsUsage.
 func operands(c *cli.Context, least, most int) error {
 	switch {
 	case c.NArg() < least:
 		return usage(c, "an argument is missing: %s %s", c.Command.HelpName, c.Command.ArgsUsage)
-	case most >= 0 && c.NArg() > most:
+	case most != anyNumber && c.NArg() > most:
 		return usage(c, "'%s' is an unexpected argument; see '%s --help'", c.Args().Get(most), c.Command.HelpName)
 	}
 	return nil

@@ -27,7 +27,7 @@ func (pc postgresCommands) postgresSet() *cli.Command {
 			"setting, so that postgresql.conf applies again. All nodes validate the values first. " +
 			"Nothing is restarted; the command reports where a restart is pending.",
 		Flags: sharedFlags(),
-		Action: action(1, -1, func(c *cli.Context) error {
+		Action: action(1, anyNumber, func(c *cli.Context) error {
 			if c.NArg() > 1 {
 				return pc.sharedResult(c)(call(c, pc.connection, service.PostgresSet, service.SettingsChange{
 					Name: serviceName(c), Settings: c.Args().Tail(),

@@ -102,7 +102,8 @@ func otherNodes(r *backup.Restore) string {
 	return strings.Join(r.Silent, ", ") + " and all nodes that were added after the backup"
 }
 
-// confirmOthersOff wants more than --yes, which people give by habit.
+// confirmOthersOff has the person confirm that all other nodes are off, before this node starts the cluster from the
+// backup. --yes is not enough, because people give it by habit, and a wrong answer can run services twice.
 func (bc backupCommands) confirmOthersOff(c *cli.Context, r *backup.Restore) error {
 	if c.Bool("others-are-off") {
 		return nil

@@ -78,7 +78,7 @@ func (x rollCommand) run() error {
 		if err != nil {
 			return err
 		}
-		r.Log = nil // It shows all lines.
+		r.Log = nil // Await then prints the log from its first line.
 		return x.finish(roll.Await(c.Context, x.env, r, x.progress))
 	case c.Bool("abort"):
 		r, err := call(c, x.connection, roll.Abort, rpc.None{})
@@ -145,10 +145,13 @@ func (x rollCommand) request() roll.StartRequest {
 	return roll.StartRequest{Request: q, Resume: c.Bool("resume"), KeepTimeout: !c.IsSet("timeout")}
 }
 
-// start starts the roll and follows it. If the roll's command restarts this node's worker, it follows the record.
+// start starts the rolling update and follows it. The update may restart ricci's worker on this node, for example when
+// it upgrades haobox. The call then ends without a final result, and start follows the stored record of the operation
+// instead.
 func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (roll.Result, error) {
 	r, err := roll.Start.Run(ctx, to, x.request(), d)
-	o, _, _ := roll.Kind.Last(x.env) // Without a record, it has not begun.
+	// The record belongs to this command only if it has the ID of this call. If none does, r and err are the result.
+	o, _, _ := roll.Kind.Last(x.env)
 	noFinalResult := r.ID == "" || r.State == api.OperationRunning
 	if o.Call == d.Call && noFinalResult {
 		return roll.Await(ctx, x.env, o, x.progress)

@@ -37,12 +37,12 @@ func (sc securityCommands) secret() *cli.Command {
 func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	verb := c.Command.Name
 	if c.NArg() != 1 { // a value here would be in the list of processes
-		return cmdline.UsageError(c, errors.New(verb+" takes one name, and never a value"), true)
+		return cmdline.Misuse(c, errors.New(verb+" takes one name, and never a value"))
 	}
 	name, done := clusterops.SecretName{Name: c.Args().First()}, "removed"
 	id := secrets.Change{Name: name.Name}.ID()
 	if !id.Valid() { // Nobody should type a value in vain.
-		return cmdline.UsageError(c, secrets.ErrName, true)
+		return cmdline.Misuse(c, secrets.ErrName)
 	}
 	var s clusterops.Secrets
 	if verb == "remove" {
@@ -92,7 +92,7 @@ func (sc securityCommands) readValue(c *cli.Context, id secrets.ID) (string, err
 
 func (sc securityCommands) listSecrets(c *cli.Context) error {
 	if c.Args().Present() {
-		return cmdline.UsageError(c, errors.New("list takes no arguments"), true)
+		return cmdline.Misuse(c, errors.New("list takes no arguments"))
 	}
 	s, err := call(c, sc.connection, clusterops.ListSecrets, rpc.None{})
 	if s.Holders == nil {

@@ -101,7 +101,7 @@ func (sc serviceCommands) place(op rpc.Operation[service.Placement, service.Resu
 	})
 }
 
-// serviceWait returns --wait. what completes "how long ... may take".
+// serviceWait returns the flag --wait. what completes its description, "how long to wait for ...".
 func serviceWait(preset time.Duration, what string) cli.Flag {
 	return &cli.DurationFlag{Name: "wait", Value: preset, Usage: "how long to wait for " + what,
 		Action: func(c *cli.Context, limit time.Duration) error {
@@ -196,12 +196,14 @@ func (o *specOptions) input(c *cli.Context) service.Edit {
 	}
 }
 
-// accepts asks whether to take an offer, which may be nil.
+// accepts asks the person whether to take an offer, and returns false if offer is nil. An offer is a further change
+// that the node proposes in its result, such as opening a port or adding a health check.
 func (sc serviceCommands) accepts(c *cli.Context, offer *service.Offer) bool {
 	return offer != nil && sc.confirm(c, offer.Question) == nil
 }
 
-// takeOffer makes the change that the node has offered in answer to in.
+// takeOffer makes the change that the node has offered in answer to the request in. If offer.Repeat is set, that
+// request was rolled back, so its settings are sent again. The person has just agreed, so no question is asked again.
 func (sc serviceCommands) takeOffer(c *cli.Context, in service.Edit, offer *service.Offer) (service.Result, error) {
 	if !offer.Repeat {
 		in.Settings, in.Force = nil, false
@@ -287,7 +289,7 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 			Usage: "replicate the PostgreSQL server with this data `DIR` to all nodes"},
 			&cli.BoolFlag{Name: "no-trial", Usage: "do not try the service on the other nodes"}},
 			options.flags(), serviceFlags("add the service even if a node reports a problem")),
-		Action: action(1, -1, func(c *cli.Context) error {
+		Action: action(1, anyNumber, func(c *cli.Context) error {
 			if c.IsSet("postgres") {
 				in := service.PostgresAddition{Edit: options.input(c), Data: c.String("postgres")}
 				return sc.serviceResult(c)(sc.addPostgres(c, in))
@@ -310,7 +312,7 @@ func (sc serviceCommands) serviceSet() *cli.Command {
 			"the change is rolled back.",
 		Flags: slices.Concat(options.flags(), []cli.Flag{drop},
 			serviceFlags("continue even if a node reports a problem, and do not roll back")),
-		Action: action(1, -1, func(c *cli.Context) error {
+		Action: action(1, anyNumber, func(c *cli.Context) error {
 			return sc.serviceResult(c)(sc.edit(c, service.Set, options.input(c)))
 		}),
 	}
@@ -347,7 +349,8 @@ func (sc serviceCommands) listServices(c *cli.Context) error {
 	return sc.result(c, all, text.String()+notes.String())
 }
 
-// healthText says how a service does in its health check. Without a check nothing passes: only its ports are known.
+// healthText says how a service does in its health check. A service without a check is never called passing: the text
+// then says only whether its ports are listening.
 func healthText(h api.ServiceHealth) string {
 	verdict, _ := h.Verdict()
 	if h.Check != "" {

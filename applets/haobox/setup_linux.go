@@ -183,7 +183,7 @@ func optionsOfFlags(c *cli.Context, flags []driver.Flag) (options []config.Arg, 
 }
 
 func (sc setupCommands) runInit(c *cli.Context) error {
-	if err := operands(c, 1, -1); err != nil {
+	if err := operands(c, 1, anyNumber); err != nil {
 		return err
 	}
 	m, options, err := sc.machine(c, c.Args().Tail())
@@ -307,7 +307,7 @@ func (sc setupCommands) join() *cli.Command {
 }
 
 func (sc setupCommands) runJoin(c *cli.Context) (err error) {
-	if err := operands(c, 1, -1); err != nil {
+	if err := operands(c, 1, anyNumber); err != nil {
 		return err
 	}
 	j := invitation.Joiner{Host: c.Args().First(), Port: c.Int("port")}
@@ -328,6 +328,7 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 	if err != nil {
 		return usage(c, "%v", err)
 	}
+	// Claim the invitation before anything can fail or wait, so that nobody who has seen the token can use it.
 	j.Claim(c.Context, sc.env)
 	j.Machine, j.Options, err = sc.machine(c, words)
 	if err != nil {

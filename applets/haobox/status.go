@@ -71,7 +71,7 @@ func (sc statusCommands) printStatus(c *cli.Context) error {
 	page := func() (*statuspage.Page, error) {
 		p, err := call(c, sc.connection, clusterops.GetHealth, clusterops.HealthQuery{})
 		if c.Bool("no-output") || c.Bool("json") { // Monitoring systems store the JSON, and show it to their users.
-			p.Withhold(api.Stranger)
+			p.Withhold(api.Stranger) // This removes the applications' own error messages.
 		}
 		view.Now = sc.env.Clock.Now()
 		return &p, err

@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// trust is "haobox security trust": who has power over this cluster, and how that ends.
+// trust is "haobox security trust". It lists and revokes the clients, authorities and invitations that the nodes
+// trust.
 func (sc securityCommands) trust() *cli.Command {
 	all := []*cli.Command{{
 		Name: "list", Usage: "list who the nodes trust, who granted that, and when it expires",
@@ -32,7 +33,7 @@ func (sc securityCommands) trust() *cli.Command {
 			&cli.StringFlag{Name: "keep",
 				Usage: "with --node: keep trusting this `ID`, such as that of a luci on that machine"},
 			&cli.BoolFlag{Name: "no-wipe", Usage: "with --node: do not contact that machine"}},
-		Action: sc.trustAction(0, -1, sc.revokeTrust),
+		Action: sc.trustAction(0, anyNumber, sc.revokeTrust),
 	}, {
 		Name: "sync", Usage: "exchange revocations with the other members, as fenced does when one joins",
 		Flags: []cli.Flag{jsonFlag()}, Action: sc.trustAction(0, 0, sc.syncTrust),
@@ -50,7 +51,7 @@ func (sc securityCommands) trust() *cli.Command {
 		Subcommands: all}
 }
 
-// trustAction runs a subcommand with least to most operands, or any number for -1, and prints its report.
+// trustAction runs a subcommand that has between least and most operands, and prints its report.
 func (sc securityCommands) trustAction(least, most int, do func(*cli.Context) (trust.Report, error)) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		name := "haobox security trust " + c.Command.Name

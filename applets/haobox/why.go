@@ -37,7 +37,7 @@ func (sc statusCommands) why() *cli.Command {
 				return err
 			}
 			if c.Bool("no-output") {
-				explanation.Withhold(api.Stranger)
+				explanation.Withhold(api.Stranger) // This removes the application's output.
 			}
 			answer := explanation.Answer()
 			if c.Bool("json") {

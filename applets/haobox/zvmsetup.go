@@ -37,7 +37,7 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errors.New("zvm-setup takes no arguments; --conf names the file"), true)
+				return cmdline.Misuse(c, errors.New("zvm-setup takes no arguments; --conf names the file"))
 			}
 			files, err := fc.setupFiles(c)
 			switch {
@@ -61,7 +61,7 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 func (fc fileCommands) setupFiles(c *cli.Context) ([]zvmsetup.File, error) {
 	switch {
 	case c.IsSet("guests") && c.IsSet("conf"):
-		return nil, cmdline.UsageError(c, errors.New("use --guests or --conf, not both"), true)
+		return nil, cmdline.Misuse(c, errors.New("use --guests or --conf, not both"))
 	case c.IsSet("guests"):
 		guests := strings.Split(c.String("guests"), ",")
 		files, err := zvmsetup.FilesForGuests(guests, c.String("user"), c.String("for"))
@@ -70,7 +70,7 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]zvmsetup.File, error) {
 		}
 		return files, err
 	case c.IsSet("user"):
-		return nil, cmdline.UsageError(c, errors.New("--user needs --guests"), true)
+		return nil, cmdline.Misuse(c, errors.New("--user needs --guests"))
 	}
 	file := cmp.Or(c.String("conf"), config.File(fc.env.Getenv))
 	_, err := fc.env.FS.Lstat(file)

@@ -1,5 +1,4 @@
-// This file is the paper's "validation of PowerHA cluster stability"
-// as one command.
+// This file is ksysstatus. It checks in one command whether the KSYS daemon and its PowerHA cluster are healthy.
 
 package ksystools
 

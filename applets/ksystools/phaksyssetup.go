@@ -1,5 +1,5 @@
-// This file is the administrator's command that builds, checks and
-// removes the PowerHA cluster of the KSYS nodes: the paper's phaksyssetup.
+// This file is phaksyssetup, the command that builds, checks and removes the PowerHA cluster of the KSYS nodes. "The
+// paper" in its help is IBM's description of that setup, which the documentation of package ksys names.
 
 package ksystools
 
@@ -110,7 +110,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
-// contextOf returns the context that holds a flag: one before the word counts like one after it.
+// contextOf returns the context in which a flag was set, because a flag may stand before or after the subcommand.
 func contextOf(c *cli.Context, flag string) *cli.Context {
 	for _, l := range c.Lineage() {
 		if l.Command != nil && l.IsSet(flag) {
@@ -156,7 +156,7 @@ func setupOptions(c *cli.Context) (ksyssetup.Options, error) {
 	return o, nil
 }
 
-// perform runs one of the sequences.
+// perform runs the subcommand kind. "" creates the cluster.
 func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) error {
 	o, err := setupOptions(c)
 	if err != nil {

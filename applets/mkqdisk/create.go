@@ -28,8 +28,7 @@ const (
 	maxProbeOutput = 4 << 10
 )
 
-// create makes a disk. It asks when all that can be looked at before has been:
-// the original asked first.
+// create formats a quorum disk. Unlike the original, it makes all its checks before it asks for confirmation.
 func (c command) create(ctx context.Context) error {
 	if len(c.label) > quorumdisk.MaxLabel {
 		return failed("the label has %d characters: use at most %d (the original truncated it, "+
@@ -39,10 +38,10 @@ func (c command) create(ctx context.Context) error {
 		return failed("the label %q has control characters; use only letters, digits and punctuation", c.label)
 	}
 	path := c.env.FS.Path(c.device)
-	var unknown error
+	var usesErr error
 	if !c.force {
 		var uses []string
-		uses, unknown = blockdev.Uses(path, blockdev.SystemRoots(c.env.FS.Path))
+		uses, usesErr = blockdev.Uses(path, blockdev.SystemRoots(c.env.FS.Path))
 		if len(uses) > 0 {
 			return failed("%s is %s: choose another device, or use --force to overwrite it",
 				c.device, strings.Join(uses, ", "))
@@ -50,22 +49,23 @@ func (c command) create(ctx context.Context) error {
 	}
 	o := blockdev.Options{Write: true}
 	if c.force {
-		o.File = 512
+		o.File = 512 // Accept a regular file too, with sectors of this size.
 	}
 	dev, err := blockdev.Open(path, o)
 	if err != nil {
 		return failed("%v", err)
 	}
 	defer dev.Close()
-	if unknown != nil { // and not because it cannot be opened
-		return failed("check whether %s is in use: %v: use --force to overwrite it anyway", c.device, unknown)
+	// This error is reported only now, because the error of Open is clearer for a device that cannot be opened.
+	if usesErr != nil {
+		return failed("check whether %s is in use: %v: use --force to overwrite it anyway", c.device, usesErr)
 	}
 	if need := quorumdisk.MinSize(dev.SectorSize()); dev.Size() < need {
 		return failed("%s is too small: it has %d bytes and a quorum disk needs %d", c.device, dev.Size(), need)
 	}
 	d := &progressDisk{blockdev.Limit(dev, writeLimit), c}
-	_, before := quorumdisk.Probe(d)
-	if before == nil && !c.force {
+	_, probeErr := quorumdisk.Probe(d) // It is nil if the device is a quorum disk already.
+	if probeErr == nil && !c.force {
 		var ids []string
 		for _, id := range device.ActiveWriters(ctx, c.env.Clock, d) {
 			ids = append(ids, strconv.Itoa(id))
@@ -75,10 +75,10 @@ func (c command) create(ctx context.Context) error {
 				"stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))
 		}
 	}
-	if before != nil {
+	if probeErr != nil {
 		c.warnOfContent(ctx)
 	}
-	return c.format(d, before)
+	return c.format(d, probeErr)
 }
 
 // warnOfContent names what blkid(8) finds on the disk. It uses standard error, because scripts know the question.
@@ -113,8 +113,8 @@ func contentOf(export string) string {
 	return ""
 }
 
-// format asks for confirmation and writes the disk. before is the result of probing it.
-func (c command) format(d *progressDisk, before error) error {
+// format asks for confirmation and writes the disk. probeErr is nil if the disk is a quorum disk already.
+func (c command) format(d *progressDisk, probeErr error) error {
 	host, err := c.env.Hostname()
 	if err != nil {
 		return failed("get the hostname: %v", err)
@@ -129,9 +129,9 @@ func (c command) format(d *progressDisk, before error) error {
 		}
 	}
 	switch {
-	case before == nil:
+	case probeErr == nil:
 		fmt.Fprintln(c.env.Stdout, "Warning: Initializing previously initialized partition")
-	case errors.Is(before, quorumdisk.ErrOldDisk):
+	case errors.Is(probeErr, quorumdisk.ErrOldDisk):
 		fmt.Fprintln(c.env.Stdout, "Warning: Red Hat Cluster Manager 1.2.x header found")
 	}
 	now := max(c.env.Clock.Now().Unix(), 0)

@@ -31,7 +31,8 @@ const (
 )
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	node := daemon.NewRollout(env) // The safeguards of a change are the worker's job.
+	// The daemon gets no Safeguards, which try and verify a change of cluster.conf. ricci's worker does that.
+	node := daemon.NewRollout(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}
 	app := &cli.App{
 		Name: name, Usage: summary, UsageText: name + " [options]",

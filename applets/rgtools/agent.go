@@ -21,7 +21,8 @@ import (
 // RunAgent runs a resource agent. Its only option is help. The agent judges all other
 // words, because the exit status for a wrong one is part of the OCF protocol.
 func RunAgent(ctx context.Context, env platform.Env, kind agents.Kind, args []string) error {
-	machine, release := resourceexec.AgentMachine(false)
+	const watchInterfaces = false // That pays only in a process that stays, and an agent exits after one action.
+	machine, release := resourceexec.AgentMachine(watchInterfaces)
 	defer release()
 	agent := kind.New(machine)
 	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{

@@ -36,8 +36,8 @@ var Clulog = applet.Applet{
 // clulogRgmanager is whose log it is, and the name that has no prefix.
 const clulogRgmanager = "rgmanager"
 
-// handoverLimit bounds how long a line waits for rgmanager. It is handed over then,
-// too, and is logged when the daemon goes on. Our choice.
+// handoverLimit is how long clulog waits for rgmanager's answer. A line that was sent by then is not lost: it stays in
+// the socket, and rgmanager logs it when it continues. Our choice.
 const handoverLimit = 50 * time.Millisecond
 
 const clulogHelp = `{{.Name}} [-m logname] -s severity "message text"
@@ -78,9 +78,9 @@ func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 	}, args)
 }
 
-// writeClulog prints the line and hands it to rgmanager: the log file may be on a disk
-// that hangs, and a process that writes there cannot even be killed. Without
-// rgmanager the line goes where the daemon's own lines would go.
+// writeClulog prints the line, and hands it to rgmanager. It avoids writing the log file itself, because that file may
+// be on a disk that hangs, and a process that writes there cannot even be killed. Only if rgmanager has not got the
+// line does clulog write it to where the daemon's own lines would go.
 func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text string) {
 	c := api.NewClient(env.FS).WithLimit(handoverLimit)
 	sent := false
@@ -105,8 +105,8 @@ func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text s
 	fmt.Fprintln(env.Stderr, text)
 }
 
-// sending notes whether the last write to a daemon was taken: the kernel keeps it
-// until the daemon reads.
+// sending is a connection that records in sent whether its last write has succeeded. The kernel then keeps the data
+// until the daemon reads it.
 type sending struct {
 	net.Conn
 	sent *bool

@@ -189,6 +189,9 @@ func (t *clustatCmd) printOnce(st *api.Status, w io.Writer) error {
 	return exit.Errorf(code, "clustat: there is no %s", t.view.Service)
 }
 
+// render returns the output and the exit status. With -s, the status is 0 for a service that is started, starting or
+// stopping, and otherwise the number of its state. render also updates t.view with the time, the width of the terminal
+// and the full name of the service.
 func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 	t.view.Now = t.env.Clock.Now()
 	t.view.Width, _ = proc.ScreenSize(t.env.Stdout)
@@ -239,12 +242,12 @@ func (t *clustatCmd) problems(st *api.Status) string {
 	return ""
 }
 
-// status asks rgmanager, and without one the engine.
+// status asks rgmanager. If rgmanager does not answer, it asks the cluster engine, which knows only the members.
 func (t *clustatCmd) status() (*api.Status, error) {
 	st, err := api.NewClient(t.env.FS).WithLimit(t.limit).Status(t.ctx)
 	if err == nil {
-		// The original knew the flags from the answer about services: without
-		// one, and with -m, which does not ask for them, there are none.
+		// The original took these flags of the nodes from its query for the services. So it showed none if there were
+		// no services, or with -m, which skipped that query. This output does the same.
 		onlyMember := t.view.Member != "" && !t.json
 		if len(st.Services) == 0 || onlyMember {
 			for i := range st.Nodes {

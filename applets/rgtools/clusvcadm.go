@@ -236,7 +236,8 @@ func (t *clusvcadmCmd) explainWait(service string) (stop func()) {
 				return
 			case <-ticks:
 			}
-			page, err := status.Page(ctx, t.env, false)
+			const thorough = false // A thorough page takes longer, because it asks all nodes.
+			page, err := status.Page(ctx, t.env, thorough)
 			if err != nil || ctx.Err() != nil {
 				continue
 			}

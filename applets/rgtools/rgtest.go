@@ -103,21 +103,19 @@ func (t *rgTestCmd) run(args []string) error {
 // mode is that mode, whatever there is in the working directory, unless a mode
 // follows it.
 func (t *rgTestCmd) isFolder(args []string) bool {
-	is := func(i int, dir bool) bool {
-		if i >= len(args) {
-			return false
-		}
-		info, err := t.env.FS.Stat(args[i])
-		return err == nil && info.IsDir() == dir
+	isFile := func(name string) bool {
+		info, err := t.env.FS.Stat(name)
+		return err == nil && !info.IsDir()
 	}
 	modes := []string{"rules", "test", "noop", "delta"}
 	if slices.Contains(modes, args[0]) {
-		modeFollows := len(args) > 1 && slices.Contains(modes, args[1]) && !is(1, false)
+		modeFollows := len(args) > 1 && slices.Contains(modes, args[1]) && !isFile(args[1])
 		if !modeFollows {
 			return false
 		}
 	}
-	return is(0, true)
+	info, err := t.env.FS.Stat(args[0])
+	return err == nil && info.IsDir()
 }
 
 func (t *rgTestCmd) flush() {
@@ -148,8 +146,8 @@ func (t *rgTestCmd) progress(text string) { fmt.Fprintln(t.env.Stderr, text) }
 // agents is the agent directory.
 func (t *rgTestCmd) agents() string { return cmp.Or(t.dir, resource.AgentDir) }
 
-// rules runs the agents. A missing folder means no rules, as ever, if it is
-// named; without a name the rules are those that rgmanager works with.
+// rules asks the agents for their metadata. If the command line names a directory, the rules are only those of its
+// agents, and none if it is missing. Otherwise they are the rules that rgmanager uses, including the built-in ones.
 func (t *rgTestCmd) rules() resource.Rules {
 	rules, err := resource.LoadRules(t.ctx, t.env.FS, t.env.Runner, t.agents(), t.printMessage)
 	noDefaultFolder := t.dir == "" && errors.Is(err, fs.ErrNotExist)

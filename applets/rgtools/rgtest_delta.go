@@ -32,7 +32,8 @@ func (t *rgTestCmd) delta(args []string) error {
 	printRedacted(t, resource.PrintTree, old.Tree)
 	t.out.WriteString("=== New Resource Tree ===\n")
 	printRedacted(t, resource.PrintTree, now.Tree)
-	sh := t.shell(true)
+	const noop = true // The operations are only printed.
+	sh := t.shell(noop)
 	t.out.WriteString("=== Operations (down-phase) ===\n")
 	for _, n := range old.Tree {
 		if n.Resource.NeedStop {

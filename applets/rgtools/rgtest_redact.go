@@ -8,8 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// printRedacted prints resources without their passwords: what rg_test says is sent to
-// others who are to help. Agents get them anyway.
+// printRedacted prints resources without their passwords, because people send rg_test's output to others when they ask
+// for help. The agents still get the real values.
 func printRedacted[T any](t *rgTestCmd, write func(io.Writer, T), what T) {
 	var b bytes.Buffer
 	write(&b, what)

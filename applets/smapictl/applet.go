@@ -1,6 +1,6 @@
-// Package smapictl is the manual's RECYCLE EXEC (9.3) as a command: it calls
-// one function of a SMAPI server and prints the return and reason code with
-// their meaning. --trace writes the log that the EXEC writes.
+// Package smapictl calls one function of a SMAPI server, the management API of z/VM, and prints the return and reason
+// codes with their meaning. It is modelled on the RECYCLE EXEC, a REXX script in section 9.3 of the HAO manual.
+// --trace writes the same log as that script.
 package smapictl
 
 import (
@@ -50,7 +50,7 @@ type tool struct {
 	out    printer
 	log    *traceLog
 	server transport.Endpoint
-	// inactiveState is what notActive found out.
+	// inactiveState is the cached result of stateOfInactive.
 	inactiveState string
 }
 

@@ -78,8 +78,8 @@ func (t *tool) command(name, operands, usage string, do cli.ActionFunc, flags ..
 	}
 }
 
-// each does f for every guest. A refusal is reported and the next guest comes;
-// without an answer there is no use in going on.
+// each calls f for every guest. If the server refuses one, each reports that and continues with the next. Any other
+// error ends the loop, because the server has not answered.
 func (t *tool) each(c *cli.Context, f func(guest string) error) error {
 	refused := error(nil)
 	for _, guest := range c.Args().Slice() {
@@ -173,6 +173,8 @@ func (t *tool) status(c *cli.Context) error {
 			return err
 		}
 		r := result{Function: smapi.ImageStatusQuery, Guest: guest, State: power.String()}
+		// ImageStatus has turned the codes of SMAPI into a state. Put them back for the output: reason 12 is "image
+		// not active", and 200 with reason 16 is "image being deactivated".
 		switch power {
 		case smapi.PowerOff:
 			r.Reason, r.State = 12, t.stateOfInactive(c)
@@ -191,8 +193,9 @@ func (t *tool) active(c *cli.Context) error {
 	return err
 }
 
-// stateOfInactive is the state of guests that are not active here. In an SSI cluster
-// they may run on another member.
+// stateOfInactive returns the state to print for a guest that is not active on this system. In an SSI cluster, the
+// guest may be running on another member, so its state is "unknown". The first call asks the server, and prints a
+// warning in that case.
 func (t *tool) stateOfInactive(c *cli.Context) string {
 	if t.inactiveState == "" {
 		t.inactiveState = smapi.PowerOff.String()

@@ -1,3 +1,9 @@
+// This file has the acts of "haobox demo service". Each act injects one fault or runs one command, waits until the web
+// service has recovered, and records the times for the final table.
+//
+// x.nodes[0] is CNODE2, which always survives, and x.nodes[1] is CNODE1. The context ctx limits the acts. The context
+// lifetime ends with the demo, and is for the processes and goroutines that outlive an act.
+
 package demo
 
 import (
@@ -232,7 +238,7 @@ func (x *scene) failBack(ctx context.Context) error {
 	s, n1 := x.story, x.nodes[1]
 	s.heading("Act 6: the administrator sets nofailback=\"0\"; CNODE1 has the better priority")
 	row := actResult{name: "nofailback=\"0\"", startedAt: x.env.Clock.Now()}
-	if err := x.configure(2, 0); err != nil {
+	if err := x.configure(2, withFailback); err != nil {
 		return err
 	}
 	for _, m := range x.nodes {

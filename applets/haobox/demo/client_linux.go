@@ -1,3 +1,5 @@
+// This file has the client that measures the outages of the demo's web service, and the table of results.
+
 package demo
 
 import (
@@ -80,10 +82,11 @@ func (c *client) ask(ctx context.Context) bool {
 	return err == nil && answer.StatusCode == http.StatusOK && strings.Contains(string(page), demoPage)
 }
 
-// outage sums up the requests from a time on, up to the first answered one that was
-// made after the time "started": how many were lost, and when the first answer after
-// the last loss came, or the first one if none was lost. What becomes of later requests
-// does not count. back is zero as long as one of these requests is under way.
+// outage measures the requests that were sent at or after from. It stops at the first successful one that was sent
+// after started, the time at which the service was seen running again.
+//
+// lost is the number of failed requests. back is the time of the first answer after the last failure, or of the first
+// answer if nothing has failed. back is zero if the result is not known yet.
 func (c *client) outage(from, started time.Time) (lost int, back time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

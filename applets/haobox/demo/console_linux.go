@@ -1,3 +1,6 @@
+// This file runs luci, the web console, for a demo, and gives the nodes what their ricci needs. The demo's nodes have
+// no systemd, PAM or package manager, so the script standins.sh answers in place of those commands.
+
 package demo
 
 import (
@@ -199,8 +202,8 @@ func (x *scene) startLuci(ctx, lifetime context.Context, all *sync.WaitGroup) er
 	return nil
 }
 
-// forward passes a connection on: HTTPS to luci, plain HTTP to the machine room.
-// With one port, one "ssh -L" is enough to try the demo on a server.
+// forward passes a connection on: HTTPS to luci, and plain HTTP to the page on which the user crashes nodes. With one
+// port, one "ssh -L" is enough to try the demo on a server.
 func (c *console) forward(ctx context.Context, browser net.Conn) {
 	defer browser.Close()
 	defer context.AfterFunc(ctx, func() { browser.Close() })()

@@ -1,5 +1,8 @@
-// Package demo is "haobox demo": it runs a cluster on one machine and shows
-// what happens when parts of it fail.
+// Package demo is "haobox demo": it runs a cluster on one machine and shows what happens when parts of it fail.
+//
+// A demo is a tree of processes of this binary. The command starts the stage (stage_linux.go), which starts a
+// simulated z/VM and one process for each node. The scene (scene_linux.go) is what the stage knows about them. An act
+// (acts_linux.go) is one fault or command, with the wait for the recovery. The story is the text that the demo prints.
 package demo
 
 import (

@@ -1,3 +1,7 @@
+// This file has the guard, a process that cleans up after a demo even if the demo is killed. The demo holds the
+// writing end of the guard's standard input. When that pipe closes, the guard kills all processes that have the demo's
+// mark in their environment, and removes the demo's folder. "Story" means one run of a demo.
+
 package demo
 
 import (
@@ -30,8 +34,8 @@ func (t tool) demoGuard() *cli.Command {
 		}}
 }
 
-// guard is that process: when its standard input ends, the demo is over.
-// A process between fork and exec still holds the other end of that pipe.
+// guard waits for the end of its standard input, and then cleans up. A process that the demo has forked, but that has
+// not yet called exec, still holds the pipe open. So the guard does not miss a process that has no mark yet.
 func (t tool) guard(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, storyFile)); err != nil {
 		return exit.Errorf(cmdline.ExitUsage, "haobox demo guard: only a demo may start it: %v", err)

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/sim/phasim"
 )
 
-// demoKsys tells the paper's steps 1 to 4 in virtual time.
+// demoKsys is "haobox demo ksys". It prints a failover of the KSYS daemon, which is simulated in virtual time.
 func (t tool) demoKsys() *cli.Command {
 	return &cli.Command{
 		Name:  "ksys",

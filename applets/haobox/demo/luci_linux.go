@@ -1,3 +1,7 @@
+// This file has "haobox demo luci", the playground. It starts three clusters (the showcases) and three free nodes, and
+// leaves them to the user, who works with them in luci. On a separate web page, the "machine room", the user can crash
+// and boot nodes. A file NODE.logon in the demo's folder asks for a boot of that node.
+
 package demo
 
 import (

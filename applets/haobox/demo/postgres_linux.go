@@ -1,3 +1,7 @@
+// This file has "haobox demo postgres". Two nodes run a replicated PostgreSQL, and a client inserts numbered rows all
+// the time. After each switchover or failure (an "act"), the demo checks that the primary has every row whose commit
+// was acknowledged.
+
 package demo
 
 import (
@@ -159,7 +163,7 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 func (d *database) freeMemory() {
 	const line = 7
 	for _, m := range d.nodes {
-		text, _ := os.ReadFile(m.dir + "/data/postmaster.pid") // no server runs
+		text, _ := os.ReadFile(m.dir + "/data/postmaster.pid") // Without the file, no server is running.
 		var key, id int
 		if lines := strings.Split(string(text), "\n"); len(lines) >= line {
 			if _, err := fmt.Sscan(lines[line-1], &key, &id); err == nil {
@@ -266,7 +270,8 @@ func (d *database) playAct(ctx, lifetime context.Context, do func() error, prima
 		}); err != nil {
 			return err
 		}
-		_, _ = d.simulator.client.ChangeGuest(ctx, off.name, smapid.GuestRequest{Do: "logon"}) // fenced may have
+		// The error is ignored, because fenced may have logged the guest on already.
+		_, _ = d.simulator.client.ChangeGuest(ctx, off.name, smapid.GuestRequest{Do: "logon"})
 		if err := d.boot(lifetime, off); err != nil {
 			return err
 		}

@@ -1,3 +1,7 @@
+// This file has the scene: the nodes, the simulated z/VM and the client of a running demo. It prepares their files,
+// watches what rgmanager reports, and has the waits that the acts share. An act is one fault or command of the demo,
+// and the story is the text that the demo prints.
+
 package demo
 
 import (
@@ -40,8 +44,8 @@ const (
 	stayTime = 2 * time.Second
 )
 
-// sceneConf is the manual's figure 1: version, votes, token, nodes, address and
-// port of the simulated z/VM, nofailback, domain and resources are filled in.
+// sceneConf is the template of the cluster.conf. configure fills in the version, the votes, the token, the nodes, the
+// address and port of the simulated z/VM, nofailback, the failover domain and the resources.
 const sceneConf = `<cluster name="ZCLUSTER" config_version="%d">
   <cman %s/>
   <totem %s secauth="off"/>
@@ -173,9 +177,9 @@ func (x *scene) rebootFencedNodes(ctx, lifetime context.Context) {
 		}
 		m, other := x.nodes[i], x.nodes[(i+1)%len(x.nodes)]
 		off := x.env.Clock.Now()
-		// A guest boots when z/VM logs it on, which takes longer than fenced needs
-		// to know that it was off; here it would be too quick. One that nobody logs
-		// on boots in the end, to be played with.
+		// A real guest takes longer to boot than fenced needs to confirm that it was off. A node of the demo would be
+		// back too early. So wait until z/VM has logged it on, and fenced has no victim left. The timeout is ignored:
+		// a node that nobody logs on boots anyway, so that the user can go on experimenting.
 		_ = x.eventually(ctx, m.name+" is logged on", func() bool {
 			lines, err := x.simulator.log(ctx)
 			on := slices.ContainsFunc(lines, func(l smapid.LogLine) bool {
@@ -251,7 +255,7 @@ func (x *scene) prepare(ctx, lifetime context.Context) error {
 	if err := x.startVM(lifetime); err != nil {
 		return err
 	}
-	return x.configure(1, 1)
+	return x.configure(1, withoutFailback)
 }
 
 func writePage(dir string) error {
@@ -313,7 +317,10 @@ func (x *scene) makeDisk(ctx, lifetime context.Context) error {
 	return nil
 }
 
-// configure writes cluster.conf for both nodes.
+// These are the values of the attribute nofailback.
+const withFailback, withoutFailback = 0, 1
+
+// configure writes the cluster.conf of all nodes, with a config_version.
 func (x *scene) configure(version, nofailback int) error {
 	var resources strings.Builder
 	if x.device != "" {
@@ -378,8 +385,7 @@ func (x *scene) finishAct(ctx context.Context, m *member, row *actResult) error 
 	return nil
 }
 
-// showNeighbour shows where the client sends what is for the service: what the
-// address's announcements have told it.
+// showNeighbour prints the client's ARP entry for the address of the service, and the node that has this MAC address.
 func (x *scene) showNeighbour() error {
 	if x.host == nil {
 		return nil
@@ -639,8 +645,8 @@ func (x *scene) writeOnScript() (command string, err error) {
 // cman's default is 10 s.
 const freezeToken = 2500
 
-// nodeRemoved are the lines of fenced's log of which the first one about a failed
-// CNODE1 is one: engine and group tell of it in no fixed order.
+// nodeRemoved are the texts that can begin the part of fenced's log about the failed CNODE1. The cluster engine and
+// the process group both report the failure, in no fixed order.
 var nodeRemoved = []string{"cluster node 1 removed", " join left 1"}
 
 // printLines prints a log from the line with one of first to the next one with

@@ -65,13 +65,13 @@ func (t tool) demoService() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errNoArguments, true)
+				return cmdline.Misuse(c, errNoArguments)
 			}
 			o := serviceOptions{Keep: c.Bool("keep"), Loopback: c.Bool("loopback"), Corosync: c.Bool("corosync"),
 				Nodes: c.Int("nodes"),
 				Luci:  c.Bool("luci"), Logoff: demoLogoff}
 			if err := o.check(); err != nil {
-				return cmdline.UsageError(c, err, true)
+				return cmdline.Misuse(c, err)
 			}
 			if err := t.runServiceDemo(c.Context, o); err != nil {
 				return cmdline.Fail("haobox demo service: %v", err)
@@ -91,7 +91,7 @@ func (t tool) demoLuci() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{Name: "loopback", Usage: "do not use namespaces, even as root"}},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errNoArguments, true)
+				return cmdline.Misuse(c, errNoArguments)
 			}
 			o := serviceOptions{
 				Playground: true, Luci: true, Keep: true, Loopback: c.Bool("loopback"), Nodes: 3, Logoff: demoLogoff,
@@ -111,7 +111,7 @@ func (t tool) demoPostgres() *cli.Command {
 		Description: "The PostgreSQL server must be installed. Run this as a user other than root.",
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errNoArguments, true)
+				return cmdline.Misuse(c, errNoArguments)
 			}
 			if err := t.runPostgresDemo(c.Context); err != nil {
 				return cmdline.Fail("haobox demo postgres: %v", err)
@@ -134,7 +134,7 @@ func (t tool) demoFence() *cli.Command {
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return cmdline.UsageError(c, errNoArguments, true)
+				return cmdline.Misuse(c, errNoArguments)
 			}
 			return t.runFenceDemo(c.Context, c.Duration("logoff-delay"))
 		},

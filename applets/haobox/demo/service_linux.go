@@ -1,3 +1,7 @@
+// This file has the nodes of a demo, and the hidden commands that are the demo's processes. A node is a process that
+// starts the daemons, as init does. With root, each node has its own namespaces. Without, the "smaller story" runs:
+// all nodes share the loopback network. The stage is the process that starts the nodes.
+
 package demo
 
 import (
@@ -42,8 +46,8 @@ const (
 	// engineVariable, which daemons read, and its value for corosync.
 	engineVariable = "HAOBOX_ENGINE"
 	corosyncEngine = "corosync"
-	// minFreeBytes is what the smaller story may write, in bytes; it is a tenth, most
-	// of it logs. Our choice.
+	// minFreeBytes is the free space that a demo without namespaces needs. Our choice: it writes a tenth of that,
+	// mostly logs.
 	minFreeBytes = 4 << 20
 	// maxParentLength is how long its folder may be: a socket's path has at most 107
 	// bytes (unix(7)), and this story adds "/d-0123456789/nBILLING1/r/haobox/ricci-worker.sock".
@@ -148,7 +152,8 @@ type member struct {
 	daemons                  api.Client
 }
 
-// members returns n nodes. The first is the hub of the embedded engine, and is never frozen.
+// members returns n nodes. The first is CNODE2. It hosts the hub through which the embedded cluster engine connects
+// the nodes, so it is never frozen.
 func (x *scene) members(n int) []*member {
 	// 172.17.16.3 is the address of the service.
 	return []*member{x.member("CNODE2", 2), x.member("CNODE1", 1), x.member("CNODE3", 4)}[:n]

@@ -1,3 +1,5 @@
+// This file has the showcases: the three ready-made clusters of "haobox demo luci". Each shows a different state.
+
 package demo
 
 import (

@@ -1,6 +1,8 @@
-// This file starts the stage, the process that plays a demo. All other processes descend from it, so they share its
-// limits. Root's stage has namespaces and a root folder of its own. Any other stage is confined to the
-// demo's folder, and is never root's.
+// This file starts the stage, the process that plays a demo. All other processes of the demo descend from the stage,
+// and so share its limits. These keep a demo from touching the real machine, in one of two ways:
+//   - An enclosed stage has its own namespaces and its own root folder. That needs root.
+//   - A confined stage has no namespaces, and is confined to the demo's folder. It never runs as root.
+// The "whole story" also gives each node its own namespaces. In the "smaller story", the nodes share one network.
 
 package demo
 
@@ -46,7 +48,7 @@ type stageOrder struct {
 	Dir string `json:"dir"`
 	// Enclosed says that the stage has namespaces.
 	Enclosed bool `json:"enclosed"`
-	// WhySmaller is why the nodes have none of their own, or "" if they do.
+	// WhySmaller says why the nodes get no namespaces of their own. It is "" if they get them.
 	WhySmaller string `json:"why_smaller"`
 	// LeftRoot says that root has started the demo, and the stage is another user's.
 	LeftRoot bool `json:"left_root"`
@@ -262,7 +264,7 @@ func (t tool) runStage(ctx context.Context, text string) error {
 	return nil
 }
 
-// enclose takes the machine away from the stage, and gives it a folder and a bridge.
+// enclose cuts the stage off from the real machine, and gives it its own folder and a network bridge.
 func (x *scene) enclose() (err error) {
 	outer, _ := os.Readlink("/proc/self") // its number outside
 	x.enter = "nsenter -t " + outer + " -m -p "

@@ -43,9 +43,9 @@ func Command(env platform.Env) *cli.Command {
 		Action: func(c *cli.Context) error {
 			switch {
 			case c.Args().Present():
-				return cmdline.UsageError(c, errors.New("doctor takes no arguments"), true)
+				return cmdline.Misuse(c, errors.New("doctor takes no arguments"))
 			case c.Bool("times") && c.Bool("fix"):
-				return cmdline.UsageError(c, errors.New("--times cannot be combined with --fix"), true)
+				return cmdline.Misuse(c, errors.New("--times cannot be combined with --fix"))
 			case c.Bool("times"):
 				return t.times(c)
 			}

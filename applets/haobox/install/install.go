@@ -112,7 +112,8 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 	return p, links, nil
 }
 
-// withLinksFor leaves the distribution's name alone if a fence agent is asked for by its own name.
+// withLinksFor returns e with the links that name asks for. Some fence agents have two names: the usual one, which the
+// distribution's agent may have too, and one that only haobox uses. If name is the latter, only its link is kept.
 func withLinksFor(name string, e applet.Entry) applet.Entry {
 	if name == config.OwnAgentName(e.Name) {
 		e.Links = slices.DeleteFunc(slices.Clone(e.Links), func(link string) bool { return path.Base(link) != name })

@@ -27,7 +27,7 @@ func Command(env platform.Env) *cli.Command {
 		Action: func(c *cli.Context) error {
 			switch {
 			case c.Args().Present():
-				return cmdline.UsageError(c, errors.New("report takes no arguments"), true)
+				return cmdline.Misuse(c, errors.New("report takes no arguments"))
 			case c.IsSet("o") && c.String("o") == "":
 				return exit.Errorf(cmdline.ExitUsage, "haobox cluster report: -o needs the name of a file")
 			case c.String("o") == "-" && c.Bool("json"):

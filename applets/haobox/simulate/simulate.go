@@ -24,14 +24,15 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// exitViolated: something happened in the simulation that must never happen.
+// exitViolated is the exit status if the simulated cluster has violated a safety rule.
 const exitViolated = 3
 
-// maxHours bounds a run, ours: a hundred years and more, which a time.Duration
-// of 292 years holds with all that comes behind it.
+// maxHours bounds the simulated time of a run. Our choice: 114 years leave a wide margin to the 292 years that a
+// time.Duration can hold.
 const maxHours = 1000000
 
-// defectShare of a hundred faults are defects, with --agents. Ours: a month has some dozens then.
+// defectShare is the percentage of faults that are defects of resource agents, with --agents. Our choice: a simulated
+// month then has a few dozen.
 const defectShare = 20
 
 type tool struct {

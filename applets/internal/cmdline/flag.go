@@ -87,8 +87,9 @@ func (f *FuncFlag) String() string {
 	return head + "\t" + usage
 }
 
-// unlessEndedByFlag returns a function that finishes what a FuncFlag has begun, and leaves real
-// mistakes to next.
+// unlessEndedByFlag wraps a handler of usage errors. A FuncFlag can stop the parsing only by returning an error, which
+// the library then reports as a usage error. The wrapper finds such a flag, and runs its Instead or returns its
+// *exit.Error. All other errors go to next.
 func unlessEndedByFlag(next cli.OnUsageErrorFunc) cli.OnUsageErrorFunc {
 	return func(c *cli.Context, err error, isSubcommand bool) error {
 		for _, declared := range c.Command.Flags {

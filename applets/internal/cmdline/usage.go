@@ -62,6 +62,12 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 	return exit.Errorf(ExitUsage, "%s: %s%s", c.App.Name, text, optionHint(c, fault, command))
 }
 
+// Misuse is UsageError for a mistake that the action of a command has found.
+func Misuse(c *cli.Context, err error) error {
+	const isSubcommand = true // UsageError ignores it.
+	return UsageError(c, err, isSubcommand)
+}
+
 // optionHint ends the line of a mistake: it names the option that was probably meant, or else the help. fault may
 // be nil.
 func optionHint(c *cli.Context, fault *getopt.SyntaxError, command string) string {
