@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file has the client that measures outages. It sends a request every 10 ms, and records which node has answered.
+
 package main
 
 import (
@@ -28,8 +30,7 @@ type probe struct {
 	node       string
 }
 
-// client asks again and again, each time over a new connection. A request is
-// added when it is over, at its place in the order of asking.
+// client sends requests all the time, each over a new connection. all has them in the order in which they were sent.
 type client struct {
 	url  string
 	http http.Client
@@ -88,8 +89,7 @@ func (c *client) ask(ctx context.Context) string {
 	return strings.TrimSpace(string(text))
 }
 
-// over is what is over, in the order of asking, without what is behind the
-// first request that is not.
+// over returns the finished requests in the order in which they were sent, up to the first that is still under way.
 func (c *client) over() []probe {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -116,8 +116,11 @@ func calm(all []probe, from time.Time) string {
 	return last[0].node
 }
 
-// served waits until a node answers calmly; any if want is "", and only after a
-// loss if lossy.
+// These are the values of the parameter lossy of served.
+const afterOutage, anyTime = true, false
+
+// served waits until one node has answered calmAnswers requests in a row, all sent at or after from, and returns that
+// node. Unless want is "", it must be that node. If lossy is set, an outage must also have happened since from.
 func (c *client) served(ctx context.Context, from time.Time, want string, lossy bool) (node string, err error) {
 	var all []probe
 	err = eventually(ctx, "the client is answered by "+want, func() error {

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file sets up and measures each "peer", which here is one of the products that are compared: haobox, Pacemaker
+// and keepalived. A "case" is one kind of measurement; main.go lists them.
+
 package main
 
 import (
@@ -44,8 +47,8 @@ func (l *lab) story() bool {
 const (
 	webURL = "http://" + webAddress + "/"
 	vipURL = "http://" + vipAddress + ":" + vipPort + "/"
-	// checkSeconds is the interval of checks in the case cpu, and half of the
-	// time over which processor time is taken.
+	// checkSeconds is the interval of the status checks in the case cpu. cpuWindow is the time over which the
+	// processor time is measured.
 	checkSeconds = 10
 	cpuWindow    = 3 * checkSeconds * time.Second
 )

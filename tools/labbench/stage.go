@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file has the stage: the process that builds the network, and runs the client, the simulated z/VM and two nodes
+// in namespaces. It injects the faults, and prints the outages. A "peer" is the product that is being measured.
+
 package main
 
 import (
@@ -35,7 +38,7 @@ const (
 	bits         = "/16"
 	zvmPort      = "44444"
 	// webAddress is the address of the service, vipAddress the one that is a
-	// service of its own, for which webPort answers on each node.
+	// service of its own, for which vipPort answers on each node.
 	webAddress = "10.77.1.1"
 	vipAddress = "10.77.1.2"
 	vipPort    = "81"
@@ -419,7 +422,7 @@ func (n *node) killWeb() error {
 func (l *lab) kill(ctx context.Context, name string, interval time.Duration) error {
 	c := newClient(ctx, "http://"+webAddress+"/")
 	defer c.close()
-	on, err := c.served(ctx, time.Now(), "", false)
+	on, err := c.served(ctx, time.Now(), "", anyTime)
 	if err != nil {
 		return err
 	}
@@ -432,7 +435,7 @@ func (l *lab) kill(ctx context.Context, name string, interval time.Duration) err
 	if err := n.killWeb(); err != nil {
 		return err
 	}
-	if _, err := c.served(ctx, from, "", true); err != nil {
+	if _, err := c.served(ctx, from, "", afterOutage); err != nil {
 		return err
 	}
 	return l.report(c, name, from)
@@ -451,7 +454,7 @@ func (l *lab) report(c *client, name string, from time.Time) error {
 func (l *lab) move(ctx context.Context, name, url string, move func(from, to *node) error) error {
 	c := newClient(ctx, url)
 	defer c.close()
-	on, err := c.served(ctx, time.Now(), "", false)
+	on, err := c.served(ctx, time.Now(), "", anyTime)
 	if err != nil {
 		return err
 	}
@@ -464,7 +467,7 @@ func (l *lab) move(ctx context.Context, name, url string, move func(from, to *no
 	if err := move(n, to); err != nil {
 		return err
 	}
-	if _, err := c.served(ctx, from, to.Name, false); err != nil {
+	if _, err := c.served(ctx, from, to.Name, anyTime); err != nil {
 		return err
 	}
 	return l.report(c, name, from)
@@ -475,7 +478,7 @@ func (l *lab) move(ctx context.Context, name, url string, move func(from, to *no
 func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time, survivor *node, err error) {
 	c := newClient(ctx, url)
 	defer c.close()
-	on, err := c.served(ctx, time.Now(), "", false)
+	on, err := c.served(ctx, time.Now(), "", anyTime)
 	if err != nil {
 		return from, ring, nil, err
 	}
@@ -497,7 +500,7 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 			return from, ring, to, err
 		}
 	}
-	if _, err := c.served(ctx, from, to.Name, true); err != nil {
+	if _, err := c.served(ctx, from, to.Name, afterOutage); err != nil {
 		return from, ring, to, err
 	}
 	return from, ringAfter(to.read("ring"), from), to, l.report(c, name, from)

@@ -133,7 +133,7 @@ func (l *lab) unharmed(ctx context.Context) error {
 	if requests("Image_Deactivate")+requests("Image_Recycle") > 0 {
 		return errors.New("a node was fenced")
 	}
-	on, err := c.served(ctx, from, "", false)
+	on, err := c.served(ctx, from, "", anyTime)
 	if err != nil {
 		return err
 	}

@@ -1,3 +1,8 @@
+// This file checks the history that "labtool write" has recorded against the database. Each write inserts a row, and
+// swaps that row's number into the one-row table "head", which returns the number that was there before. So "head" is
+// a register. If two primaries have taken writes, or a commit was lost, the history of that register is not
+// linearizable. The library porcupine checks that.
+
 package main
 
 import (

@@ -1,3 +1,6 @@
+// This file is "labtool write": clients that write numbered rows into PostgreSQL while the lab injects faults. They
+// record each attempt and each acknowledgement in a file, the history, which "labtool rows" checks afterwards.
+
 package main
 
 import (

@@ -1,3 +1,7 @@
+// This file makes the mutants of a source file. A mutant is one small change, such as a negated condition or a dropped
+// statement. To compile only once, instrument puts all mutants into the file together, each behind a call that tests
+// whether the environment variable MUTANT has its number.
+
 package main
 
 import (

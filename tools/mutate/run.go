@@ -1,3 +1,9 @@
+// This file runs the tests against the mutants of one package:
+//  1. It builds the tests once, with all mutants compiled in and switched off.
+//  2. It runs each test alone, to learn how long it takes and which mutants it reaches.
+//  3. For each mutant, it runs the tests that reach it, the most promising first, until one fails.
+// A test that fails "kills" the mutant. A mutant that no test kills "survives", and shows a gap in the tests.
+
 package main
 
 import (

@@ -1,3 +1,11 @@
+// This file has the actions, which are the faults and commands that a round can play, and their traits.
+//
+// A row of the tables has the name, the kinds of its arguments (N is a node, S a service; see plan.go), the weight,
+// the traits, and the function that injects the action. The "repair" is the moment at which the round ends all its
+// faults. To "doom" a node is to accept that it loses its power in this round; any other node that does so fails the
+// round. The "ring" is corosync's membership, and the "watcher" is "labtool watch", which reports services that run
+// twice.
+
 package main
 
 import (
@@ -11,11 +19,12 @@ import (
 type trait int
 
 const (
-	// stalls: the ring stands still. The cluster knows of it only after the token's time.
+	// stalls: corosync's token stops circulating. The cluster notices the fault only after the token timeout.
 	stalls trait = 1 << iota
-	// late: the ring goes on, but the other nodes know of it no sooner.
+	// late: the token keeps circulating, but the other nodes still notice the fault no sooner than with stalls.
 	late
-	// hidden: the judge cannot know of it, or it goes on making new faults. The oracle is not asked in such a round.
+	// hidden: "haobox status" cannot know of the fault, or the action keeps making new faults. In such a round, the
+	// planner adds no step that tests a promise of status (see oracle.go).
 	hidden
 	// lasts: it is about a service, and an operator has to take it back.
 	lasts
@@ -29,7 +38,7 @@ const (
 	solitary
 	// everywhere: no restart and no other node helps.
 	everywhere
-	// blocks: only another machine can see it.
+	// blocks: the action blocks the port of a service, so only a check from another machine can see the fault.
 	blocks
 	// harmless: no service may be restarted for it.
 	harmless
@@ -62,9 +71,9 @@ const (
 	identity
 	// needsSites: it belongs to the stories of a cluster with sites.
 	needsSites
-	// asks: it consults or judges a promise by itself.
+	// asks: the action itself asks "haobox status" for a promise, or judges one.
 	asks
-	// voids: after it, the outcome is no longer that of the loss which status was asked about.
+	// voids: the action is a second fault, so the last promise of "haobox status" no longer applies.
 	voids
 	// benign: it is a step of a story, but no fault.
 	benign
@@ -350,7 +359,8 @@ func (r *round) misbehave(s step, when, order, where string) {
 
 func guest(node string) string { return strings.ToUpper(node) }
 
-// doom accepts that these nodes lose their power.
+// doom accepts that these nodes lose their power in this round, and tells the watcher so. The watcher forgets that
+// when a node boots, so an action that boots a node has to call doom again.
 func (r *round) doom(nodes ...string) {
 	for _, n := range nodes {
 		r.doomed[n] = true
@@ -382,8 +392,8 @@ func (r *round) cut(command ...string) {
 	r.mustHeal = true
 }
 
-// disturb loses some frames. Any node may be fenced for that, and none has to be: the watcher must not count one as
-// failed.
+// disturb makes the network lose some frames. Any node may be fenced for that, and none has to be. So it removes the
+// mark "failed" that the lab has set, or the watcher would object if the node hands its services over.
 func (r *round) disturb(command, node, arg string) {
 	r.doom(r.shape.nodes()...)
 	r.cut(command, node, arg)

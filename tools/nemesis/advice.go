@@ -1,3 +1,7 @@
+// This file tests the advice in haobox's messages. It finds the quoted commands in the output of "haobox status" and
+// of failed commands (the "tips"), and types them as an operator would who has no judgement of their own. Advice that
+// does harm, or that leads nowhere, then fails the round.
+
 package main
 
 import (
@@ -8,8 +12,6 @@ import (
 	"strings"
 	"time"
 )
-
-// The operator types what haobox advises, without a judgement of their own.
 
 // A tip is a command that a node has advised.
 type tip struct {

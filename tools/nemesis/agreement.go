@@ -1,6 +1,8 @@
-package main
+// This file checks that all parts of haobox give the same verdict about a cluster: "haobox status", "haobox doctor",
+// the health badge in luci, the alerts, and what the clients see. The "pager" is a script that the cluster runs for
+// each alert, and that appends the alert to a file.
 
-// This file is the oracle of one verdict: status, doctor, luci, the alerts and the clients must agree.
+package main
 
 import (
 	"encoding/json"
@@ -203,7 +205,8 @@ func (r *round) agree(when string) error {
 	return nil
 }
 
-// proveSuspects does what status advises for a service that has failed on its standby, once all faults have ended.
+// proveSuspects runs after all faults have ended. If a service has failed on the node that would take it over, status
+// reports that it has no redundancy, and advises a move. proveSuspects types that command.
 func (o *operator) proveSuspects() {
 	node := o.member("")
 	if node == "" || o.quiet() != nil {

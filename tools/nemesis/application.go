@@ -1,3 +1,8 @@
+// This file has the faults of applications whose processes may stay alive, such as a web server that hangs or answers
+// with errors. To "spoil" an application is to write an "order" into a file, which the lab's server obeys (see
+// tools/labtool). The round then checks that the cluster recovers the service if that can help, and does not restart
+// it otherwise.
+
 package main
 
 import (
@@ -7,8 +12,6 @@ import (
 	"strings"
 	"time"
 )
-
-// This file spoils the applications while their processes live. tools/labtool has the orders that they obey.
 
 // A check has the times of a health check.
 type check struct {
@@ -115,7 +118,7 @@ func (r *round) track(s step, node string, end func()) {
 	r.spoiled = append(r.spoiled, &applicationFault{step: s, where: node, end: end, changed: time.Now()})
 }
 
-// starts has the name of a service for each start of its server in this round.
+// starts returns the name of a service once for each start of its server in this round.
 func (r *round) starts() []string { return strings.Fields(r.lab.read(orders + "starts")) }
 
 func occurrences(all []string, one string) int {
@@ -172,7 +175,9 @@ func (r *round) endApplicationFaults() (err error) {
 	return err
 }
 
-// mustLast says what a fault still waits for. Only after a single action is it certain what the cluster can do.
+// mustLast returns why a fault has to stay in place, or nil if the cluster has shown its reaction. It also updates
+// f.starts and f.changed. It demands a recovery only in a round with a single action, because other faults may prevent
+// one.
 func (r *round) mustLast(f *applicationFault) error {
 	service, alone := f.service(), len(r.steps) == 1
 	if n := occurrences(r.starts(), service); n != f.starts {

@@ -1,3 +1,6 @@
+// This file has the actions that change cluster.conf while faults happen. It edits the file as text, with regular
+// expressions. Service sK has the address NETWORK.(99+K), so s1 has NETWORK.100.
+
 package main
 
 import (

@@ -1,3 +1,10 @@
+// This file plays the rounds of a cluster that runs one replicated PostgreSQL instead of the web applications. The
+// name of such a cluster ends in d, r or m (see shape).
+//
+// Several writers insert rows all the time: one through the address of the service, one with a list of all hosts, and
+// one on each node. The last ones would find a primary that the cluster does not know of. The writers record each
+// write in the "history". After each round, no acknowledged row may be missing.
+
 package main
 
 import (
@@ -10,9 +17,6 @@ import (
 	"strings"
 	"time"
 )
-
-// A cluster with a "d" or an "r" runs one replicated PostgreSQL in the place of the scripts. One client writes to its
-// address, one names all hosts, and one writes to each node. So they find a primary that the cluster does not know of.
 
 const (
 	database     = "db"
@@ -31,7 +35,7 @@ const anyWriter, atAddress, allHosts = "", "1", "2"
 // roles stand for nodes in the line of a round with a database. A node has its role when the round begins.
 var roles = []string{"primary", "standby", "spare"}
 
-// databaseState is what a round with a database has besides.
+// databaseState is the part of a round that only a cluster with a database uses.
 type databaseState struct {
 	// primary and standby are the nodes that had these roles when the round began.
 	primary, standby string
@@ -222,8 +226,9 @@ func (r *round) checkRows(began time.Time) error {
 	return nil
 }
 
-// replicates is quiet for a database. All nodes name the same primary, which has the address, a standby on each other
-// node, and commits that are acknowledged.
+// replicates does for a database what quiet does for other services: it returns why the cluster is not healthy yet.
+// All nodes must name the same primary. That primary must have the address and a standby on each other node, and must
+// acknowledge commits.
 func (r *round) replicates() error {
 	for _, process := range r.ailing {
 		if _, err := os.Stat(process); err == nil {

@@ -1,3 +1,7 @@
+// This file has the faults after which a PostgreSQL server is not in the state that the cluster has last seen: a
+// "foreign" start, which is one by someone other than the cluster, a slow replication link, a locked table, and a
+// power failure of all nodes from which the primary does not return.
+
 package main
 
 import (
@@ -8,9 +12,6 @@ import (
 	"slices"
 	"time"
 )
-
-// This file has the faults after which a server is not what the cluster has last seen: foreign starts, slow links,
-// locks, and a blackout from which the primary does not return.
 
 const (
 	// foreignLimit is for a start or a restart by hand, before LAB_SLACK.
@@ -132,6 +133,7 @@ func (r *round) lockTable(s step) error {
 // blackoutNoPrimary cuts the power of all nodes, and boots all but the primary. They must take writes without any
 // help, unless an earlier fault of the round may have left the primary without a synchronous standby.
 func (r *round) blackoutNoPrimary(step) {
+	// The nodes must take writes only if this is the first fault of the round.
 	must := r.injectedAt.IsZero()
 	r.cutPower(r.shape.nodes()...)
 	r.keepOff(r.primary)

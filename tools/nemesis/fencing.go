@@ -1,3 +1,10 @@
+// This file has the rounds that test fencing. In such a round, a node fails but keeps its power, and z/VM switches it
+// off late or not at all. Only then does it show whether the cluster waits for the fencing. Two random actions almost
+// never make such a round, so the planner draws them on purpose.
+//
+// An "order" is a request to z/VM to log a guest off. "power" is z/VM's log, with lines such as "12:00:00.000 N1
+// logoff".
+
 package main
 
 import (
@@ -10,9 +17,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 )
-
-// In a round of fencing, a node fails but keeps its power, and z/VM may not switch it off when asked. Only such a
-// round shows whether the cluster waits for the fencing, and two random actions almost never make one.
 
 // fencingEvery says that every fourth round is one of fencing, unless it is one of operations.
 const fencingEvery = 4
@@ -90,8 +94,9 @@ func (p plan) orderDelay() (longest time.Duration) {
 	return longest
 }
 
-// nextBoot checks z/VM's log for a node that must return. A logoff that follows its logon sooner than an order takes
-// was ordered for the boot before.
+// nextBoot checks in z/VM's log that no delayed order has hit the next boot of a node. In this round, z/VM needs
+// orderDelay to execute an order. So a logoff that follows a logon sooner than that was ordered before the logon, and
+// was meant for the previous boot. Only nodes for which mustReturn holds are checked.
 func (p plan) nextBoot(power string) error {
 	const day = 24 * time.Hour // The log has only the time of day.
 	logons := map[string]time.Time{}

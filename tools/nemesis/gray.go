@@ -1,3 +1,7 @@
+// This file has the gray faults: those that are short or partial, and end by themselves, such as lost frames or a node
+// that stands still for a moment. The cluster must not make them worse. An "allowance" is the time that clients may
+// lose beyond the fault itself. LAB_SLACK is a factor that stretches such limits on a slow computer.
+
 package main
 
 import (
@@ -11,8 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 )
-
-// Gray faults are short or partial, and end by themselves. The cluster must not make them worse.
 
 // lengths are those of a gray fault, in percent of the token timeout, which most of haobox's limits follow.
 var lengths = []string{"10%", "40%", "75%", "130%", "270%", "600%"}

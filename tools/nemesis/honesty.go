@@ -1,3 +1,7 @@
+// This file checks that "haobox status" does not hide an outage. While the lab's client gets no answer from a service,
+// the round runs that command on every node. A "page" is its output. A page "conceals" the outage if the command exits
+// with 0. That is allowed only for the time that the cluster needs to notice the fault, the "allowance".
+
 package main
 
 import (
@@ -8,8 +12,6 @@ import (
 	"strings"
 	"time"
 )
-
-// Throughout each round, haobox status must not exit 0 while a client is not served, beyond an allowance.
 
 const (
 	// statusInterval is the pause between two runs of haobox status on a node. It runs only during an outage.

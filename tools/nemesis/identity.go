@@ -1,3 +1,10 @@
+// This file has the rounds of identity. In such a round, a machine is not what its disk says: it was restored from an
+// old snapshot, is a clone, has a damaged file, or was removed from the cluster. Or it cannot reach nodes that are
+// alive. No machine fails.
+//
+// The operator repairs nothing but the network, and otherwise only types the commands that haobox advises (the
+// "tips"). That must lead to a healthy cluster, and no service may run twice on the way.
+
 package main
 
 import (
@@ -10,9 +17,6 @@ import (
 	"strings"
 	"time"
 )
-
-// In a round of identity, a machine is not what its disk says, or cannot reach nodes that are alive. No machine fails.
-// The operator repairs nothing but the network, and otherwise only types what haobox advises.
 
 const (
 	// password is that of the lab's z/VM.
@@ -152,8 +156,9 @@ func (r *round) healthy() error {
 	return err
 }
 
-// tryTakeover follows the advice to go on without another node, if there is any. While no guest has lost its power,
-// each has a sign of life, so such advice is a stop even if the command then refuses.
+// tryTakeover looks for advice to go on without another node. As long as no guest has lost its power in this round,
+// every node shows a sign of life, so haobox must not give that advice. tryTakeover then types the command to see what
+// harm it does, and fails the round even if the command refuses.
 func (r *round) tryTakeover(tips []tip) error {
 	i := slices.IndexFunc(tips, func(t tip) bool { return takeover.MatchString(t.command) })
 	if i < 0 || len(r.lab.read("power.log")) > r.powerFrom {

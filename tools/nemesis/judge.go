@@ -1,3 +1,7 @@
+// This file judges texts that other files have collected, and runs nothing. The texts are the log of the lab's client,
+// the log of the watcher ("labtool watch", which sees where each address and server is), z/VM's log of logons and
+// logoffs, and the output of haobox's commands.
+
 package main
 
 import (
@@ -11,8 +15,6 @@ import (
 
 	"github.com/haobox/haobox/internal/config/whatif"
 )
-
-// This file judges texts that others have collected. It runs nothing.
 
 // readClients reads the log of "labtool client", and gives the node that answers for each service that does.
 func readClients(log string) map[string]string {
@@ -234,7 +236,8 @@ func (p page) victim(rank int, keep string) string {
 
 var wasWell = regexp.MustCompile(`VIOLATION (n\d) was well`)
 
-// blameless judges what the watcher and z/VM logged during a round.
+// blameless returns an error if the logs of the watcher and of z/VM show harm that the round does not excuse. doomed
+// are the nodes that may lose their power in this round. bystanders are the services that must not be interrupted.
 func blameless(watch, power string, doomed map[string]bool, bystanders []string) error {
 	for line := range strings.Lines(watch) {
 		// The watcher forgets at a boot that a node has failed; it may still be fenced for that.

@@ -1,3 +1,7 @@
+// This file drives one lab: the containers, the network and the simulated z/VM that the script tools/lab/lab makes. It
+// boots a cluster, runs commands in its machines, reads their state, and saves their logs. LAB_SLACK is a factor that
+// stretches the time limits on a slow computer.
+
 package main
 
 import (

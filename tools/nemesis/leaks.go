@@ -1,3 +1,6 @@
+// This file looks for leaks. With -k, one node gets no faults. After each round, the nemesis samples the memory,
+// descriptors and goroutines of its daemons. At the end of the run, none of them may have grown.
+
 package main
 
 import (

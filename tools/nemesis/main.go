@@ -1,6 +1,13 @@
 // nemesis lets random faults and operators' commands happen to booted clusters, round after round, and judges each
 // round. docs/faults.md says what it does and what it expects. Run it as root from the top of a checkout, after "make
 // tools".
+//
+// All files use these terms:
+//   - A lab is a set of containers with a simulated z/VM, made by tools/lab/lab. Several labs can run side by side.
+//   - An action is a fault or a command. A step is an action with its arguments, and a plan is a list of steps.
+//   - A round plays one plan, ends its faults (the repair), and waits until the cluster is healthy ("well") again.
+//   - A stop is a round in which the cluster has done something wrong.
+//   - A promise is a statement of "haobox status" that the cluster would survive some loss.
 package main
 
 import (

@@ -1,3 +1,7 @@
+// This file has the simulated operator. After the repair, which ends the faults of a round, the round calls attend
+// again and again until the cluster is healthy. The operator does only what the documentation asks of a person: boot
+// the nodes that stay off, take back commands, and clean up services whose stop was made to fail.
+
 package main
 
 import (
@@ -89,9 +93,13 @@ func (o *operator) hasWaitedEnough(idle bool) bool {
 	return idle && o.atRest()
 }
 
-// atRest says whether waiting can bring nothing more: nothing has changed for a while, all that run have noticed who
-// does not, and they have no quorum, or have fenced all and run everything. With work left, they get all of the
-// operator's patience.
+// atRest reports whether further waiting is useless, so that the operator may revive the absent nodes early. That is
+// so if all of these hold:
+//   - A node is absent, and nothing has changed for the time rest.
+//   - All running nodes have noticed which nodes are absent.
+//   - Either no node has quorum, or no node is left to fence and all services answer.
+//
+// It keeps what it has seen in o.scene and o.changed, for the next call.
 func (o *operator) atRest() bool {
 	var scene, quorate string
 	var running []status

@@ -1,3 +1,10 @@
+// This file tests the promises of "haobox status", which says for each node, site or link whether the cluster would
+// survive its loss. The nemesis uses that as a test oracle:
+//  1. It asks status, which is also called the "judge" here.
+//  2. It causes the loss.
+//  3. It waits, without any repair, and fails the round if the cluster was said to survive and does not.
+// A promise is "void" if a second fault comes before the outcome. It "binds" if it says "survives" and is not void.
+
 package main
 
 import (
@@ -13,8 +20,6 @@ import (
 
 	"github.com/haobox/haobox/internal/config/whatif"
 )
-
-// The judge of haobox status is an oracle: the nemesis takes it at its word.
 
 const (
 	// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
@@ -62,7 +67,8 @@ func (r *round) ringLimit() time.Duration { return ringTime(r.conf.number("token
 // noticeLimit is how long a silent node may go unnoticed.
 func (r *round) noticeLimit() time.Duration { return r.ringLimit() + grace*r.lab.slack }
 
-// knowable says why the judge of a node cannot yet know of all faults of the round.
+// knowable returns why "haobox status" on a node cannot know of all faults of the round yet, or nil. It records in
+// missed which nodes that node has seen offline, because they may be back by the next call.
 func (r *round) knowable(node string, missed map[string]bool) error {
 	if r.busy.Load() > 0 {
 		return errors.New("a command still runs")
@@ -219,7 +225,8 @@ func (r *round) logPromises() {
 	}
 }
 
-// ask returns the boldest answer that those of some nodes give which have quorum. See page.answer for the name.
+// ask asks those of nodes that have quorum about a loss. It returns the first answer that promises survival, or else
+// the last answer. name is that of the node or the site that is lost, and "" for a link.
 func (r *round) ask(nodes []string, kind whatif.Kind, name string) *promise {
 	p := &promise{before: r.survey(), verdict: noPromise}
 	pages := make([]page, len(nodes))

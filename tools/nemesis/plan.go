@@ -1,3 +1,7 @@
+// This file draws the plans of rounds at random, and converts them to and from the lines of the log, so that a round
+// can be played again. A plan is a list of steps, and a step is an action (a fault or a command) with its arguments. A
+// "bag" is a list to draw from, which has each action as often as its weight says.
+
 package main
 
 import (
@@ -402,7 +406,7 @@ func (p planner) step(a *action, random *rand.Rand) step {
 	return s
 }
 
-// senseless says whether two steps could not be judged together.
+// senseless reports whether a round with both steps could not be judged. It is not symmetric, so call it both ways.
 func senseless(a, b step) bool {
 	if a.is(solitary) {
 		return true

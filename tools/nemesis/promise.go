@@ -1,3 +1,6 @@
+// This file compares a promise with what came of it, and runs nothing. A promise is what "haobox status" said before a
+// fault: whether the cluster would survive the loss of a node, a site or a link, and which nodes would go on.
+
 package main
 
 import (
@@ -9,8 +12,6 @@ import (
 
 	"github.com/haobox/haobox/internal/config/whatif"
 )
-
-// This file compares what haobox status said before a fault with what came of it. It runs nothing.
 
 // A verdict is the result of that comparison.
 type verdict string

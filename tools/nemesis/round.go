@@ -1,3 +1,12 @@
+// This file plays one round on a booted cluster:
+//  1. arrange puts the services where the plan wants them.
+//  2. injectFaults plays the steps of the plan.
+//  3. repair ends the faults.
+//  4. recover lets a simulated operator work until the cluster is healthy ("well").
+//  5. The logs of the lab must show no harm that the faults do not excuse.
+// A check returns nil if its condition holds, and otherwise an error that says why not. An error of a round is a
+// "stop".
+
 package main
 
 import (
@@ -68,8 +77,8 @@ type round struct {
 	*cluster
 	plan
 	busy jobs
-	// doomed nodes may lose their power; panicked ones do not go on at the repair; away are those that the operator
-	// took out.
+	// doomed are the nodes that may lose their power in this round. panicked are those that stay frozen at the repair.
+	// away are those that the round has taken out, and that the operator has to bring back.
 	doomed, panicked map[string]bool
 	away             []string
 	stalled          []step
@@ -133,7 +142,7 @@ func (r *round) console() string {
 	return "n1"
 }
 
-// sleep says false after an interrupt.
+// sleep waits for d. It returns false if the run was interrupted.
 func (r *round) sleep(d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -148,7 +157,8 @@ type final struct{ error }
 
 func (f final) Unwrap() error { return f.error }
 
-// until waits for a condition, and otherwise gives its last complaint. Meanwhile haobox status must not lie.
+// until polls condition until it returns nil, or an error of the type final. After limit, it returns the last error.
+// It also ends as soon as "haobox status" has been caught concealing an outage (see honesty.go).
 func (r *round) until(limit time.Duration, condition func() error) error {
 	for end := time.Now().Add(limit); ; {
 		err := r.honest()
@@ -292,6 +302,7 @@ func (r *round) injectFaults() error {
 		return r.awaitOutcome()
 	}
 	for _, s := range r.steps {
+		// Only the action "lose" has no function.
 		if s.inject == nil {
 			if err := r.lose(s); err != nil {
 				return err
@@ -366,7 +377,8 @@ func (r *round) recover() error {
 	return nil
 }
 
-// quiet is the part of well that starts no process.
+// quiet returns why the services are not all running and answering yet, or nil. It is the cheap part of well: it reads
+// only logs and sockets, and starts no process.
 func (r *round) quiet() error {
 	if r.shape.database {
 		return r.replicates()
@@ -386,7 +398,8 @@ func (r *round) quiet() error {
 	return nil
 }
 
-// well says what is not as it should be.
+// well returns why the cluster is not healthy, or nil. The services must answer, and the tools on all nodes must
+// agree.
 func (r *round) well() error {
 	return r.twice(func() error {
 		if err := r.quiet(); err != nil {

@@ -245,8 +245,10 @@ func (r *round) setPaths(nodes []string, state string) {
 	}
 }
 
-// losePart holds the cluster to what it said about the site before the first part was lost. There is one exception:
-// a site that wins the cut resets the other one, and its own loss is then a second disaster.
+// losePart loses one more part of a site: its link, its SMAPI server, its path to the quorum disk, or its nodes. The
+// cluster must keep the promise that status gave about the whole site before the first part was lost. There is one
+// exception. If the link goes first and this site may win, it resets the other site. Its own loss is then a second
+// disaster, so the promise is void.
 func (r *round) losePart(s step) {
 	site, nodes := s.arg(aSite), r.site(s)
 	if r.lostParts == nil {

@@ -1,3 +1,6 @@
+// This file counts what a run has played, for the summary at its end. A "stop" is a round that went wrong. A "missed"
+// action could not be injected, for example because its node was off.
+
 package main
 
 import (

@@ -1,13 +1,11 @@
 //go:build linux
 
-// Guest is the init program of the virtual machines that tests run in: it
-// mounts what a Linux system has, loads the kernel modules of its plan, starts
-// the other processors, runs the commands of its plan one after the other as
-// root, and powers off.
+// Guest is the init program of the virtual machines that tests run in. It mounts the usual file systems, loads the
+// kernel modules of its plan, starts the other processors, runs the commands of its plan one after the other as root,
+// and powers off.
 //
-// As process 1 it only starts itself a second time and collects the dead; the
-// second process does the work, so that waiting for a command and collecting
-// orphans do not meet.
+// As process 1, it only starts itself a second time, and reaps orphans. The second process does the work. If one
+// process did both, the wait for any orphan could take away the exit status of a command.
 package main
 
 import (
