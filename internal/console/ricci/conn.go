@@ -1,3 +1,6 @@
+// This file frames ricci's messages, which are XML documents without a length or a separator, and bounds their size.
+// "The original" is the ricci of RHEL 6.
+
 package ricci
 
 import (
@@ -74,7 +77,7 @@ func (c *Conn) Receive(limit int) (*xmldoc.Element, error) {
 	return doc.Root, nil
 }
 
-// Hello reads the server's greeting.
+// Hello reads the server's greeting. An answer has the same form, so Do uses it too.
 func (c *Conn) Hello() (*Answer, error) {
 	e, err := c.Receive(MaxMessage)
 	if err != nil {

@@ -127,8 +127,8 @@ func (v Vars) appendTo(e *xmldoc.Element) {
 	}
 }
 
-// parseVars reads the variables below e. As in the original, one that makes no
-// sense is left out, and missed by the function if it needs it.
+// parseVars reads the variables below e. As RHEL 6's ricci did, it skips a variable that is malformed. A function that
+// needs the variable then reports it as missing.
 func parseVars(e *xmldoc.Element) Vars {
 	var all Vars
 	for _, ve := range e.ChildrenNamed("var") {

@@ -125,7 +125,7 @@ func (m *monitor) fetchNodeInfo(ctx context.Context) (b *modclusterd.NodeInfo, e
 	return b, json.NewDecoder(conn).Decode(b)
 }
 
-// others returns what the nodes see that are not silent.
+// others returns the views of the nodes that have sent one within SilenceLimit.
 func (m *monitor) others() map[string]*modclusterd.Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -144,7 +144,8 @@ func (m *monitor) client(ctx context.Context, conn net.Conn) {
 	for {
 		_ = conn.SetDeadline(m.env.Clock.Now().Add(clientLimit))
 		var word [3]byte
-		for word[0] = '\n'; word[0] == '\n'; { // of the last GET
+		// Skip the line ends that follow the previous GET.
+		for word[0] = '\n'; word[0] == '\n'; {
 			if _, err := io.ReadFull(conn, word[:1]); err != nil {
 				return
 			}

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file exchanges views of the cluster with the modclusterd of the other nodes. Each node sends its own view over
+// one TLS connection to each other node, and receives theirs on its port. A sender must have modclusterd's key (the
+// Seed), and must connect from an address of the node that its message names.
+
 package modclusterdhost
 
 import (
@@ -58,7 +62,8 @@ func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.No
 	for _, box := range c.outbox {
 		select {
 		case box <- text:
-		default: // none waits for a node that is slow
+		// The previous message is still waiting. Drop this one, so that a slow node does not delay the others.
+		default:
 		}
 	}
 	return c
@@ -151,7 +156,8 @@ func (m *monitor) receive(in *ricci.Conn, names []string) error {
 	if err != nil {
 		return err
 	}
-	// A user of a node can pass on the connection of another one without reading it.
+	// The key alone does not prove who sends. An unprivileged user on node A could forward node B's TLS connection to
+	// this node, without being able to read it. The message then names B, but comes from an address of A.
 	if !slices.Contains(names, from) {
 		return fmt.Errorf("it is relaying a message from %.64q", from)
 	}
@@ -200,7 +206,8 @@ func (c *peerGroup) dial(ctx context.Context, node string) (conn net.Conn, err e
 	ctx, cancel := context.WithTimeout(ctx, sendLimit)
 	defer cancel()
 	all := c.m.resolve(ctx, node)
-	if len(all) > 0 { // otherwise it keeps those that it had
+	// If the name service fails, keep the old addresses, so that the node's messages are still accepted.
+	if len(all) > 0 {
 		c.mu.Lock()
 		c.addresses[node] = all
 		c.mu.Unlock()

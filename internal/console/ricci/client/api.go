@@ -1,4 +1,5 @@
-// This file is how a console calls the node API.
+// This file is how a Client or a Session calls the node API. A node may be hostile, so the size of its answers and of
+// its progress lines is bounded. A budget (limits.go) says how much memory the result of an operation may take.
 
 package client
 
@@ -21,7 +22,7 @@ const maxProgress = 1 << 20
 // call may last for hours, so the caller must limit their number.
 func (c *Client) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	r.Cluster, r.User = c.Cluster, cmp.Or(r.User, userOf(ctx))
-	reply, err := c.endpoint(true).call(ctx, r, maxAnswer, progress)
+	reply, err := c.endpoint(pinnedCertificate).call(ctx, r, maxAnswer, progress)
 	if err != nil {
 		return reply, c.withAddress(err)
 	}
@@ -71,7 +72,8 @@ type sessionAPI struct{ s *Session }
 func (a sessionAPI) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	r.Cluster, r.User = a.s.cluster, cmp.Or(r.User, a.s.localUser())
 	if a.s.source != nil && a.s.source.conn.fingerprint != a.s.conn.fingerprint {
-		// Only ricci's XML names the origin of a followed cluster.conf, so let the node refuse that first.
+		// This node was found in another node's cluster.conf (see Dialer.Follow), and must refuse if that node is not
+		// in its cluster. Only an XML request can name that origin, so send a harmless one first.
 		if _, err := a.s.do(callLimit, ricci.Run("cluster", "status")); err != nil {
 			return rpc.Reply{}, rpc.Unreachable(err)
 		}
@@ -93,6 +95,8 @@ func (e endpoint) call(ctx context.Context, r rpc.Request, size int, progress fu
 	if conn.tls.ConnectionState().NegotiatedProtocol != peer.Protocol {
 		return rpc.Reply{}, rpc.Unreachable(ErrUnsupported)
 	}
+	// Each line of progress restarts the count of bytes, so that a long call is not cut off. Once the lines have used
+	// up maxProgress, the count no longer restarts, and a node that keeps sending runs into the limit.
 	end, left := conn.raw.begin(ctx, size), maxProgress
 	defer func() { end() }()
 	reply, err := peer.Over(conn.tls).Call(ctx, r, func(line string) {

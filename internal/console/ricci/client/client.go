@@ -36,8 +36,9 @@ const (
 	// ricci's own limits are a minute and, for services, half an hour.
 	askLimit = 70 * time.Second
 	runLimit = 31 * time.Minute
-	// maxCalls questions of viewers run at a time, as many questions of others, and as many other requests:
-	// somebody who only looks cannot hold up an operator. Watch takes one more connection.
+	// maxCalls is how many requests of one kind run at a time; each holds a slot. There are three kinds: the requests
+	// of viewers, the questions (read-only requests) of other users, and all else. So a viewer cannot delay an
+	// operator. Watch takes one more connection.
 	maxCalls = 3
 	// maxNodes bounds the nodes that a hostile one can claim. Pages grow with nodes
 	// times services.
@@ -74,7 +75,8 @@ type Client struct {
 	// Allowance, if set, is shared with the clients of the cluster's other nodes.
 	Allowance *Allowance
 
-	once                      sync.Once
+	once sync.Once
+	// These are the slots for the three kinds of requests; see maxCalls.
 	viewing, questions, calls chan struct{}
 }
 
@@ -103,6 +105,9 @@ func explain(ctx context.Context, err error) error {
 	}
 	return err
 }
+
+// pinnedCertificate makes endpoint and open accept only the certificate with c.Fingerprint.
+const pinnedCertificate = true
 
 // endpoint returns the way to the node. Without pinned, it accepts any certificate.
 func (c *Client) endpoint(pinned bool) endpoint {
@@ -201,7 +206,7 @@ func (c *Client) queue(
 	ctx context.Context, slots chan struct{}, limit time.Duration, r *ricci.Request,
 ) (*ricci.Answer, error) {
 	return inSlot(ctx, c, slots, limit, func(ctx context.Context) (*ricci.Answer, error) {
-		conn, err := c.open(ctx, true)
+		conn, err := c.open(ctx, pinnedCertificate)
 		if err != nil {
 			return nil, c.withAddress(err)
 		}
@@ -215,8 +220,9 @@ func (c *Client) queue(
 	})
 }
 
-// inSlot calls send when a slot is free. If the caller gives up, a question
-// keeps its slot until the node answers or limit is over: the node is still busy.
+// inSlot waits for a free slot, and calls send in it. If the caller gives up, inSlot returns at once. A question or a
+// viewer's request then continues in the background and keeps its slot, because the node is still working on it.
+// Otherwise a user who reloads a page could pile up work on the node. Any other request is cancelled.
 func inSlot[T any](
 	ctx context.Context, c *Client, slots chan struct{}, limit time.Duration, send func(context.Context) (T, error),
 ) (none T, err error) {

@@ -1,3 +1,6 @@
+// This file opens the TLS connections to ricci. Nodes sign their own certificates, so no authority vouches for them. A
+// node is recognized either by the fingerprint of its certificate (a pin), or because it has the cluster's key.
+
 package client
 
 import (
@@ -154,6 +157,7 @@ func (c *connection) receive(
 ) (*ricci.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	// A deadline in the past interrupts the read.
 	defer context.AfterFunc(ctx, func() { _ = c.raw.SetDeadline(time.Unix(1, 0)) })()
 	defer c.raw.begin(ctx, size)()
 	a, err := read()

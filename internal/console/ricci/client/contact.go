@@ -88,7 +88,12 @@ Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[finger
 	return errors.New("its certificate was not accepted, so nothing was sent: answer yes, or give --fingerprint")
 }
 
-// recognize returns nil if the session is with its host, and errUnknown if somebody has to say.
+// recognize returns nil if the session is with its host, and errUnknown if nothing proves or disproves that.
+// It tries these in order:
+//  1. If --fingerprint names the host, any other certificate is refused.
+//  2. The host is accepted if it has the cluster's key, or is this machine.
+//  3. The certificate is compared with ~/.ccs/known_hosts.
+//  4. A certificate that is not there is accepted, and added to that file, if --fingerprint gives it.
 func (s *Session) recognize() error {
 	if s.Fingerprints[s.Host] != nil && !s.Fingerprints.has(s.Host, s.conn.fingerprint) {
 		return notGiven(s.conn.fingerprint)
@@ -97,15 +102,16 @@ func (s *Session) recognize() error {
 	if s.inOwnCluster {
 		return nil
 	}
-	err := s.checkKnownHost(s.address, s.conn.fingerprint, false)
+	err := s.checkKnownHost(s.address, s.conn.fingerprint, compareOnly)
 	if errors.Is(err, errUnknown) && s.Fingerprints.has(s.Host, s.conn.fingerprint) {
-		return s.checkKnownHost(s.address, s.conn.fingerprint, true)
+		return s.checkKnownHost(s.address, s.conn.fingerprint, addIfUnknown)
 	}
 	return err
 }
 
-// onThisMachine reports whether the session is with this machine's own ricci, and nobody has led it there from
-// elsewhere.
+// onThisMachine reports whether the session is with this machine's own ricci. The certificate alone does not prove
+// that the host is this machine, because another machine could forward the connection back here. So the address must
+// be local too.
 func (s *Session) onThisMachine() bool {
 	near, _ := s.conn.raw.LocalAddr().(*net.TCPAddr)
 	far, _ := s.conn.raw.RemoteAddr().(*net.TCPAddr)
@@ -133,8 +139,9 @@ func (s *Session) provedByKey() bool {
 	return name == "" && !inOtherCluster
 }
 
-// clusterKey returns the key of this machine's cluster, or nil. Passwords do not count: any host would be told a
-// name against which it could test guesses.
+// clusterKey returns the key of this machine's cluster, or nil. Only a secret key is used, and none that is derived
+// from a password. The TLS handshake shows any host a server name that is derived from the key, and the host could
+// test guessed passwords against that name.
 func (d *Dialer) clusterKey() peer.Key {
 	d.readKey.Do(func() {
 		conf, _ := config.Load(d.Env.FS, config.File(d.Env.Getenv)) // The key may come before cluster.conf.
@@ -150,7 +157,7 @@ func (d *Dialer) clusterKey() peer.Key {
 // otherwise a person decides.
 func (s *Session) firstContact(ctx context.Context) error {
 	// The host may be in a list twice.
-	if err := s.checkKnownHost(s.address, s.conn.fingerprint, false); !errors.Is(err, errUnknown) {
+	if err := s.checkKnownHost(s.address, s.conn.fingerprint, compareOnly); !errors.Is(err, errUnknown) {
 		return err
 	}
 	if print, answered := memberFingerprint(ctx, s.Env, s.Host); !answered {
@@ -161,7 +168,7 @@ func (s *Session) firstContact(ctx context.Context) error {
 		return errors.New("the program listening on its port is not its ricci: " +
 			"the node does not confirm this certificate; nothing was sent")
 	}
-	return s.checkKnownHost(s.address, s.conn.fingerprint, true)
+	return s.checkKnownHost(s.address, s.conn.fingerprint, addIfUnknown)
 }
 
 // memberFingerprint asks a running member for the fingerprint of its ricci. That is "" if whatever answers at the
@@ -176,12 +183,15 @@ func memberFingerprint(ctx context.Context, env platform.Env, host string) (prin
 	return r.Out, r.Err == nil || errors.Is(r.Err, peer.ErrOtherSecret)
 }
 
-// checked ends a line of known_hosts. It says that somebody has accepted the certificate. A line without it can only
-// refuse one.
+// checked ends a line of known_hosts whose certificate was verified. A line without this mark does not make its
+// certificate accepted, but still makes any other certificate refused.
 const checked = "checked"
 
-// checkKnownHost compares a node's fingerprint with that of the first contact.
-// If there was none, it keeps it with accept, or returns errUnknown.
+// These are the values for the last argument of checkKnownHost.
+const compareOnly, addIfUnknown = false, true
+
+// checkKnownHost compares a node's fingerprint with the one in known_hosts, and fails if they differ. If the file has
+// no verified entry, checkKnownHost adds one for addIfUnknown, and returns errUnknown for compareOnly.
 func (d *Dialer) checkKnownHost(address, print string, accept bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -212,9 +222,12 @@ func (d *Dialer) checkKnownHost(address, print string, accept bool) error {
 	return d.Env.FS.WriteFile(file, fmt.Appendln([]byte(others.String()), address, print, checked), 0o600)
 }
 
-// Follow says that the cluster.conf for the next sessions was read from source, and lists nodes. Root of source may
-// have written anything there, also another cluster's name. So each request names source, and nodes that do not list
-// it refuse.
+// Follow notes that the next sessions go to nodes that were found in the cluster.conf of source. nodes are the names
+// in that file.
+//
+// This guards against an attack. Root on node A lists node B of another cluster in A's cluster.conf, under that
+// cluster's name. An administrator whom both clusters trust runs ccs against A, and ccs would send A's file to B. To
+// prevent that, each later request names A as its origin, and B refuses because its own cluster has no node A.
 func (d *Dialer) Follow(ctx context.Context, source *Session, nodes []string) {
 	if source.inOwnCluster || d.source == source {
 		return
@@ -223,7 +236,8 @@ func (d *Dialer) Follow(ctx context.Context, source *Session, nodes []string) {
 	if slices.Contains(nodes, source.Host) {
 		return
 	}
-	for _, name := range nodes { // it was called by an address, or by another of its names
+	// The user has called source by an address or an alias. Find its name in the file by comparing certificates.
+	for _, name := range nodes {
 		if s, err := d.connect(ctx, name, name); err == nil {
 			s.Close()
 			if s.conn.fingerprint == source.conn.fingerprint {

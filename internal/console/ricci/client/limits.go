@@ -1,3 +1,8 @@
+// This file keeps a hostile or broken node from using up the memory of a console that serves many clusters.
+//   - A meter bounds the bytes of one answer while it is read.
+//   - An Allowance bounds how many large answers the nodes of one cluster may send at a time. Each holds a turn.
+//   - A budget bounds the weight of a result, which is an estimate of the memory that it takes after decoding.
+
 package client
 
 import (
@@ -102,8 +107,8 @@ func tooLarge(limit int) error {
 		ricci.ErrLimit, limit>>10)
 }
 
-// measure returns a JSON text as it is to be read, and about the memory that this takes. It
-// stops when that is too much.
+// measure scans a JSON text without decoding it. It returns the text, with long strings cut if b.cutTexts is set, and
+// its weight. It stops as soon as the weight exceeds b.perNode; out is then incomplete, and the caller must refuse it.
 func (b budget) measure(text string) (out []byte, weight int) {
 	const outside = -1 // This is the length of the present string while there is none.
 	var open []byte    // These brackets have not been closed yet.
@@ -119,7 +124,9 @@ func (b budget) measure(text string) (out []byte, weight int) {
 			case ']', '}':
 				open = open[:max(0, len(open)-1)]
 			case ',':
-				// The fields of an object have their place already, but a result may be a map.
+				// Charge for each further element of a list. The fields of a nested object cost nothing, because a
+				// struct has memory for them anyway. The outermost object may be decoded into a map, so its entries
+				// are charged.
 				if len(open) <= 1 || open[len(open)-1] == '[' {
 					weight += itemSize
 				}

@@ -1,3 +1,6 @@
+// This file is ricci's client for commands such as ccs. A Dialer connects to a node, makes sure that it is the right
+// node (contact.go), and authenticates. The result is a Session. "The original" is the cluster suite of RHEL 6.
+
 package client
 
 import (
@@ -136,7 +139,8 @@ func (d *Dialer) open(ctx context.Context, host, address string) (*Session, erro
 		s.Close()
 		return nil, fmt.Errorf("authenticate to ricci on %s: %w", host, err)
 	}
-	// The node would refuse as well, but only after it has seen the file. And the original would not.
+	// Refuse a node of another cluster here. The node would refuse too, but only after it has received the request,
+	// which may contain cluster.conf with its passwords. The original ricci would not refuse at all.
 	s.cluster = cmp.Or(s.cluster, s.Hello.Cluster)
 	if s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster {
 		s.Close()
@@ -158,7 +162,8 @@ func (s *Session) authenticate(ctx context.Context) error {
 	return err
 }
 
-// connect reads the greeting of whoever answers. It proves nothing, whatever it says.
+// connect opens a connection and reads the greeting. The peer is not verified yet: call recognize before you believe
+// the greeting or send anything secret.
 func (d *Dialer) connect(ctx context.Context, host, address string) (*Session, error) {
 	port := strconv.Itoa(cmp.Or(d.Port, ricci.Port))
 	own, err := d.loadCertificate()
@@ -191,6 +196,7 @@ func (s *Session) Close() {
 func (s *Session) do(limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
 	if r.Function == ricci.ProcessBatch {
 		r.Cluster = s.cluster
+		// Name the node whose cluster.conf has led here, unless this is that node; see Follow.
 		if s.source != nil && s.source.conn.fingerprint != s.conn.fingerprint {
 			r.Origin = s.origin
 		}

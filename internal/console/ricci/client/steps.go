@@ -70,7 +70,8 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 	case p.Step < 0:
 		p.Step = max(0, p.Steps-1)
 	case p.Step > 0 && all[p.Step].Status == ricci.Scheduled:
-		p.Step-- // a reboot is marked as done before it begins
+		// The next step has not begun. The previous one may be a reboot, which is marked as done before it begins.
+		p.Step--
 	}
 	if p.Done {
 		_, p.Err = results(a.Batch)

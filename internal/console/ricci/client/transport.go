@@ -21,6 +21,9 @@ import (
 // Everywhere is true in the answer to set_cluster_version if all members have activated the file.
 const Everywhere = "everywhere"
 
+// These are the values for the last argument of plan. The preflight tests whether services and fencing would work.
+const withPreflight, withoutPreflight = true, false
+
 // plan returns what the cluster that runs on the node makes of a file. The plan is empty if no cluster runs there, or
 // if the node has the ricci of RHEL 6.
 func (s *Session) plan(doc *xmldoc.Document, preflight bool) (confchange.Plan, error) {
@@ -34,7 +37,7 @@ func (s *Session) plan(doc *xmldoc.Document, preflight bool) (confchange.Plan, e
 
 // Preflight returns why the services or the fence devices of a file would not work in the running cluster.
 func (s *Session) Preflight(doc *xmldoc.Document) (problems []string, err error) {
-	plan, err := s.plan(doc, true)
+	plan, err := s.plan(doc, withPreflight)
 	return plan.Problems, err
 }
 
@@ -54,7 +57,7 @@ func NodeTransport(env platform.Env, certs string, port int, fingerprints Finger
 // Plan returns what the cluster that runs on a host makes of a file. It is a part of configapply.Transport.
 func (d *Dialer) Plan(ctx context.Context, host string, doc *xmldoc.Document) (plan confchange.Plan, err error) {
 	err = d.With(ctx, host, func(s *Session) (err error) {
-		plan, err = s.plan(doc, false)
+		plan, err = s.plan(doc, withoutPreflight)
 		return err
 	})
 	return plan, err

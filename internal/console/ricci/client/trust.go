@@ -30,7 +30,8 @@ func (c *Client) Trusts(ctx context.Context) ([]trust.Trust, error) {
 // the other members, also to those that come back later.
 func (c *Client) EndOwnTrust(ctx context.Context, everywhere bool) error {
 	if everywhere {
-		// if it works, the answer is a refusal
+		// The error says nothing: if the revocation works, the node no longer trusts this client, and refuses to
+		// answer.
 		_, _ = truststore.Exchange.Call(ctx, c,
 			truststore.Delivery{Revocations: []trust.Revocation{{ID: c.ID(), Cluster: c.Cluster}}})
 	}

@@ -21,7 +21,8 @@ func userOf(ctx context.Context) string {
 
 type viewerKey struct{}
 
-// AsViewer marks the requests of somebody who may only look. They wait for each other, and nobody waits for them.
+// AsViewer marks the requests of a user who may only view the cluster. A Client has separate slots for them, so that
+// viewers cannot delay an operator.
 func AsViewer(ctx context.Context) context.Context { return context.WithValue(ctx, viewerKey{}, true) }
 
 func isViewer(ctx context.Context) bool { return ctx.Value(viewerKey{}) != nil }

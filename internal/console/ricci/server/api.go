@@ -1,5 +1,9 @@
-// This file is the listener's part of the node API. It finds out from the TLS handshake whether a member, a console or
-// a joining machine calls, and passes the call on to the worker.
+// This file is the listener's part of the node API. It finds out from the TLS handshake who calls, and passes the call
+// on to the worker, ricci's root process. There are four kinds of callers:
+//   - A member is another node. It has the cluster's key.
+//   - A console, such as luci, has a certificate that this node trusts.
+//   - A guest is a machine that wants to join. It has the token of an invitation.
+//   - Anybody else is a stranger, and is refused.
 
 package server
 
@@ -54,7 +58,7 @@ func (s *session) serveAPI(ctx context.Context) {
 	case s.member:
 		s.place.Known("member " + peer.NameOf(s.conn))
 		peer.ServeMember(ctx, s.conn, s.l.API)
-	case len(s.certs) > 0 && s.stillTrusted():
+	case len(s.certs) > 0 && s.refreshTrust():
 		s.setTrusted(true)
 		ctx, stop := s.untilRevoked(ctx)
 		defer stop()
@@ -79,14 +83,16 @@ type fromConsole struct {
 	trusted context.Context
 }
 
-// Call implements rpc.Endpoint. A change goes on without its client: a restart of luci is nobody's wish to cancel it.
+// Call implements rpc.Endpoint. An operation that changes something continues if the client disconnects, because a
+// restart of luci must not cancel it. The end of the trust in the client does cancel it.
 func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
-	if !s.stillTrusted() {
+	if !s.refreshTrust() {
 		return rpc.Reply{}, rpc.Unreachable(errNotTrusted)
 	}
 	id, name := trust.ID(s.certs[0].Raw), fold.Short(s.certs[0].Subject.CommonName, maxName)
 	r.Origin = rpc.Origin{User: fold.Short(r.User, maxName), Console: cmp.Or(name, id), Call: r.Call}
-	// What a viewer may read has no secrets. A newer worker may have operations that this process does not know.
+	// Log every call, except a read that any viewer may make: its answer has no secrets. A newer worker may have
+	// operations that this process does not know. row is then empty, so the call is treated as a change.
 	row, _ := s.l.Operations.Find(r.Operation)
 	if !row.ReadOnly || row.Permission != access.View {
 		s.l.Log.Infof("%v: %s; certificate %s, name %s, user %s",
@@ -95,12 +101,12 @@ func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(stri
 	if !row.ReadOnly {
 		ctx = s.trusted
 	}
-	// luci shows a task to all of its users.
+	// luci shows progress and errors to all of its users, so remove what they quote from the answers of applications.
 	reply, err := s.l.API.Call(ctx, r, func(line string) { progress(api.WithoutAnswers(line)) })
 	if reply.Error != nil {
 		reply.Error.Text = api.WithoutAnswers(reply.Error.Text)
 	}
-	if !s.stillTrusted() {
+	if !s.refreshTrust() {
 		return rpc.Reply{}, errNotTrusted
 	}
 	return reply, err

@@ -43,7 +43,8 @@ func (s *session) names(r *ricci.Request) string {
 // originKey is the key of the confchange.Origin in the context of a function.
 type originKey struct{}
 
-// originOf returns who has asked for the function that runs with ctx, by the client's own word.
+// originOf returns who has asked for the function that runs with ctx. The client supplies these names, and ricci
+// cannot verify them.
 func originOf(ctx context.Context) confchange.Origin {
 	origin, _ := ctx.Value(originKey{}).(confchange.Origin)
 	origin.Command = cmp.Or(origin.Command, "ricci")
@@ -58,8 +59,8 @@ func originOfBatch(b *ricci.Batch) confchange.Origin {
 	return confchange.Origin{By: b.User, Command: "ricci for " + b.ClientName}
 }
 
-// logRequest logs who wants what, before it is done: all that changes something, and all that
-// fetches secrets. The batch keeps the client for the worker's lines.
+// logRequest logs a request before it is carried out, if it changes something or fetches secrets. It also writes the
+// client's identity into r.Batch, so that the worker can name the client in its own log lines.
 func (s *session) logRequest(r *ricci.Request) {
 	who := "certificate " + trust.ID(s.certs[0].Raw) + ", " + s.names(r)
 	if r.Function == ricci.Unauthenticate && s.trusted {
@@ -116,11 +117,13 @@ func describeArguments(in ricci.Vars) string {
 }
 
 // folded is a Log whose warnings are folded by their format.
+// To fold is to count the warnings that come too often, and to log only their number later.
 type folded struct {
 	Log
 	clock    platform.Clock
 	warnings fold.Folder[string]
-	held     chan struct{}
+	// held wakes the goroutine of count when a warning was held back.
+	held chan struct{}
 }
 
 // Fold returns a log for a Listener, whose warnings any stranger can cause. It keeps each

@@ -10,6 +10,8 @@ import (
 )
 
 // checkCluster refuses a request that is meant for another cluster. greeted is the cluster in this node's greeting.
+// A request may name its cluster (r.Cluster), and the node from whose cluster.conf the client has learned of this node
+// (r.Origin). Each must fit this node's own cluster. A node without a cluster accepts all requests.
 func (w *Worker) checkCluster(ctx context.Context, greeted string, r *ricci.Request) ricci.Code {
 	if r.Function == ricci.Authenticate {
 		return ricci.OK // A refusal would let a stranger find the cluster's name by trying.

@@ -1,3 +1,7 @@
+// This file has the table of the functions that a client can ask ricci's worker to run, and implements those of the
+// module "cluster". The names of the functions and of their arguments come from the ricci of RHEL 6 ("the original").
+// A client sends calls in a batch. The worker stores a batch that changes something, and continues it after a restart.
+
 package server
 
 import (
@@ -53,7 +57,7 @@ func (f *function) changesNode() bool { return f != nil && f.kind != readOnly }
 // is reports whether f is a function of this kind. f may be nil.
 func (f *function) is(k kind) bool { return f != nil && f.kind == k }
 
-// handler carries out a function. ctx ends after the limit of that.
+// handler carries out a function. ctx ends when the function's limit is over.
 type handler func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 
 // These limits are ours.
@@ -283,8 +287,9 @@ func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Va
 	return true, asCommand("cman_tool", err)
 }
 
-// activateEmbedded is activate for the embedded engine. If its members cannot hand the file to each other, as without
-// a key, each node reloads by itself.
+// activateEmbedded is activate for the embedded engine, which runs a cluster without corosync. It first tries to
+// activate the file on all members. If the members cannot pass the file on, for example because they have no key, only
+// this node's daemons reload it, and everywhere is false.
 func (w *Worker) activateEmbedded(
 	ctx context.Context, doc *xmldoc.Document, origin confchange.Origin,
 ) (everywhere bool, err error) {
@@ -343,6 +348,7 @@ func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 // stopSample ends the one-node cluster that Debian starts when corosync is
 // installed. Any other corosync is left alone: Pacemaker may use it.
 func (w *Worker) stopSample(ctx context.Context) error {
+	// A file that is missing or unreadable is not recognized as the sample, so corosync is left alone.
 	text, _ := w.Env.FS.ReadFile(corosyncconf.Path)
 	if corosyncconf.Ours(text) || !corosyncconf.IdentityOf(text).Sample() {
 		return nil
@@ -362,9 +368,11 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		return nil, err
 	}
 	if all, _ := in.Bool("cluster_shutdown"); all {
-		// The lock keeps services from moving to the nodes that stop last, and ends with the cluster.
-		// The original disables them, but here a disable is kept on disk, and would outlast the next start.
-		// It fails if this node is already without quorum or rgmanager, and nothing moves here then.
+		// The whole cluster is stopping. Lock the services, or they would move to the nodes that stop last. The lock
+		// ends with the cluster. (The original disables the services, but haobox keeps a disable on disk, so they
+		// would stay down after the next start.)
+		// The call fails if this node has already lost quorum or rgmanager. No service can move here then, so the
+		// error is ignored.
 		_, _ = w.daemons(rgmanagerLimit).Lock(ctx, api.Lock{Lock: new(true)})
 	}
 	if err := w.systemctl(ctx, "stop", target); err != nil {

@@ -1,5 +1,6 @@
-// This file limits wrong passwords. Clients that were trusted before have a budget of their own, so that strangers
-// cannot lock them out.
+// This file limits wrong passwords. gate.Guesses gives all strangers one budget of guesses, which an attacker can use
+// up. So that this does not lock out a real client, each certificate that is or was trusted has a budget of its own.
+// seenFile lists these certificates, and "ricci --unlock" gives one of them a fresh budget.
 
 package server
 
@@ -25,21 +26,23 @@ import (
 const (
 	// wrongPause is before the answer to a wrong password. luci waits four seconds for an answer.
 	wrongPause = time.Second
-	// seenFile has a line for each certificate that is or was trusted, the newest last. It gives
-	// no access, only a budget of guesses that strangers cannot use up. A line is a
-	// fingerprint, and after Unlock a word that is new each time.
+	// seenFile has a line for each certificate that is or was trusted, the newest last. A line gives no access, only a
+	// budget of guesses. It has the fingerprint, and after Unlock also a random tag. The whole line names the budget,
+	// so a new tag means a new budget.
 	seenFile = truststore.CertDir + "/seen_clients"
 	// maxSeen bounds its lines.
 	maxSeen = 2000
 )
 
-// seenLine also keeps root from copying another file, to which the user ricci has made a link.
+// seenLine matches a valid line of seenFile. noteSeen keeps only such lines. It may run as root, and the user ricci
+// could replace seenFile by a link to a secret file, whose text root would otherwise copy into a readable one.
 var seenLine = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?m)^[0-9a-f]{64}( [A-Z2-7]{26})?$`)
 })
 
 // seenEntry returns the line of a certificate, or "".
 func seenEntry(fsys platform.FS, fingerprint string) string {
+	// If the file cannot be read, the client only loses its own budget.
 	text, _ := fsys.ReadFile(seenFile)
 	for line := range strings.Lines(string(text)) {
 		if strings.HasPrefix(line, fingerprint) {
@@ -49,8 +52,9 @@ func seenEntry(fsys platform.FS, fingerprint string) string {
 	return ""
 }
 
-// noteSeen adds or replaces a line. The folder keeps other users out, and the file may be root's.
-func noteSeen(fsys platform.FS, fingerprint, word string) error {
+// noteSeen adds or replaces the line of a certificate. The file is readable by all, because root may write it and the
+// user ricci must read it. The mode of the folder keeps other users out.
+func noteSeen(fsys platform.FS, fingerprint, tag string) error {
 	text, err := fsys.ReadFile(seenFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -58,7 +62,7 @@ func noteSeen(fsys platform.FS, fingerprint, word string) error {
 	lines := slices.DeleteFunc(seenLine().FindAllString(string(text), -1), func(l string) bool {
 		return strings.HasPrefix(l, fingerprint)
 	})
-	lines = append(lines[max(0, len(lines)+1-maxSeen):], strings.TrimSpace(fingerprint+" "+word))
+	lines = append(lines[max(0, len(lines)+1-maxSeen):], strings.TrimSpace(fingerprint+" "+tag))
 	return fsys.WriteFile(seenFile, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }
 
@@ -94,16 +98,19 @@ func (s *session) classifyConnection() {
 	})
 }
 
-// beginGuess returns nil if the client's password must not be checked.
+// beginGuess charges one guess to the client's budget. It returns nil if the budget is used up; the password must then
+// not be checked.
 func (s *session) beginGuess() *gate.Guess {
 	fingerprint := trust.ID(s.certs[0].Raw)
 	line := seenEntry(s.l.Clients.FS, fingerprint)
 	if s.trusted {
 		line = cmp.Or(line, fingerprint)
 	}
-	_, word, _ := strings.Cut(line, " ")
+	_, tag, _ := strings.Cut(line, " ")
+	// An empty Client is a stranger. The clients of a Group also share a limit: those that are trusted now are one
+	// group, those that were trusted earlier are another, and each unlocked client is alone in its group.
 	attempt := gate.Attempt{
-		Account: User, From: s.from, Client: line, Group: cmp.Or(word, strconv.FormatBool(s.trusted)),
+		Account: User, From: s.from, Client: line, Group: cmp.Or(tag, strconv.FormatBool(s.trusted)),
 	}
 	guess := s.l.guesses.Begin(attempt, s.l.Clock.Now())
 	if guess != nil && guess.Known {

@@ -1,3 +1,10 @@
+// This file is ricci's listener, the unprivileged process that faces the network. It does the TLS handshake, decides
+// whether the client is trusted, and passes the requests of trusted clients on to the worker, which runs as root.
+//
+// A client is trusted if it has the cluster's key (a member), or if it has once given the password of the user ricci,
+// after which its certificate is stored. Any other client is a stranger. A gate.Room bounds the connections, so that
+// strangers cannot push out trusted clients. "The original" is the ricci of RHEL 6.
+
 package server
 
 import (
@@ -139,13 +146,13 @@ func (s *session) send(e *xmldoc.Element) error {
 	return s.c.Send(e)
 }
 
-// serve returns the name of the document that ends the conversation, "" if the
-// client is gone.
+// serve answers XML requests until the conversation ends. It returns the name of the empty element that tells the
+// client why, or "" if the client can no longer be reached.
 func (s *session) serve(ctx context.Context) string {
 	if len(s.certs) == 0 {
 		return "Clients_SSL_certificate_required"
 	}
-	s.setTrusted(s.member || s.stillTrusted())
+	s.setTrusted(s.member || s.refreshTrust())
 	ctx, stop := s.untilRevoked(ctx)
 	defer stop()
 	hello := s.hello(ctx)
@@ -198,7 +205,8 @@ func (s *session) hello(ctx context.Context) ricci.Hello {
 	return hello
 }
 
-// worker connects to the worker, for as long as ctx lasts.
+// worker connects to the worker. It returns the connection, the worker's greeting, and a function that closes the
+// connection. The end of ctx closes it too.
 func (s *session) worker(ctx context.Context) (*ricci.Conn, ricci.Hello, func(), error) {
 	conn, err := s.l.Worker(ctx)
 	if err != nil {
@@ -213,12 +221,14 @@ func (s *session) worker(ctx context.Context) (*ricci.Conn, ricci.Hello, func(),
 		done()
 		return nil, ricci.Hello{}, nil, err
 	}
-	_ = conn.SetDeadline(time.Time{}) // a batch ends when it does
+	// Remove the deadline: the answer to a batch takes as long as the batch runs.
+	_ = conn.SetDeadline(time.Time{})
 	return w, a.Hello, done, nil
 }
 
 func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
-	if s.trusted { // unless it was revoked meanwhile, or the key has changed
+	// Since the last request, the certificate may have been revoked, or the cluster's key may have changed.
+	if s.trusted {
 		s.setTrusted(s.recheckTrust(ctx))
 	}
 	r, code := ricci.ParseRequest(e)
@@ -287,13 +297,15 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 			s.l.Log.Warnf("%v: the password is right, but %v", s.from, err)
 			return &ricci.Answer{Code: ricci.InternalError}
 		}
-		s.setTrusted(s.stillTrusted())
+		s.setTrusted(s.refreshTrust())
 		s.l.Log.Infof("%v: authenticated; its certificate %s is trusted from now on; %s",
 			s.from, trust.ID(s.certs[0].Raw), s.names(r))
 		return &ricci.Answer{}
 	case errors.As(err, &code) && code == ricci.AuthenticationFailed:
 		s.wrongPasswords++
-		idle.Hold() // For good, because the count of the guesses would end with the process.
+		// Never exit for idleness from now on. The count of wrong passwords is in memory, so a restart would give the
+		// guesser a new budget.
+		idle.Hold()
 		s.l.Log.Warnf("%v: wrong password", s.from)
 		_ = s.l.Clock.Sleep(ctx, wrongPause)
 		return &ricci.Answer{Code: code}

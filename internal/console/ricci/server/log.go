@@ -16,8 +16,9 @@ import (
 // maxTags is the most tags of log/get. Our choice.
 const maxTags = 8
 
-// log returns lines of the journal and of the daemons' files. Tags are names of programs, and
-// those of the original's groups.
+// log serves the function log/get: it returns the lines of the journal and of the daemons' log files from the last
+// "age" seconds. A tag selects lines. It is the name of a program, or of a group of programs that RHEL 6's ricci knew,
+// such as "cluster".
 func (w *Worker) log(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	age, has := in.Int("age")
 	tags := in.Strings("tags")

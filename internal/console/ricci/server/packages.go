@@ -1,4 +1,5 @@
-// This file has the functions of ricci's module rpm, which list and install the cluster's packages.
+// This file has the functions of ricci's module rpm, which list and install the cluster's packages. Clients use the
+// names of RHEL 6 ("the original") for packages and for sets of packages, and products maps these to today's packages.
 
 package server
 
@@ -21,8 +22,8 @@ import (
 // installLimit bounds the wait for an installation. luci waits as long.
 const installLimit = time.Hour
 
-// product is a package of the cluster suite and what has its work today. Nothing
-// else can be installed.
+// product is a package of RHEL 6's cluster suite, with the package that replaces it today. A client can install only
+// products.
 type product struct {
 	// name and set are those of the original.
 	name, set string
@@ -57,7 +58,7 @@ type manager struct {
 // managers are looked for in this order.
 func managers() []manager {
 	query := []string{"rpm", "-q", "--qf", "%{VERSION}-%{RELEASE}"}
-	wait := "-oDPkg::Lock::Timeout=600" // s
+	wait := "-oDPkg::Lock::Timeout=600" // seconds
 	return []manager{
 		{install: []string{"dnf", "-y", "install"}, upgrade: []string{"dnf", "-y", "upgrade"}, version: query,
 			repos: []string{"dnf", "-q", "repolist"}},
@@ -71,7 +72,7 @@ func managers() []manager {
 	}
 }
 
-// manager finds that of this machine.
+// manager returns the package manager of this machine.
 func (w *Worker) manager() (manager, error) {
 	// Debian has packages of dnf and zypper, too, which know nothing of what is installed.
 	_, err := w.Env.FS.Stat("/etc/debian_version")
@@ -106,8 +107,8 @@ func (w *Worker) installed(ctx context.Context, m manager, p product) string {
 	return strings.TrimSpace(out)
 }
 
-// install installs what is missing of packages and sets, and with upgrade brings the
-// rest up to date. Without any it does nothing: luci fills a batch up with that.
+// install installs the missing packages of a request. Unless the argument "upgrade" is false, it also upgrades those
+// that are present. A request without packages succeeds, because the original luci sends one as a placeholder.
 func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	wanted := slices.Concat(in.Elements("rpms"), in.Elements("sets"))
 	if len(wanted) == 0 {
@@ -155,6 +156,7 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 
 // selects reports whether an element of a request means a package or a service, which has a name and belongs to a set.
 // single is the element that names just one: "rpm" or "service".
+// An element of any other kind selects everything, if it has a name.
 func selects(e *xmldoc.Element, single, name, set string) bool {
 	wanted := e.Get("name")
 	switch {
@@ -168,8 +170,8 @@ func selects(e *xmldoc.Element, single, name, set string) bool {
 	return true
 }
 
-// runPackageManager runs a package manager. It goes on when ricci ends or no longer waits, and
-// so its output is a file: half of an installation is worse than any.
+// runPackageManager runs a package manager, and waits for it until ctx ends. The program is never interrupted, because
+// that would leave packages half installed. Its output goes to a file and not to a pipe, so that it can outlive ricci.
 func (w *Worker) runPackageManager(ctx context.Context, how, names []string) error {
 	log := w.Dir + "/packages.log"
 	f, err := w.Env.FS.OpenFile(log, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -199,7 +201,7 @@ func (w *Worker) runPackageManager(ctx context.Context, how, names []string) err
 	}
 }
 
-// listPackages is list, and query with the argument search.
+// listPackages serves two functions: rpm/list returns all products, and rpm/query only those in its argument "search".
 func (w *Worker) listPackages(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	m, err := w.manager()
 	if err != nil {

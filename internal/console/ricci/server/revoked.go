@@ -1,4 +1,6 @@
-// This file cuts off a client whose trust ends while it is connected.
+// This file cuts off a client whose trust ends while it is connected. A client is trusted either by its certificate,
+// which an administrator can revoke, or as a member that has the cluster's key, which can be changed. The trust is
+// checked before each request and again before its answer is sent. A certificate is also checked every revokeLimit.
 
 package server
 
@@ -12,12 +14,13 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 )
 
-// revokeLimit is how long a connection outlives the trust in its client. It gets no
-// answer in that time. Our choice: as often as the worker looks around for a client that waits.
+// revokeLimit is how long a connection may stay open after its client's certificate was revoked. The client gets no
+// answer in that time. Our choice.
 const revokeLimit = 2 * time.Second
 
-// stillTrusted asks whether the client's certificate counts, and notes its use.
-func (s *session) stillTrusted() bool {
+// refreshTrust reports whether the client's certificate is trusted now. It records the use of the certificate in the
+// store, and the result in s.trustedByCertificate.
+func (s *session) refreshTrust() bool {
 	valid := s.l.Clients.Use(s.certs, s.from, s.l.Clock.Now())
 	s.trustedByCertificate.Store(valid)
 	return valid
@@ -26,8 +29,9 @@ func (s *session) stillTrusted() bool {
 // recheckTrust reports whether the client's certificate still counts, or the key that a member has used.
 func (s *session) recheckTrust(ctx context.Context) bool {
 	if !s.member {
-		return s.stillTrusted()
+		return s.refreshTrust()
 	}
+	// If the lookup fails, valid is nil, and the member is no longer trusted.
 	valid, _ := s.l.Keyring.Lookup(ctx, s.conn.ConnectionState().ServerName, s.conn.RemoteAddr())
 	return valid != nil
 }
@@ -56,12 +60,15 @@ func (s *session) wasRevoked() bool {
 	if s.l.Clients.Known(s.certs, s.l.Clock.Now()) {
 		return false
 	}
-	// The client may have given up its trust itself while the store was read. It must still get the answer to that.
+	// Read the flag again. While the store was read, the client may have sent Unauthenticate, which clears the flag
+	// and then removes the certificate. That is not a revocation, and the client must still get its answer.
 	return s.trustedByCertificate.Load()
 }
 
-// unlessRevoked withholds an answer from a client whose trust has ended while it waited. A client
-// of the cluster's key may have changed or wiped that key itself, so it is only denied secrets.
+// unlessRevoked returns the answer a, or a refusal if the trust in the client has ended while the request ran.
+//
+// A member is treated more leniently, because its own request may have changed or wiped the cluster's key. It still
+// gets the answer, unless that may contain secrets.
 func (s *session) unlessRevoked(ctx context.Context, r *ricci.Request, a *ricci.Answer) *ricci.Answer {
 	byKey := !s.trustedByCertificate.Load()
 	if byKey && !fetchesSecrets(r) {
@@ -74,6 +81,7 @@ func (s *session) unlessRevoked(ctx context.Context, r *ricci.Request, a *ricci.
 	return &ricci.Answer{Code: ricci.AuthenticationRequired}
 }
 
+// fetchesSecrets reports whether a request calls a function such as get_cluster.conf, whose result has passwords.
 func fetchesSecrets(r *ricci.Request) bool {
 	return r.Batch != nil && slices.ContainsFunc(r.Batch.Modules, func(m ricci.Module) bool {
 		return slices.ContainsFunc(m.Requests, func(c ricci.Call) bool {

@@ -1,4 +1,5 @@
-// This file adapts the original's functions for services to package service.
+// This file adapts the service functions of RHEL 6's ricci ("the original") to package service, which also implements
+// "haobox service".
 
 package server
 
@@ -16,8 +17,8 @@ import (
 // serviceVerb is a function for one service. node is "" or the whole name of a node.
 type serviceVerb func(ctx context.Context, o service.Operator, name, node string) (service.Result, error)
 
-// onService returns the function that has the checks and the wait of "haobox service". The original's clients cannot
-// answer a question, so they agree to each.
+// onService returns the handler for a verb. It checks and waits as "haobox service" does. The original's clients
+// cannot answer a request for confirmation, so the handler answers each with yes.
 func onService(verb serviceVerb) handler {
 	return func(w *Worker, ctx context.Context, in ricci.Vars) (_ ricci.Vars, err error) {
 		var r clusterops.ServiceRequest
@@ -39,7 +40,9 @@ func onService(verb serviceVerb) handler {
 		if err == nil {
 			_, err = verb(ctx, o, given, r.Node)
 		}
-		if err != nil && !errors.As(err, new(missingError)) { // The error is logged, and viewers read the log.
+		// An error may quote what an application has answered. Remove that, because the error is logged, and users who
+		// may only view the cluster can read the log.
+		if err != nil && !errors.As(err, new(missingError)) {
 			err = errors.New(api.WithoutAnswers(err.Error()))
 		}
 		return nil, err

@@ -24,7 +24,8 @@ const User = "ricci"
 
 // checkPassword reports whether the password of User is right, and that account has not expired.
 func (w *Worker) checkPassword(ctx context.Context, password string) (right bool, err error) {
-	select { // a check is expensive on purpose
+	// A password hash is slow on purpose, so only a few checks may run at a time.
+	select {
 	case w.passwords <- struct{}{}:
 		defer func() { <-w.passwords }()
 	case <-ctx.Done():
@@ -78,8 +79,9 @@ func (w *Worker) unitState(ctx context.Context, u string) (s unitState, err erro
 	}, err
 }
 
-// units does something to services and sets of them. Of a set, what is not
-// installed is left out.
+// units returns the handler that runs "systemctl VERB" on the services and sets that a request names. A set is a group
+// of services, such as "Cluster Base". A service that is named by itself must be installed; the members of a set that
+// are not installed are skipped.
 func units(verb string) handler {
 	return func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 		var todo []string
@@ -119,7 +121,8 @@ func units(verb string) handler {
 	}
 }
 
-// listUnits is list, and query with the argument search.
+// listUnits serves two functions: service/list returns all units, and service/query only those in its argument
+// "search". The two name their result differently.
 func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	search := in.Elements("search")
 	result := "result"
@@ -170,7 +173,7 @@ func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 // lvmConf overrides lvm.conf, see lvm.conf(5).
 const lvmConf = "/etc/lvm/lvmlocal.conf"
 
-// lvmlockd switches the locks for shared volume groups on and off.
+// lvmlockd returns the handler that switches the locks for shared volume groups on or off.
 func lvmlockd(on bool) handler {
 	return func(w *Worker, ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 		s, err := w.unitState(ctx, lockd)

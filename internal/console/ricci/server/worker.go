@@ -92,7 +92,7 @@ type job struct {
 	stored bool
 	// endedAt is zero until the batch has ended.
 	endedAt time.Time
-	// done is closed when it has.
+	// done is closed when the batch has ended.
 	done chan struct{}
 }
 
@@ -138,7 +138,7 @@ func (w *Worker) Load(ctx context.Context) error {
 	return nil
 }
 
-// read reads a batch of the queue. One from long before the boot is an error,
+// read reads a batch from the queue. It refuses a batch that was last written more than staleAfter before the boot,
 // because its client has given up.
 func (w *Worker) read(name string) (*ricci.Batch, error) {
 	info, err := w.Env.FS.Stat(name)
@@ -208,7 +208,7 @@ func (w *Worker) answer(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	case ricci.ProcessBatch:
 		return w.process(ctx, r)
 	case ricci.BatchReport:
-		return w.report(r.BatchID)
+		return w.takeReport(r.BatchID)
 	}
 	return &ricci.Answer{Code: ricci.FunctionUnknown}
 }
@@ -226,14 +226,15 @@ func (w *Worker) process(ctx context.Context, r *ricci.Request) *ricci.Answer {
 	}
 	select {
 	case <-j.done:
-		return w.report(j.batch.ID)
+		return w.takeReport(j.batch.ID)
 	case <-ctx.Done():
 		return &ricci.Answer{Batch: w.snapshot(j)}
 	}
 }
 
-// report returns the state of a batch, and forgets a batch that has ended.
-func (w *Worker) report(id int) *ricci.Answer {
+// takeReport returns the state of a batch. If the batch has ended, it also removes the batch from the queue, so each
+// result is reported only once.
+func (w *Worker) takeReport(id int) *ricci.Answer {
 	w.mu.Lock()
 	j := w.jobs[id]
 	if j == nil {
@@ -331,8 +332,10 @@ func (w *Worker) start(ctx context.Context, j *job) {
 	}()
 }
 
-// run runs what is left of a batch. When ctx ends, the batch stays as it is, for
-// the next Load.
+// run runs the modules of a batch that have not ended yet. After the first failure, it marks the remaining modules as
+// Removed. When ctx ends, the batch stays in the queue as it is, and the next Load continues it.
+//
+// The errors of w.change are mostly ignored here: change logs them, and the batch in memory is still right.
 func (w *Worker) run(ctx context.Context, j *job) {
 	w.mu.Lock()
 	j.batch.Status = ricci.Running
@@ -361,6 +364,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
 			}
 			switch {
+			// m is a copy from before this run, so Running means that an earlier process has begun the module.
 			case m.Status == ricci.Running && f.is(atMostOnce):
 				a = failure(c, errors.New("ricci exited while this was running, so the result is unknown"))
 			case f.is(reboots):
@@ -405,8 +409,10 @@ func (w *Worker) run(ctx context.Context, j *job) {
 	close(j.done)
 }
 
-// reboot writes down that the machine has rebooted, and then has it do so: the
-// batch goes on after the boot, and no batch reboots a machine again and again.
+// reboot reboots the machine in the middle of a batch:
+//  1. It stores the module as Done. Otherwise the batch would reboot the machine again after each boot.
+//  2. It runs "systemctl reboot", and waits until the shutdown ends ctx. After the boot, Load continues the batch.
+//  3. If the machine does not go down, it restores the module, and returns a failure.
 func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci.Response {
 	if err := w.checkStop(ctx); err != nil {
 		return failure(c, err)
@@ -425,7 +431,7 @@ func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci
 			_ = w.Env.Clock.Sleep(ctx, rebootLimit)
 			err = fmt.Errorf("the machine did not go down within %v", phrase.Duration(rebootLimit))
 		}
-		if ctx.Err() != nil { // it goes down, which may have ended systemctl first
+		if ctx.Err() != nil { // The machine is going down. The shutdown may have killed systemctl, so ignore err.
 			return done
 		}
 	}
@@ -459,8 +465,8 @@ func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.C
 	return ricci.Response{Sequence: c.Sequence, Function: c.Function, Vars: append(out, ricci.Bool("success", true))}
 }
 
-// runHandler turns a panic into an error. The batch is stored, so after a crash the worker would run it again,
-// and would never get to any other.
+// runHandler calls a function's handler, and turns a panic into an error. Otherwise the restarted worker would load
+// the stored batch, run it, and crash again, forever.
 func (w *Worker) runHandler(ctx context.Context, f *function, in ricci.Vars) (out ricci.Vars, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {

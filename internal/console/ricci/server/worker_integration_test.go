@@ -54,7 +54,7 @@ func finish(t *testing.T, w *Worker, id int) *ricci.Batch {
 		t.Fatalf("batch %d is gone", id)
 	}
 	<-j.done
-	return w.report(id).Batch
+	return w.takeReport(id).Batch
 }
 
 // TestWorker_RebootsOnce takes a batch through a reboot: it goes on after the boot,

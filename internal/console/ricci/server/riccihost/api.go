@@ -65,7 +65,8 @@ func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string))
 	return reply, err
 }
 
-// serveEmbedded answers the other nodes of the embedded engine, which have no network and need no listener.
+// serveEmbedded serves the node API to the other nodes of the embedded engine. Those nodes have no network, so they
+// call the worker at a unix socket, without a listener in between.
 func (h *daemonHost) serveEmbedded(ctx context.Context, d *daemon.Daemon, operations rpc.Endpoint) error {
 	own, _ := peer.Host{Env: h.env}.Credentials(ctx, rpc.None{}) // It never fails.
 	name := cmp.Or(own.Node, h.env.Getenv(localnode.NodeVariable))
@@ -73,7 +74,8 @@ func (h *daemonHost) serveEmbedded(ctx context.Context, d *daemon.Daemon, operat
 	if name == "" || socket == "" {
 		return nil
 	}
-	settings, err := peer.DeriveKey([]byte(rand.Text()), "strangers").TLS("") // No client has this key.
+	// These settings apply if the keyring does not know the caller's key. Their key is random, so the handshake fails.
+	settings, err := peer.DeriveKey([]byte(rand.Text()), "strangers").TLS("")
 	if err != nil {
 		return err
 	}

@@ -46,9 +46,10 @@ func (h *daemonHost) worker(log server.Log) *server.Worker {
 	}
 }
 
-// recordClients records a new client in the background, and whether it belongs to a node.
+// recordClients updates the cluster's records of trusted clients in the background, after a client has authenticated.
 func (h *daemonHost) recordClients(log server.Log) {
-	const delay = time.Second // Our choice: the listener stores the certificate when it has the worker's answer.
+	// The listener stores the client's certificate only after the worker has accepted the password, so wait for that.
+	const delay = time.Second
 	release := idle.Hold()
 	time.AfterFunc(delay, func() {
 		defer release()
@@ -100,7 +101,8 @@ func (h *daemonHost) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(h.env.Clock.Now().Add(2 * server.QuestionLimit)) // it asks as we would
+	// modclusterd first has the daemons asked for their state, which takes time too.
+	_ = conn.SetDeadline(h.env.Clock.Now().Add(2 * server.QuestionLimit))
 	if _, err := conn.Write([]byte("GET")); err != nil {
 		return nil, err
 	}

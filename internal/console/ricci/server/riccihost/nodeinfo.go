@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file tells modclusterd about its node. modclusterd faces the network and has no privileges, so it cannot read
+// cluster.conf or ask the daemons. It connects to a socket of ricci's worker instead, and gets one NodeInfo each time.
+
 package riccihost
 
 import (

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file opens ricci's TCP port. Normally systemd holds the port (socket activation), and starts ricci at the first
+// connection. ricci can then exit when it is idle. If ricci has to open a port itself, it never exits for idleness.
+
 package riccihost
 
 import (
@@ -51,7 +54,8 @@ func openPort(ctx context.Context, o Options) (*transport.Listener, error) {
 	}
 	held = slices.DeleteFunc(held, func(l net.Listener) bool { return portOf(l) == 0 })
 	if len(held) == 0 || o.Port != 0 {
-		idle.Hold() // For good, because no connection would start the process again.
+		// Never exit for idleness: systemd may not hold the port, so no connection would start the process again.
+		idle.Hold()
 	}
 	return useSockets(ctx, o, held)
 }
@@ -116,7 +120,7 @@ type accepted struct {
 	err  error
 }
 
-// accept ends with Close.
+// accept passes the wanted connections of l on to Accept, and closes the others. It returns after Close.
 func (s *sockets) accept(l net.Listener, wanted func(local *net.TCPAddr) bool) {
 	for {
 		conn, err := l.Accept()

@@ -1,5 +1,12 @@
 //go:build linux
 
+// This file starts ricci's worker, the root process that does what the unprivileged listener passes on. It serves two
+// unix sockets: one for the node API, and one for ricci's XML batches. If systemd holds these sockets, the worker
+// exits when it is idle, and the next connection starts it again.
+//
+// An activation is the change of the whole cluster to a new cluster.conf. The worker delays its exit while it leads
+// one.
+
 package riccihost
 
 import (
