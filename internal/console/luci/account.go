@@ -1,5 +1,8 @@
-// This file decides who may be logged in, and for how long. It checks each login against its account again and again,
-// so that a locked account or a new password ends it.
+// This file decides who may be logged in, and for how long. A login is the session of one browser. Its origin is the
+// party that has confirmed the user: luci's own password file, the system, or a provider of OpenID Connect. luci asks
+// the origin again every recheckInterval, so that a locked account or a new password ends the login.
+//
+// A "member" here is not a node. It is a user whom no administrator has added, and who gets in through a group.
 
 package luci
 
@@ -37,6 +40,9 @@ const (
 	bySystem = "System account"
 	byOIDC   = "OpenID Connect"
 )
+
+// These are the values for the argument rules of Options.SystemAccount.
+const withLoginRules, withoutLoginRules = true, false
 
 // origin is who has confirmed the user of a login, and what they know of the account.
 type origin struct {
@@ -85,7 +91,7 @@ func (s *accountStore) hasAdministrator() bool {
 	})
 }
 
-// admit gives a user the groups of an origin, and says why the user may not be logged in.
+// admit sets u.origin and u.groups. It then returns why the user may not be logged in, or nil.
 func (s *accountStore) admit(u *user, o *origin) error {
 	u.origin, u.groups = o, s.groupsOf(o)
 	switch {
@@ -120,8 +126,11 @@ func (s *accountStore) addMember(u *user) error {
 	return fmt.Errorf("somebody has just added the user %s; log in again", u.Name)
 }
 
-// verifyPassword finds out whether a name and a password may log in. An error means that it could not.
-// The system sees a password only if it would open luci, so luci is not a place to try those of other accounts.
+// verifyPassword reports whether a name and a password may log in. An error means that luci could not find out. At the
+// first login of a group's member, it writes the user's record.
+//
+// The password goes to the system only if the account would be admitted to luci. Otherwise an attacker could use luci
+// to guess the password of any account on the machine.
 func (s *accountStore) verifyPassword(
 	ctx context.Context, name, password string,
 ) (u *user, right bool, failure error) {
@@ -138,7 +147,7 @@ func (s *accountStore) verifyPassword(
 	// A user without a permission may still get one through a group of the system account.
 	couldBeAdmitted := err == nil || errors.Is(err, errNoPermission)
 	if u.Hash == nil && couldBeAdmitted {
-		account, err := s.SystemAccount(ctx, name, false)
+		account, err := s.SystemAccount(ctx, name, withoutLoginRules)
 		if err != nil {
 			return u, false, err
 		}
@@ -155,8 +164,9 @@ func (s *accountStore) verifyPassword(
 	return u, right && err == nil, nil
 }
 
-// userOf returns the user of a login. If the user may no longer be logged in, it ends the login and returns nil.
-func (s *accountStore) userOf(l *login) *user {
+// validateLogin returns the user of a login, or nil if the login is no longer valid. If admit refuses the user, it
+// also ends the login.
+func (s *accountStore) validateLogin(l *login) *user {
 	u, err := s.user(l.user)
 	if err != nil || u.Salt != l.salt {
 		return nil
@@ -183,13 +193,13 @@ func (s *accountStore) endLogin(l *login, why error) {
 	}
 }
 
-// openLogins returns the logins that are valid.
-func (s *accountStore) openLogins() []*login {
+// pruneLogins ends the logins that have expired or whose user is refused, and returns those that are valid.
+func (s *accountStore) pruneLogins() []*login {
 	s.endLogins(s.expired)
 	s.mu.Lock()
 	all := slices.Collect(maps.Values(s.logins))
 	s.mu.Unlock()
-	return slices.DeleteFunc(all, func(l *login) bool { return s.userOf(l) == nil })
+	return slices.DeleteFunc(all, func(l *login) bool { return s.validateLogin(l) == nil })
 }
 
 func (s *accountStore) watchLogins(ctx context.Context) {
@@ -203,11 +213,11 @@ func (s *accountStore) watchLogins(ctx context.Context) {
 func (s *accountStore) recheck(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, recheckLimit)
 	defer cancel()
-	s.validTokens() // It removes those that have ended.
+	s.pruneTokens()
 	var round sync.WaitGroup
 	defer round.Wait()
 	accounts, asking := map[string]func() (Account, error){}, make(slots, maxRechecks)
-	for _, l := range s.openLogins() {
+	for _, l := range s.pruneLogins() {
 		if l.renew != nil {
 			round.Go(func() { s.recheckLogin(l, func() (Account, error) { return l.renew(ctx) }) })
 		}
@@ -220,7 +230,7 @@ func (s *accountStore) recheck(ctx context.Context) {
 					return Account{}, err
 				}
 				defer asking.release()
-				return s.SystemAccount(ctx, l.user, true)
+				return s.SystemAccount(ctx, l.user, withLoginRules)
 			})
 		}
 		ask := accounts[l.user]
@@ -277,7 +287,7 @@ func (s *accountStore) expiry(l *login) time.Time {
 }
 
 func (r accountPages) loginsPage() error {
-	all := slices.DeleteFunc(r.s.openLogins(), func(l *login) bool {
+	all := slices.DeleteFunc(r.s.pruneLogins(), func(l *login) bool {
 		return !matches(r.FormValue("q"), l.user, l.from)
 	})
 	slices.SortFunc(all, func(a, b *login) int { return b.beganAt.Compare(a.beganAt) })

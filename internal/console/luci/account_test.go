@@ -121,7 +121,7 @@ func TestLogins_Page(t *testing.T) {
 	second, third := c.as("ann"), c.as("ann")
 	admin.click("Admin", "Logins").sees("root This browser",
 		"ann "+timestamp(c.now())+" System account 127.0.0.1:", timestamp(c.now().Add(DefaultIdle)))
-	all := c.openLogins()
+	all := c.pruneLogins()
 	oldest := all[slices.IndexFunc(all, func(l *login) bool { return l.user == "ann" && l.beganAt.Before(c.now()) })]
 	admin.click("End: ann from " + oldest.from).sees("Ended 1 login.")
 	first.isOut()

@@ -86,7 +86,7 @@ func (r accountPages) addUserPage() error {
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		return userURL(name), r.s.updateUser(name, true, func(u *user) error {
+		return userURL(name), r.s.updateUser(name, addIfMissing, func(u *user) error {
 			return u.setTypedPassword(s.get("password"))
 		})
 	})
@@ -120,7 +120,8 @@ func (r accountPages) grant(s *section, has []access.Permission) []access.Permis
 	return has
 }
 
-// userPage is figure 6 of the manual.
+// userPage edits a user or a group. Its form has the global permissions, the account, and then one section for each
+// cluster, whose title is the cluster's name.
 func (r accountPages) userPage() error {
 	u, err := r.s.user(r.PathValue("name"))
 	if err != nil {
@@ -136,6 +137,7 @@ func (r accountPages) userPage() error {
 		Form: &form{Sections: []*section{global, account}, Button: "Submit", Back: "/admin"},
 	}
 	if !takesPassword(u.Name) {
+		// Keep the role, and leave out the password.
 		account.Fields = account.Fields[:1]
 	}
 	if isGroup(u.Name) {
@@ -145,7 +147,8 @@ func (r accountPages) userPage() error {
 			field{Name: "locked", Label: "Locked", Kind: checkbox, Value: tick(u.Locked),
 				Help: "The user is logged out and cannot log in, even through a group."})
 	}
-	if u.Name == root || r.user.administersBy(u.Name) { // Administrators must not lock themselves out.
+	// Administrators must not lock themselves out, so the first box, Luci Administrator, cannot be changed.
+	if u.Name == root || r.user.administersBy(u.Name) {
 		global.Fields[0].Value, global.Fields[0].Fixed = tick(u.may(access.Administer, "")), true
 	} else {
 		p.Buttons = []button{{Label: "Delete", Style: "danger", Post: userURL(u.Name) + "/delete"}}
@@ -166,10 +169,10 @@ func (r accountPages) userPage() error {
 		if lock.changed() {
 			r.action += fmt.Sprintf("; locked=%t", lock.on())
 			// These calls end the logins and tokens of a locked user, so that an unlock does not bring them back.
-			defer r.s.openLogins()
-			defer r.s.validTokens()
+			defer r.s.pruneLogins()
+			defer r.s.pruneTokens()
 		}
-		return "/admin", r.s.updateUser(u.Name, false, func(u *user) error {
+		return "/admin", r.s.updateUser(u.Name, mustExist, func(u *user) error {
 			if lock.changed() {
 				u.Locked = lock.on()
 			}
@@ -184,7 +187,7 @@ func (r accountPages) userPage() error {
 				}
 			}
 			passwordErr := u.setTypedPassword(account.get("password"))
-			auditErr := r.record() // the user is saved after this
+			auditErr := r.record() // updateUser saves the user only if this has worked.
 			return cmp.Or(passwordErr, auditErr)
 		})
 	})
@@ -201,8 +204,8 @@ func (r accountPages) deleteUser() error {
 	if isGroup(name) {
 		title, intro = "Delete "+name+"?", "Its members lose its permissions at once."
 	}
-	if !r.confirmed("") {
-		return r.confirm(&page{Title: title, Form: &form{Intro: intro, Button: "Delete", Back: "/admin"}}, "")
+	if !r.confirmed(noWord) {
+		return r.confirm(&page{Title: title, Form: &form{Intro: intro, Button: "Delete", Back: "/admin"}}, noWord)
 	}
 	r.action = "Delete user " + name
 	if err := r.record(); err != nil {
@@ -247,7 +250,7 @@ func (r accountPages) preferencesPage() error {
 					return "", err
 				}
 			}
-			return "/", r.s.updateUser(r.user.Name, false, func(u *user) error {
+			return "/", r.s.updateUser(r.user.Name, mustExist, func(u *user) error {
 				u.Theme, u.Expert = s.get("theme").Value, s.get("expert").on()
 				return u.setTypedPassword(s.get("password"))
 			})

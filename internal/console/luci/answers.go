@@ -60,7 +60,7 @@ func changePermissions(give bool) func(accountPages, webapi.Permissions) (webapi
 }
 
 func (r accountPages) listLogins(none) (all []webapi.Login, err error) {
-	for _, l := range r.s.openLogins() {
+	for _, l := range r.s.pruneLogins() {
 		all = append(all, webapi.Login{ID: l.id, User: l.user, From: l.from, By: l.by, Since: l.beganAt})
 	}
 	slices.SortFunc(all, func(a, b webapi.Login) int { return b.Since.Compare(a.Since) })
@@ -69,7 +69,7 @@ func (r accountPages) listLogins(none) (all []webapi.Login, err error) {
 
 func (r accountPages) listAudit(in webapi.AuditQuery) (all []auditEntry, err error) {
 	const most = 1000
-	r.s.countRefusals(true)
+	r.s.writeFoldedCounts(allCounts)
 	found := 0
 	err = r.s.searchAudit(r.Context(), in.Words, func(e auditEntry) (more bool) {
 		found++

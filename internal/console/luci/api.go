@@ -61,7 +61,7 @@ func download[In any](id, pattern, summary string, pages ...string) operation {
 	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), nil, nil}
 }
 
-// page returns the route whose permission the operation needs.
+// page returns the route whose permission the operation needs. Each operation must name an existing route first.
 func (o operation) page() route {
 	all := routes()
 	return all[slices.IndexFunc(all, func(to route) bool { return to.pattern == o.pages[0] })]
@@ -106,6 +106,7 @@ func (s *Server) withAPI(pages http.Handler) http.Handler {
 	}
 	table := nodeapi.Operations()
 	handle(webapi.Prefix+nodePattern, func(r apiRequest) route { return r.nodeRoute(table) })
+	// Any other address gets the route "/", which answers "not found".
 	handle("/", action[none]("", "", "", "/").route)
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if strings.HasPrefix(req.URL.Path, "/api/") {
@@ -382,7 +383,8 @@ func (r apiRequest) describeFailure() *webapi.Error {
 	if !ok {
 		e = &webapi.Error{Kind: kindOf(r.failure), Text: r.failure.Error()}
 	}
-	// The cluster's Redactor must not see this text: a viewer chooses a part of it.
+	// Do not mask the cluster's secrets in this text. It may repeat what the user has sent, so a viewer could send a
+	// guessed password and see whether it comes back masked.
 	e.Text, e.Notices = config.WithoutPasswords(e.Text), r.noticesSoFar()
 	r.status = cmp.Or(errorStatuses[e.Kind], http.StatusConflict)
 	if e.Kind == webapi.Unauthorized {

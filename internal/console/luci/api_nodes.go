@@ -106,6 +106,7 @@ func (r *nodeCall) serve(to route) error {
 		return &webapi.Error{Kind: webapi.Unknown, Text: err.Error()}
 	}
 	r.api.answer = reply.Output
+	// This is nil if err is nil.
 	return rpc.Unreachable(err)
 }
 
@@ -194,7 +195,8 @@ func readQuery(raw string, into ...any) error {
 	return err
 }
 
-// setParameter stores a parameter in a field that takes a list of texts, a text, a number or a boolean.
+// setParameter stores a parameter in a field. It tries the parameter as a list of texts, as one text, and as a number
+// or a boolean, and reports whether the field's type took one of them.
 func setParameter(field any, texts []string) (ok bool) {
 	takes := func(value []byte) bool { return json.Unmarshal(value, field) == nil }
 	return takes(must(json.Marshal(texts))) || takes(must(json.Marshal(texts[0]))) || takes([]byte(texts[0]))
@@ -253,7 +255,8 @@ func (r *nodeCall) forwardChange(_ context.Context, call rpc.Request, progress f
 		defer cancel()
 		reply, lost = to.Call(ctx, call, func(line string) { j.progress(r.secrets.Text(line)) })
 		if reply.Error != nil {
-			// This is only for changes. A viewer chooses a part of the text, and could test guesses with it.
+			// Only the errors of changes are masked. Any viewer can cause the error of a query and choose a part of
+			// its text, and could then see whether a guessed password comes back masked.
 			hideTexts(reflect.ValueOf(reply.Error), r.secrets.Text)
 		}
 		return failureOf(reply, lost)

@@ -1,4 +1,8 @@
 // This file keeps a user's pending changes of cluster.conf, and has the pages Review and Apply.
+//  1. A form does not change the cluster. It adds a change, a list of ccs commands, to its user's pending changes.
+//  2. The user's pages show the draft: the newest cluster.conf with these changes replayed on it.
+//  3. Review shows the result, and has the cluster test it on its nodes (the preflight).
+//  4. Apply sends it, unless the configuration or the changes differ from those that the user has reviewed.
 
 package luci
 
@@ -38,6 +42,7 @@ func (c *cluster) pending(user string) []change {
 
 // draft is the configuration with the user's pending changes. Do not edit it.
 func (r configChanges) draft() *xmldoc.Document {
+	// A change that no longer fits is left out. The review tells the user about it.
 	doc, _ := replay(r.scope.state.conf.Doc, r.pending())
 	return doc
 }
@@ -99,15 +104,16 @@ func titles(changes []change) string {
 func (r configPages) discard() error {
 	id := r.FormValue("change")
 	gone := slices.DeleteFunc(r.changes.pending(), func(c change) bool { return id != "" && c.ID != id })
-	if len(gone) > 1 && !r.confirmed("") {
+	if len(gone) > 1 && !r.confirmed(noWord) {
 		return r.confirm(&page{Title: "Discard " + phrase.Count(len(gone), "change") + "?", Tab: "review",
-			Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.scope.url("review")}}, "")
+			Form: &form{Intro: titles(gone) + ".", Button: "Discard All", Back: r.scope.url("review")}}, noWord)
 	}
 	r.action = "Discard: " + titles(gone)
 	if err := r.record(); err != nil {
 		return err
 	}
-	if err := r.scope.c.store(func(rec *record) { rec.settlePending(r.user.Name, idsOf(gone), true) }); err != nil {
+	err := r.scope.c.store(func(rec *record) { rec.settlePending(r.user.Name, idsOf(gone), dropChanges) })
+	if err != nil {
 		return err
 	}
 	return r.redirect(r.scope.url("review"))
@@ -333,9 +339,9 @@ func (r configPages) reviewButtons(v *review) (lead string, all []button) {
 
 func (r configPages) apply() error {
 	force := r.FormValue("force") != ""
-	if force && !r.confirmed("") {
+	if force && !r.confirmed(noWord) {
 		return r.confirm(&page{Title: "Force the change?", Tab: "review",
-			Form: &form{Intro: forceWarning, Button: "Apply Anyway", Back: r.scope.url("review")}}, "")
+			Form: &form{Intro: forceWarning, Button: "Apply Anyway", Back: r.scope.url("review")}}, noWord)
 	}
 	r.action = "Apply"
 	r.failure = r.changes.unlessStillRunning(r.changes.applyPending(force))
@@ -359,6 +365,7 @@ func (r configChanges) applyPending(force bool) error {
 	}
 	changes := r.pending()
 	next := r.proposal(b.doc, changes)
+	// A value that luci has not sealed gives "", which matches no digest.
 	reviewed, _ := r.s.unseal("review", r.FormValue("reviewed"))
 	if reviewed != next.digest || firstBad(next.findings) != nil {
 		return errors.New("the configuration has changed since you opened the review; check it again")

@@ -18,9 +18,12 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// This file decides what goes into the audit log; auditfile.go keeps it. An action is written down before it happens,
-// or else it is refused, so that neither a crash nor a full disk hides it. Each user has a budget, so that nobody can
-// fill the disk.
+// This file decides what goes into the audit log; auditfile.go keeps the files. An action is written down before it
+// happens, or else it is refused, so that neither a crash nor a full disk hides it. It has up to three kinds of lines,
+// with one ID: "begin" when the request arrives, "act" when the handler knows what it will do, and "end".
+//
+// Nobody can fill the disk. Each user has a budget of bytes that refills over a day. Refusals, which anybody can
+// cause, are folded: beyond a rate they are only counted, and the count is written later.
 
 // auditEntry is a line of the audit log.
 type auditEntry struct {
@@ -61,7 +64,8 @@ const (
 	// An administrator has adminBudgets times as much.
 	dailyBudget  = 1 << 20
 	adminBudgets = 8
-	// overdraft lets a request that was admitted name its action.
+	// overdraft is how far over the budget a request may be for its "act" line. Its own "begin" line may have used up
+	// the rest of the budget, which must not stop it halfway.
 	overdraft = time.Hour
 	// Of the refusals of a user or an address, refusalBurst are written at once, and then
 	// one per interval. maxStrangers addresses are told apart.
@@ -88,7 +92,8 @@ func newAuditLog() *auditLog {
 		strangers: &fold.Folder[auditEntry]{Burst: refusalBurst, Every: strangerInterval, Keys: maxStrangers}}
 }
 
-// chargeAudit takes bytes from the user's budget, and returns how long the user is then over it.
+// chargeAudit takes bytes from the user's budget. The budget is kept as the time that it needs to refill. The result
+// is how long the user must wait to be within the budget again; it is 0 or less for one who is within it.
 func (r *request) chargeAudit(bytes int) time.Duration {
 	const day = 24 * time.Hour
 	cost := day / dailyBudget * time.Duration(bytes)
@@ -102,6 +107,9 @@ func (r *request) chargeAudit(bytes int) time.Duration {
 	l.refilledAt[r.user.Name] = now.Add(debt)
 	return debt - day
 }
+
+// timeOverBudget returns how long the user must wait to be within the budget again. It charges nothing.
+func (r *request) timeOverBudget() time.Duration { return r.chargeAudit(0) }
 
 // writeCharged is writeAudit at the user's expense.
 func (r *request) writeCharged(e auditEntry) error {
@@ -156,7 +164,7 @@ func (r *request) record(details ...string) error {
 	if e.ID == "" {
 		e.ID, e.Step, allowed = newAuditID(), beginStep, 0
 	}
-	if over := r.chargeAudit(0); over > allowed {
+	if over := r.timeOverBudget(); over > allowed {
 		r.action = ""
 		return fmt.Errorf("nothing was done: you have used up your share of the audit log; "+
 			"wait %v, or ask somebody else",
@@ -210,7 +218,7 @@ func (r *request) writeUnannounced(e auditEntry) {
 	e.Step = ""
 	// A login or a logout is never refused for lack of budget. Beyond the budget, it is folded like a refusal.
 	isLoginOrLogout := r.user != nil && r.failure == nil
-	if isLoginOrLogout && r.chargeAudit(0) <= 0 {
+	if isLoginOrLogout && r.timeOverBudget() <= 0 {
 		r.s.warn("write the audit log", r.writeCharged(e))
 		return
 	}
@@ -245,8 +253,11 @@ func (r *request) noteRefusal(to route, err error) error {
 	return err
 }
 
-// countRefusals writes the counts of the refusals that were folded: those that are due, or all.
-func (s *commonState) countRefusals(all bool) {
+// These are the values for the argument of writeFoldedCounts.
+const allCounts, dueCounts = true, false
+
+// writeFoldedCounts writes the counts of the refusals that were folded: those that are due, or all.
+func (s *commonState) writeFoldedCounts(all bool) {
 	for _, folder := range []*fold.Folder[auditEntry]{s.auditLog.users, s.auditLog.strangers} {
 		due, _ := folder.Due(s.now())
 		if all {
@@ -313,7 +324,7 @@ func (e auditEntry) row() []cell {
 }
 
 func (r accountPages) auditPage() error {
-	r.s.countRefusals(true)
+	r.s.writeFoldedCounts(allCounts)
 	table := &card{Head: []string{"Time", "User", "Cluster", "Action", "Result"}}
 	p := &page{Title: "Audit Log", Sub: adminTabs("/audit"), Search: "Search the audit log", Cards: []*card{table},
 		Buttons: []button{{Label: "Download", Href: "/admin/audit.jsonl"}}}
@@ -336,7 +347,7 @@ func (r accountPages) auditPage() error {
 }
 
 func (r accountPages) auditDownload() error {
-	r.s.countRefusals(true)
+	r.s.writeFoldedCounts(allCounts)
 	r.w.Header().Set("Content-Type", "application/jsonl")
 	r.w.Header().Set("Content-Disposition", "attachment")
 	if err := r.s.copyAudit(r.w); err != nil {

@@ -97,6 +97,7 @@ func (s *commonState) appendAudit(line []byte, sync bool) (n int, err error) {
 	}
 	last := []byte{'\n'}
 	if at, can := f.(io.ReaderAt); can && info.Size() > 0 {
+		// If this read fails, the file is assumed to end with a whole line.
 		_, _ = at.ReadAt(last, info.Size()-1)
 	}
 	if last[0] != '\n' { // a full disk or a crash has left half a line
@@ -151,6 +152,9 @@ func (s *commonState) oldAudits() (names []string, err error) {
 	return names, err
 }
 
+// These are the values for the first argument of eachAudit.
+const fromNewest, fromOldest = true, false
+
 // eachAudit passes the files of the audit log to read, one after the other, until that
 // returns an error. io.EOF only ends it.
 func (s *commonState) eachAudit(newestFirst bool, read func(io.Reader) error) error {
@@ -193,7 +197,7 @@ func (s *commonState) eachAudit(newestFirst bool, read func(io.Reader) error) er
 
 // copyAudit writes all files, oldest first.
 func (s *commonState) copyAudit(to io.Writer) error {
-	return s.eachAudit(false, func(f io.Reader) error {
+	return s.eachAudit(fromOldest, func(f io.Reader) error {
 		_, err := io.Copy(to, f)
 		return err
 	})
@@ -203,7 +207,7 @@ func (s *commonState) copyAudit(to io.Writer) error {
 // that returns false. It joins the lines of an action, and holds one file in memory.
 func (s *commonState) searchAudit(ctx context.Context, words string, found func(auditEntry) (more bool)) error {
 	later := joiner{}
-	return s.eachAudit(true, func(f io.Reader) error {
+	return s.eachAudit(fromNewest, func(f io.Reader) error {
 		text, err := io.ReadAll(f)
 		for len(text) > 0 && err == nil {
 			start := bytes.LastIndexByte(text, '\n')

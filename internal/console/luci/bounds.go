@@ -19,10 +19,14 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file bounds the memory that one cluster can take: the size of its cluster.conf, of
-// a page, and how many pages are made at a time. Package client bounds the other answers of
-// its nodes. So a hostile or broken node cannot take the console away from the other clusters.
-// All numbers are ours.
+// This file bounds the memory that one cluster can take, so that a hostile or broken node cannot take the console away
+// from the other clusters. It bounds three things; package client bounds the nodes' other answers.
+//   - The size of cluster.conf.
+//   - The size of a page.
+//   - The requests that run at a time. An admission has a few places, and a request needs more of them the larger
+//     cluster.conf is. A request has its turn while it holds its places.
+//
+// All numbers are our choice.
 
 // These limits are for cluster.conf. 32 nodes and 1,000 services with five resources each
 // have 0.7 MiB, 40,000 parts and 32,000 cells.
@@ -30,8 +34,8 @@ const (
 	maxConfBytes = 2 << 20
 	// maxParts counts elements, attributes, and the texts and comments between elements.
 	maxParts = 100_000
-	// maxName, maxAttr and maxPlace are in bytes. Each link to an element has its place:
-	// its name and those of the elements around it.
+	// maxName, maxAttr and maxPlace are in bytes. maxPlace bounds the path of an element, which consists of its name
+	// and those of the elements around it. Each link to the element contains that path.
 	maxName  = 255
 	maxAttr  = 4096
 	maxPlace = 1024
@@ -119,8 +123,8 @@ func (c *cluster) refresh(of *peer) time.Duration {
 // refusedConf is a cluster.conf that was too large: its configKey, and a sentence for users.
 type refusedConf struct{ key, text string }
 
-// refusal has a notice while the newest cluster.conf is too large.
-func (s *snapshot) refusal() []notice {
+// oversizeNotices returns a notice if the newest cluster.conf is too large for luci, and otherwise nil.
+func (s *snapshot) oversizeNotices() []notice {
 	if s.refused.text == "" {
 		return nil
 	}
@@ -176,8 +180,9 @@ func (r *request) chargePage(text string) string {
 // isTooLarge reports whether the page will be refused, so that a long loop can end.
 func (r *request) isTooLarge() bool { return r.repeatedBytes.Load() > maxPage }
 
-// overflows reports whether a part of the page was left out. It starts a new count for the page that says so.
-func (r *request) overflows(p *page) bool {
+// takeOverflow reports whether a part of the page was left out because of its size. It resets the count of chargePage,
+// so that the error page can be made.
+func (r *request) takeOverflow(p *page) bool {
 	return r.repeatedBytes.Swap(0) > maxPage ||
 		slices.ContainsFunc(p.Cards, func(c *card) bool { return c != nil && len(c.Rows) > maxTableRows })
 }
@@ -200,6 +205,8 @@ const (
 // admission bounds how many requests for one cluster run at a time. They take their places in the order in which they
 // come. gathering is held for doctor and logs, which keep the answers of all nodes. A request that follows a long
 // operation holds following instead of its places.
+// queue has a single slot. A request holds it while it collects its places, so that two requests cannot each take a
+// part of what they need and then wait for each other.
 type admission struct{ queue, places, gathering, following slots }
 
 func newAdmission() admission {

@@ -58,6 +58,8 @@ func browserCookie(name string) string {
 	return fmt.Sprintf("__Host-browser-%x", sum[:4])
 }
 
+// passwordKind returns the KIND of a token for the user's present password. A new password has a new salt, and so
+// another KIND.
 func (s *accountStore) passwordKind(name string) string {
 	salt := ""
 	if u, err := s.user(name); err == nil {
@@ -71,9 +73,11 @@ func (s *accountStore) browserToken(name, kind string, life time.Duration) strin
 	return text + "." + s.sign(name, text)
 }
 
-// knownBrowser returns the Client and Group of a gate.Attempt, or nothing for a bad token.
-// Browsers from before a new password are a group of their own: one may be a thief's.
+// knownBrowser checks a token, and returns the Client and Group of its gate.Attempt. Both are "" for a bad token. The
+// browsers of a group share a budget of guesses. Tokens from before a new password form a group of their own, so that
+// a thief of the old password cannot use up the budget of the real user.
 func (s *accountStore) knownBrowser(name, token string) (client, group string) {
+	// The parts are ID, END, KIND and SIGNATURE.
 	part := strings.SplitN(token, ".", 4)
 	if len(part) != 4 || !hmac.Equal([]byte(part[3]), []byte(s.sign(name, strings.Join(part[:3], ".")))) {
 		return "", ""
@@ -114,7 +118,8 @@ func (s *accountStore) Unlock(name string) (link string, err error) {
 		url.Values{"user": {name}, "token": {s.browserToken(name, unlocked, UnlockLifetime)}}.Encode(), err
 }
 
-// unlockPage takes no other kind of token, or a link could replace a good one with one that is used up.
+// unlockPage serves the link of Unlock, and stores its token in the browser. It refuses any other kind of token.
+// Otherwise an attacker's link could replace the browser's good token by one whose budget is used up.
 func (r signIn) unlockPage() error {
 	name, token := r.FormValue("user"), r.FormValue("token")
 	if _, group := r.s.knownBrowser(name, token); !strings.HasPrefix(group, unlocked) {

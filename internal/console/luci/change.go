@@ -1,5 +1,9 @@
-// This file describes a change of cluster.conf as calls of ccs, so that it can be replayed on a newer file. It also
-// has the helpers that find and name elements.
+// This file describes a change of cluster.conf as calls of ccs, the command that edits that file. A change waits until
+// its user applies it, and others may edit the file meanwhile. So it is kept as commands that can be replayed on a
+// newer file.
+//
+// The file also has the helpers that find and name elements. The place of an element is its path, such as
+// /cluster/rm/service[@name="web"]. "ccs --expset PLACE NAME=VALUE..." sets attributes there.
 
 package luci
 
@@ -253,6 +257,8 @@ func placeOf(e *xmldoc.Element) string {
 	}
 	place, siblings := placeOf(e.Parent)+"/"+e.Name, e.Parent.ChildrenNamed(e.Name)
 	attr, value := identity(e)
+	// If attr is set, e itself matches, so first is a valid index. (An element that is not in the document has no
+	// name.)
 	first := slices.IndexFunc(siblings, func(s *xmldoc.Element) bool { return s.Get(attr) == value })
 	foundByName := attr != "" && siblings[first] == e
 	switch {

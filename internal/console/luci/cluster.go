@@ -1,4 +1,6 @@
-// This file watches the nodes of each cluster, and keeps luci's copy of its cluster.conf up to date.
+// This file watches the nodes of each cluster, and keeps luci's copy of its cluster.conf up to date. One goroutine for
+// each node (a peer) follows the node's status. Another fetches cluster.conf when a status shows a new version. Pages
+// read all this through an immutable snapshot. The fleet is the set of all clusters.
 
 package luci
 
@@ -73,7 +75,7 @@ type cluster struct {
 	changes signal
 	// fetching is held while conf is replaced by what a node has.
 	fetching slots
-	// These bound the cluster's memory; see bounds.go.
+	// These bound how many requests run at a time, and so the cluster's memory; see bounds.go.
 	viewing, reading, posting admission
 	uploading                 slots
 	allowance                 *client.Allowance
@@ -211,6 +213,7 @@ func (c *cluster) watchNodes() {
 func (c *cluster) watch(ctx context.Context, p *peer) {
 	for {
 		err := p.client.Watch(ctx, func(status *status.Status) { c.update(func() { p.status, p.err = status, nil }) })
+		// Only this goroutine writes p.err, so it can read it without the lock. The same error again is not a change.
 		if p.err == nil || fmt.Sprint(err) != p.err.Error() {
 			c.update(func() { p.status, p.err = nil, err })
 		}
@@ -227,7 +230,7 @@ func (c *cluster) maintainConfig() {
 		state, rest := c.snapshot(), time.Duration(0)
 		p := state.source()
 		outdated := p != nil && configKey(p.status) != state.confKey
-		if outdated && state.refusal() == nil {
+		if outdated && state.oversizeNotices() == nil {
 			rest = c.refresh(p)
 		}
 		c.dropFinishedSetups()
@@ -242,6 +245,7 @@ func (c *cluster) maintainConfig() {
 	}
 }
 
+// configKey identifies the cluster.conf that a node has, by its version and its checksum.
 func configKey(s *status.Status) string { return strconv.Itoa(s.ConfigVersion) + " " + s.ConfigSum }
 
 const (

@@ -189,8 +189,11 @@ func (r configPages) heuristicRows(disk *xmldoc.Element) (rows []*section) {
 		rows = append(rows, row)
 	}
 	for _, e := range disk.Elements() {
-		add(fmt.Sprintf("h%.8s.", r.s.sign("", "heuristic "+placeOf(e))), e) // A checksum would confirm a guess.
+		// The fields are named after the heuristic's path, which may contain its command. A keyed hash hides that; a
+		// plain checksum would let a user test guesses about it.
+		add(fmt.Sprintf("h%.8s.", r.s.sign("", "heuristic "+placeOf(e))), e)
 	}
+	// There is always one empty row. The rows that were posted come back, and the button "more" adds another.
 	more := r.PostForm.Has("more")
 	for i := 0; len(rows) < maxHeuristics; i++ {
 		prefix := fmt.Sprintf("new%d.", i)
@@ -220,7 +223,7 @@ func (e *editor) setHeuristics(rows []*section) {
 	}
 }
 
-// qdiskDialog is figure 35 of the manual.
+// qdiskDialog adds, changes or removes the quorum disk, with its heuristics.
 func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 	exists := root.Child("quorumd") != nil
 	use := &section{

@@ -35,7 +35,7 @@ func (r servicePages) domainsPage() error {
 	return r.show(p)
 }
 
-// domainDialog is figure 25 of the manual.
+// domainDialog edits a failover domain, or creates one if domain is the root. Each node has a row in it.
 func (r servicePages) domainDialog(root, domain *xmldoc.Element) (*dialog, error) {
 	isNew := domain == root
 	if isNew {
@@ -92,6 +92,7 @@ func (e *editor) addDomain(s *section) {
 	e.ccs("addfailoverdomain", words...)
 }
 
+// setMember applies the row of one node. The row's title is the node's name, and its first field is the box Member.
 func (e *editor) setMember(domain string, row *section) {
 	switch member := row.Fields[0]; {
 	case member.on() && member.changed():

@@ -194,10 +194,11 @@ func (r maintenancePages) forgetDrills() error {
 	if findService(r.scope.state.conf.Doc, name) == nil && !slices.ContainsFunc(r.scope.state.status.Drills, drilled) {
 		return fmt.Errorf("the cluster has no service group %.80q", name)
 	}
-	if !r.confirmed("") {
+	if !r.confirmed(noWord) {
 		return r.confirm(&page{Title: "Forget the drills of " + name + "?",
 			Form: &form{Button: "Forget", Back: r.scope.back("drills"),
-				Intro: "This deletes all of its results, including those that passed. It does not fix anything."}}, "")
+				Intro: "This deletes all of its results, including those that passed. It does not fix anything.",
+			}}, noWord)
 	}
 	return press(r.scope, drill.Forget, order[rpc.None]{
 		title: "Forget the drills of " + name, doing: "forgetting", tab: "drills",

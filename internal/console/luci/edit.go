@@ -1,4 +1,6 @@
-// This file serves the dialogs that add, change, move and remove one element of cluster.conf.
+// This file serves the dialogs that add, change, move and remove one element of cluster.conf. The parameter "at" has
+// the element's place, which is a path such as /cluster/rm/service[@name="web"]. A dialog does not change the cluster.
+// It proposes ccs commands, which wait among the user's pending changes until Apply.
 
 package luci
 
@@ -102,8 +104,8 @@ func dialogKinds() []dialogKind {
 	}
 }
 
-// target finds the element of the parameter "at". Only places that placeOf makes are
-// valid: others could ask for a password, one guess at a time.
+// target finds the element that the parameter "at" names. It accepts only the exact path that placeOf makes for the
+// element. Otherwise a user could try paths such as fencedevice[@passwd="guess"], and so find out a password.
 func (r dialogMaker) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
 	at := cmp.Or(r.URL.Query().Get("at"), "/cluster")
 	if e, err := config.Find(doc, at); err == nil && placeOf(e) == at {

@@ -21,9 +21,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// candidate is a node that somebody wants luci to talk to. It takes the node's password
-// every time: all nodes trust luci's one certificate, so that proves nothing about the
-// user.
+// candidate is a node that a user wants luci to talk to. The user must give the node's password even if the node
+// already trusts luci. luci has one certificate for all its users, so that trust says nothing about this user.
 type candidate struct {
 	Node
 	password string
@@ -233,7 +232,8 @@ func (r memberPages) enrolDetails(f *form, all []*candidate) (details []string) 
 	return details
 }
 
-// nodeRows are the rows of figure 8 of the manual, with the original's field names.
+// nodeRows returns a row for each node, with name, password, ricci's host and ricci's port, in this order. The fields
+// have the names that they had in RHEL 6's luci.
 func (r memberPages) nodeRows(known []Node) (rows []*section) {
 	n := len(known)
 	for n < maxRows && r.PostForm.Has(fmt.Sprint("hostname", n)) {
@@ -254,7 +254,8 @@ func (r memberPages) nodeRows(known []Node) (rows []*section) {
 	return rows
 }
 
-// candidates reads the rows that have a name.
+// candidates reads those rows of nodeRows that have a name. With samePassword, a row without a password gets the first
+// one that was typed.
 func candidates(rows []*section, samePassword bool) (all []*candidate, err error) {
 	shared := ""
 	for _, row := range rows {
@@ -279,9 +280,9 @@ func candidates(rows []*section, samePassword bool) (all []*candidate, err error
 	return all, nil
 }
 
-// trusted reports whether the user has seen exactly these certificates. If not, it puts
-// them on the page.
-func (r memberPages) trusted(p *page, all []*candidate) bool {
+// confirmCertificates reports whether the user has accepted exactly these certificates. If not, it changes the page so
+// that it shows them and asks.
+func (r memberPages) confirmCertificates(p *page, all []*candidate) bool {
 	seen := true
 	table := &card{Title: "Are These Your Nodes?", Head: []string{"Node", "SHA-256 Fingerprint"},
 		Help:  "No password has been sent yet. Compare each fingerprint with the output of this command on the node.",
@@ -320,7 +321,7 @@ func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next
 		err = r.s.readCertificates(r.Context(), all)
 	}
 	if err == nil {
-		if !r.trusted(p, all) {
+		if !r.confirmCertificates(p, all) {
 			return r.show(p)
 		}
 		r.action = p.Title + ": " + describeNodes(all)
@@ -347,7 +348,7 @@ func (r memberPages) takeOwnership(c *cluster, doc *xmldoc.Document) error {
 	if r.may(access.Administer) {
 		return nil
 	}
-	return r.s.updateUser(r.user.Name, false, func(u *user) error {
+	return r.s.updateUser(r.user.Name, mustExist, func(u *user) error {
 		u.Clusters[c.name] = access.OfRole("owner")
 		return nil
 	})
@@ -430,12 +431,12 @@ func (r memberPages) connectPage() error {
 }
 
 func (r memberPages) removeCluster() error {
-	if !r.confirmed("") {
+	if !r.confirmed(noWord) {
 		return r.confirm(
 			&page{Title: "Remove " + r.scope.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
 				Intro: "The cluster keeps running, and no longer trusts luci. " +
 					"luci forgets its nodes, and " +
-					"everybody's permissions and pending changes for it."}}, "")
+					"everybody's permissions and pending changes for it."}}, noWord)
 	}
 	r.action = "Remove the cluster from luci"
 	if err := r.record(); err != nil {
@@ -452,7 +453,7 @@ func (r memberPages) unregisterCluster(next string) (err error) {
 	s.enrolling.Lock()
 	defer s.enrolling.Unlock()
 	for _, name := range s.stored("users") {
-		if err := s.updateUser(name, false,
+		if err := s.updateUser(name, mustExist,
 			func(u *user) error { delete(u.Clusters, c.name); return nil }); err != nil {
 			return err
 		}

@@ -1,4 +1,6 @@
-// This file has the pages and forms for fence devices, and for the fence methods of a node.
+// This file has the pages and forms for fence devices, and for the fence methods of a node. An instance is the use of
+// a device in a node's method, with options such as the port. A proof is a recent successful status query, which shows
+// that the device could fence that node.
 
 package luci
 
@@ -27,7 +29,7 @@ func ownFenceTypes() (types []option) {
 	return types
 }
 
-// fenceTypes are those, and the agents that have a name in the manual or in the original.
+// fenceTypes returns ownFenceTypes, and the labels of other well-known agents.
 func fenceTypes() []option {
 	return append(ownFenceTypes(), []option{
 		{"fence_apc", "APC Power Switch"}, {"fence_ipmilan", "IPMI LAN"}, {"fence_scsi", "SCSI Reservation"},
@@ -262,7 +264,7 @@ func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 	return c
 }
 
-// proofs returns those rows of "haobox fence list" that have an answer which counts. All members know the same.
+// proofs returns the rows of "haobox fence list" whose check has passed or failed. Any member can be asked.
 func (r *clusterScope) proofs() []clusterops.FenceRow {
 	all, _ := askContact(r, clusterops.GetFences, none{}) // a node that does not answer proves nothing
 	return slices.DeleteFunc(all.Devices, func(row clusterops.FenceRow) bool {
@@ -354,11 +356,11 @@ func (r nodePages) fencePage() error {
 // checkFencing asks all fence devices. No node can prove its own fencing, so "node" names one that should not ask.
 func (r nodePages) checkFencing() error {
 	insist := r.FormValue("insist") != ""
-	if insist && !r.confirmed("") {
+	if insist && !r.confirmed(noWord) {
 		return r.confirm(&page{Title: "Check the fencing again?", Tab: "fences",
 			Form: &form{Button: "Check Again", Back: r.scope.back("fences"),
 				Intro: "Nothing is switched off. The password is sent again, even to a device that rejected it. " +
-					"After a few failed logins, z/VM may lock the account."}}, "")
+					"After a few failed logins, z/VM may lock the account."}}, noWord)
 	}
 	return press(r.scope, clusterops.CheckFencing, order[clusterops.FenceList]{
 		title: "Check the fence devices", doing: "checking", tab: "fences", patient: true,

@@ -1,4 +1,6 @@
-// This file describes forms, and reads and checks what a browser posts.
+// This file describes forms, and reads and checks what a browser posts. A field usually edits one attribute of
+// cluster.conf. Beside its value, the browser posts "was.NAME", the value with which the form was opened, so luci
+// writes only what the user has changed. A typed password returns to the browser only sealed, which means encrypted.
 
 package luci
 
@@ -295,6 +297,9 @@ func (r *request) reject(f *form, err error) {
 	f.Error = sentence(err)
 }
 
+// noWord is for a confirmation that takes only a click: the user need not type anything.
+const noWord = ""
+
 // confirmed reports whether the user has answered the question of confirm.
 func (r *request) confirmed(word string) bool {
 	if !r.PostForm.Has("confirmed") {
@@ -316,7 +321,9 @@ func (r *request) confirm(p *page, word string) error {
 	}
 	r.PostForm.Del("word")
 	r.PostForm.Set("confirmed", "1")
-	r.PostForm.Set(askedField, r.PostForm.Get(askedField)) // The answer is to this page, and to no later question.
+	// Make sure that the form has askedField, even if it is empty. Without that field, "confirmed" would also answer
+	// any question that a node asks later, which the user has not seen.
+	r.PostForm.Set(askedField, r.PostForm.Get(askedField))
 	return r.show(p)
 }
 

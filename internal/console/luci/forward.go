@@ -51,6 +51,7 @@ func (r *clusterScope) permits(op rpc.Spec, in any) bool {
 }
 
 // mayRunTarget reports whether the user may run each service group that a node could take a name for.
+// A bare name such as "web" can mean both "service:web" and "vm:web".
 func (r *clusterScope) mayRunTarget(name string) bool {
 	// "service:vm:guest" is not the virtual machine, and no grant for a single service can name it.
 	if strings.Count(name, ":") > 1 {
@@ -114,7 +115,8 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 		return forwarder{c, []*peer{on}, op.ReadOnly}
 	}
 	state := c.snapshot()
-	if a, ok := in.(addressed); ok && state.peer(a.Recipient()) != nil { // Any other node says what is wrong.
+	// If luci does not know the recipient, another node gets the request, and explains what is wrong with it.
+	if a, ok := in.(addressed); ok && state.peer(a.Recipient()) != nil {
 		return forwarder{c, []*peer{state.peer(a.Recipient())}, op.ReadOnly}
 	}
 	nodes := slices.DeleteFunc(slices.Clone(state.peers), func(p *peer) bool {
@@ -125,7 +127,8 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 		switch {
 		case p.Name == targetOf(in):
 			return 2
-		case op.Permission == access.RunNodes && c.s.runsOn(p): // A node never fences itself, so luci is spared.
+		// Prefer luci's own machine for an action on nodes. A node never fences itself, so luci survives the action.
+		case op.Permission == access.RunNodes && c.s.runsOn(p):
 			return -1
 		case p != state.contact:
 			return 1

@@ -94,7 +94,7 @@ func (r accountPages) addGroupPage() error {
 		if err := r.record(); err != nil {
 			return "", err
 		}
-		return userURL(name), r.s.updateUser(name, true, func(*user) error { return nil })
+		return userURL(name), r.s.updateUser(name, addIfMissing, func(*user) error { return nil })
 	})
 }
 

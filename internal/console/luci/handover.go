@@ -1,5 +1,8 @@
-// This file lets a command give a cluster to the luci that is running. Only that process writes the
-// file of a cluster that it knows, so the command leaves the nodes in a file of its own.
+// This file lets "haobox cluster luci enable" give a cluster to the luci that is already running. Only the running
+// luci may change the file of a cluster that it knows, or the two processes would overwrite each other. So:
+//  1. The command writes the nodes to a file in handoverFolder, and waits.
+//  2. The running luci finds that file at its next scan, adds the nodes to the cluster, and removes the file.
+//  3. The command sees that the file is gone, and returns.
 
 package luci
 

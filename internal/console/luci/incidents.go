@@ -1,4 +1,6 @@
-// This file shows one incident for each cause, with one safe button.
+// This file groups a cluster's problems into incidents. One cause, such as a failed node, often leads to many
+// problems. An incident shows the cause, lists the others as its effects, and recommends one button that cannot
+// destroy data.
 
 package luci
 
@@ -79,7 +81,8 @@ func (x incident) explains(p problem) bool {
 
 func (s *snapshot) describeIncident(group statuspage.Incident) incident {
 	cause, public := group.Cause, group
-	public.LastError = api.LastError{} // All users share a snapshot.
+	// All users share a snapshot, and not all may see an application's error. forUser adds it for those who may.
+	public.LastError = api.LastError{}
 	cause.Level, cause.Text = group.Level, public.Title()
 	if group.Fault != nil && cause.Text == group.Cause.Text {
 		cause.Text = capital(cause.Text) // The other texts may begin with a name.

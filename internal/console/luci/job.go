@@ -1,3 +1,7 @@
+// This file runs jobs: work that continues when the request that began it has ended. Each job has a task, which is the
+// record of it that pages show and that luci stores. A request either waits for the job and reports the result itself
+// (collect), or leaves (detach). After a detach, the audit log gets the result, and a failed task stays on the pages.
+
 package luci
 
 import (
@@ -86,6 +90,7 @@ func (j *job) progress(line string) {
 		j.task.Note = line
 		j.c.update(func() { j.c.record.replaceTask(j.task) })
 	}
+	// Only the job's work sends to j.lines, so this does not block.
 	if len(j.lines) < cap(j.lines) {
 		j.lines <- line
 	}
@@ -106,10 +111,11 @@ func (j *job) detach() {
 	})
 }
 
-// finishTask notes the end of a task for which nobody waits.
+// finishTask notes the end of a task for which nobody waits. If luci is stopping, it leaves the task stored, and the
+// next start of luci takes it over.
 func (c *cluster) finishTask(t task, err error) {
 	if c.ctx.Err() != nil {
-		return // The next luci finds the task.
+		return
 	}
 	if err != nil {
 		err = errors.New(c.forAllUsers(err.Error()))

@@ -70,13 +70,16 @@ func (r signIn) identify() bool {
 	if !valid {
 		return false
 	}
-	u := r.s.userOf(l)
+	u := r.s.validateLogin(l)
 	if u == nil {
 		return false
 	}
 	r.user, r.login = u, l
 	return true
 }
+
+// These are special values for the maxAge of a cookie.
+const untilBrowserCloses, deleteCookie = 0, -1
 
 // setCookie sets a cookie that no script can read, and that only goes over HTTPS.
 func (r signIn) setCookie(name, value string, maxAge int, site http.SameSite) {
@@ -95,7 +98,7 @@ func (r signIn) beginLogin(u *user) {
 	delete(r.s.logins, r.loginKey())
 	maps.DeleteFunc(r.s.logins, func(_ [sha256.Size]byte, l *login) bool { return r.s.expired(l) })
 	r.s.logins[sha256.Sum256([]byte(token))] = r.login
-	r.setCookie(cookieName, token, 0, http.SameSiteStrictMode)
+	r.setCookie(cookieName, token, untilBrowserCloses, http.SameSiteStrictMode)
 }
 
 func (r signIn) logout() error {
@@ -105,7 +108,7 @@ func (r signIn) logout() error {
 	r.s.mu.Lock()
 	delete(r.s.logins, r.loginKey())
 	r.s.mu.Unlock()
-	r.setCookie(cookieName, "", -1, http.SameSiteStrictMode)
+	r.setCookie(cookieName, "", deleteCookie, http.SameSiteStrictMode)
 	return r.redirect("/login")
 }
 

@@ -66,10 +66,10 @@ func (r maintenancePages) endMaintenance() error {
 	missing := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(n string) bool {
 		return !r.scope.state.unfenced(n)
 	})
-	if len(missing) > 0 && !r.confirmed("") {
+	if len(missing) > 0 && !r.confirmed(noWord) {
 		return r.confirm(&page{Title: "End maintenance mode?", Form: &form{
 			Button: "End Maintenance", Back: r.scope.back(""),
-			Intro: "The cluster will fence " + list(missing) + " at once."}}, "")
+			Intro: "The cluster will fence " + list(missing) + " at once."}}, noWord)
 	}
 	return press(r.scope, maintenance.TurnOff, order[maintenance.Mode]{title: "End Maintenance",
 		doing: "ending maintenance mode",
@@ -84,9 +84,10 @@ func (r maintenancePages) unlockServices() error {
 }
 
 func (r maintenancePages) newKey() error {
-	if !r.confirmed("") {
+	if !r.confirmed(noWord) {
 		return r.confirm(&page{Title: "Make a new key?", Form: &form{Button: "Make a Key", Back: r.scope.back(""),
-			Intro: "All nodes switch to a new secret key, without interruption. Each of them must be a member."}}, "")
+			Intro: "All nodes switch to a new secret key, without interruption. Each of them must be a member.",
+		}}, noWord)
 	}
 	return press(r.scope, rekey.Change, order[rekey.KeyChange]{
 		title: "Make a new key", doing: "changing", patient: true,

@@ -1,4 +1,7 @@
-// This file hands out cluster.conf without its secrets, and puts them back when the file returns.
+// This file hands out cluster.conf without its secrets, and puts them back when the file returns. A secret is replaced
+// by a mask, "***". For a user who may edit the file, the mask also has a tag, as in "***#Ab3xK9_qLm0Z", which is a
+// keyed hash of the secret. When the file is uploaded, luci computes the tags of the secrets that it knows, and so
+// finds the secret for each mask.
 
 package luci
 
@@ -71,8 +74,9 @@ func (r masker) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, er
 	if _, unknown := err.(unknownMask); !unknown {
 		return doc, err
 	}
-	// A file that was read before a password was changed would bring the old one back, as it would without masks.
-	revisions, _ := r.scope.history() // Without them, err says what to do.
+	// The file may have been downloaded before a password was changed, so try the old versions too. That brings the
+	// old password back, as an old file without masks would. If the history cannot be read, err says what to do.
+	revisions, _ := r.scope.history()
 	for _, v := range revisions[:min(len(revisions), maxRevisions)] {
 		if old, missing := r.scope.revision(v.Version); missing == nil {
 			if doc, err := r.unmaskFrom(text, base, old); err == nil {
@@ -95,6 +99,7 @@ func (u unknownMask) Error() string {
 }
 
 func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
+	const tagged = true
 	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
 	for _, source := range sources {
 		for _, c := range comment().FindAllString(string(clusterops.XMLOf(source)), -1) {
@@ -105,7 +110,7 @@ func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Do
 				plain[a.Value] = true
 			}
 		})
-		for mask, value := range r.maskValues(source.Clone(), true) {
+		for mask, value := range r.maskValues(source.Clone(), tagged) {
 			values[mask] = value
 		}
 	}

@@ -1,3 +1,7 @@
+// This file makes the matrix of the overview, which shows where each service runs and where it could run. A click in
+// it asks a what-if question, such as "what if node n1 fails?". rgmanager answers with the moves that it would make,
+// and the matrix marks them. The question and the choices of the view are parameters in the page's address.
+
 package luci
 
 import (
@@ -209,6 +213,7 @@ func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map
 			owner := r.scope.state.services[row.Name].Node
 			rank[row.Name] = slices.IndexFunc(m.Columns, func(c explain.Column) bool { return c.Name == owner })
 		case moving && len(m.Rows) > roomyServices:
+			// In a long list, the services that would move come first, even before those that have failed.
 			rank[row.Name] = -bad.urgency() - 1
 		default:
 			rank[row.Name] = -max(0, r.scope.state.serviceState(row.Name).Level.urgency())
@@ -282,6 +287,7 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 			out.State.Text = word + " on " + m.Columns[i].Short
 		}
 		if m.Compact {
+			// "2nd" becomes "2".
 			c.Choice = strings.TrimRight(c.Choice, "stndrh")
 			if c.Text != "" {
 				what = strings.ToLower(c.Text) + ", " + what

@@ -15,7 +15,9 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file adds and deletes nodes, with the edits and the checks of "haobox join" and "haobox node remove".
+// This file adds and removes nodes, with the edits and the checks of "haobox join" and "haobox node remove". In a
+// running cluster, a member removes the node. In a stopped one, luci edits cluster.conf itself. To wipe a removed node
+// is to delete the cluster's configuration and secrets there. The other nodes then revoke their trust in it.
 
 func (r memberPages) addNodesPage() error {
 	choices, particulars := setupSection(setup{}), r.particularsSection(setup{})
@@ -36,7 +38,8 @@ func (r memberPages) addNodesPage() error {
 			return "", errors.New("a guest name, names on rings and fence options are for one node; add one at a time")
 		}
 		for _, n := range all {
-			if r.scope.state.member(n.Name) { // luci would lose its way to the real one.
+			// luci stores nodes by name, so the new machine would replace the address of the real member.
+			if r.scope.state.member(n.Name) {
 				return "", fmt.Errorf("the cluster already has a member named %s", n.Name)
 			}
 		}
@@ -96,7 +99,7 @@ func (r memberPages) confirmRemoval(names, plan []string) error {
 	}
 	p := &page{Title: "Remove " + list(names) + "?", Tab: "nodes", Cards: []*card{c},
 		Form: &form{Button: "Remove", Back: r.scope.url("nodes")}}
-	return r.confirm(p, "")
+	return r.confirm(p, noWord)
 }
 
 // removeNodes has a member of the running cluster do "haobox node remove" for one node after the other.
@@ -123,7 +126,9 @@ func (r memberPages) removeNodes(names []string) error {
 			r.finishRemoval(out.Node, peers[i], out)
 		}
 	}
-	incomplete := make(chan lifecycle.Retirement, 1) // press ends at the first failure.
+	// A removal may take the node out of the cluster, but leave steps undone. press treats that as a failure and does
+	// not call finish, so the result is kept here. One place is enough, because press stops at the first failure.
+	incomplete := make(chan lifecycle.Retirement, 1)
 	err = press(r.scope, lifecycle.RemoveNode, order[lifecycle.Retirement]{
 		title: "Remove nodes " + strings.Join(names, ", ") + withForce(force), doing: "removing", button: "Remove",
 		tab: "nodes", on: peers[i], lasting: true, done: finish,
@@ -170,8 +175,9 @@ func (r memberPages) finishRemoval(name string, by *peer, removal lifecycle.Reti
 	}
 }
 
-// dismissMachine does what the members cannot: luci reaches a node where the cluster is stopped, so it can wipe that,
-// and it knows the certificates of the machine.
+// dismissMachine completes the removal of node p, which the member by has carried out. If the members could not wipe
+// p, luci does so, because it reaches ricci even where the cluster is stopped. It then has the members revoke those
+// certificates of p that they still trust.
 func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 	ids := []string{p.Fingerprint}
 	if !wiped && p.reachable() == nil {
@@ -206,7 +212,7 @@ func (r memberPages) removeStopped(names []string) error {
 			return fmt.Errorf("cannot remove %s: %w", name, err)
 		}
 	}
-	if !r.confirmed("") {
+	if !r.confirmed(noWord) {
 		return r.confirmRemoval(names, []string{
 			"The nodes are removed from cluster.conf, with their fence entries and their places in failover domains.",
 			"They lose their copies of the cluster's secrets and all trust, and the cluster gets a new key."})

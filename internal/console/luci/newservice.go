@@ -116,6 +116,7 @@ func (f *serviceForm) fields() (all []*field) {
 	return all
 }
 
+// get returns a field. The name must be one of those in newServiceForm.
 func (f *serviceForm) get(name string) *field {
 	all := f.fields()
 	return all[slices.IndexFunc(all, func(x *field) bool { return x.Name == name })]
@@ -191,6 +192,7 @@ func (f *serviceForm) mark(lines []string) {
 	f.Error = strings.Join(rest, "\n")
 }
 
+// fieldFor returns the field that a line of a refusal is most likely about, or nil.
 func (f *serviceForm) fieldFor(line string) (best *field) {
 	most := 0
 	for _, x := range f.fields() {
@@ -212,6 +214,7 @@ func (r servicePages) newServicePage() error {
 	if !r.readForm(p.Form) {
 		return r.show(p)
 	}
+	// Sections[1] is the section Resources.
 	if !slices.ContainsFunc(f.Sections[1].Fields, func(x field) bool { return x.on() }) && !f.get("promote").on() {
 		r.reject(p.Form, errors.New("enter at least one resource, such as a systemd unit or an IP address"))
 		return r.show(p)

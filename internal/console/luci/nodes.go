@@ -108,6 +108,7 @@ func (r nodePages) nodeAction() error {
 		}
 		isOneMember := len(names) == 1 && r.scope.state.member(names[0])
 		if isOneMember && v.event != "" {
+			// The second result has the moves for the overview; it is not an error.
 			plan, _ := r.buttons.planCard("What Will Happen", v.event+" "+names[0])
 			p.Cards = []*card{plan}
 		}
@@ -126,7 +127,8 @@ func (r nodePages) nodeAction() error {
 				return maintenance.StandbyRequest{Node: n, Off: v.name == "standby-off"}
 			})
 	case "confirm":
-		r.PostForm.Del(askedField) // The user has typed the answer to the node's question.
+		// The user has already typed the names. Without askedField, the node's own question is answered with yes.
+		r.PostForm.Del(askedField)
 		return pressOnNodes(r.scope, clusterops.ConfirmOff, v, "confirming", names,
 			func(n string) clusterops.NodeName { return clusterops.NodeName{Node: n} })
 	case "start-fenced":
@@ -152,14 +154,17 @@ func (r nodePages) startOrStop(v nodeVerb, names []string) error {
 		return lifecycle.NodeRequest{Node: n, Force: r.FormValue("force") != ""}
 	}
 	switch state := r.scope.state; {
-	case v.name == "start": // The pages show what a node is waiting for, which may be the next one, with the remedy.
+	// Do not wait until a node has joined: it may be waiting for the next node of this list. The pages show what it is
+	// waiting for.
+	case v.name == "start":
 		return pressOnNodes(r.scope, lifecycle.StartNode, v, "starting", names, func(n string) lifecycle.NodeStart {
 			return lifecycle.NodeStart{Node: n, NoWait: true}
 		})
 	case v.name == "reboot":
 		return pressOnNodes(r.scope, lifecycle.RebootNode, v, "rebooting", names, each)
 	case v.name == "fence":
-		r.PostForm.Del(askedField) // The user has seen the plan, and has typed the names.
+		// The user has already typed the names. Without askedField, the node's own question is answered with yes.
+		r.PostForm.Del(askedField)
 		return pressOnNodes(r.scope, lifecycle.FenceNode, v, "fencing", names, each)
 	case len(names) == len(state.conf.Nodes) && state.status.Member:
 		return press(r.scope, lifecycle.Stop, order[lifecycle.Result]{
@@ -187,8 +192,9 @@ func pressOnNodes[In, Out any](
 	}, inputs...)
 }
 
-// signsOfLife asks nodes that are said to be off. It refuses one on which the cluster runs, and warns of one that
-// answers: it may have booted since somebody switched it off.
+// signsOfLife contacts nodes that the user is about to confirm as off. It returns an error if one answers and the
+// cluster is running there. If only its ricci answers, it returns a warning: the node may have been switched off as
+// the user says, and have booted again since.
 func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	const limit = 3 * time.Second // ours; a node that is off must not hold up its confirmation for long
 	ctx, cancel := context.WithTimeout(r.Context(), limit)

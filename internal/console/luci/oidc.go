@@ -1,3 +1,11 @@
+// This file logs users in through a provider of OpenID Connect, by the authorization code flow with PKCE:
+//  1. beginOIDC puts a random state, nonce and verifier into an encrypted (sealed) cookie, and redirects the browser
+//     to the provider.
+//  2. The provider sends the browser back to finishOIDC, which compares the state with the cookie.
+//  3. redeemCode exchanges the code for an ID token, checks it, and finds the user by issuer and subject.
+//  4. If there is a refresh token, luci keeps asking whether the account is valid. If not, the login ends when the ID
+//     token expires.
+
 package luci
 
 import (
@@ -171,6 +179,7 @@ func (r signIn) beginOIDC() error {
 // refuseOIDC shows the login page. Strangers get here at will, so few of them reach the log, and none the audit log.
 func (r signIn) refuseOIDC(f flow, why error) error {
 	shown := errProvider
+	// Show the reason only if it is one of luci's own refusals. Any other error leaves shown as it is.
 	errors.As(why, &shown)
 	if shown != errNoFlow {
 		rp := &r.s.relying
@@ -199,14 +208,15 @@ func (r signIn) finishOIDC() error {
 	if !begunHere || r.s.now().Sub(f.Began) > flowLimit {
 		return r.refuseOIDC(f, errNoFlow)
 	}
-	r.setFlow("", -1)
+	r.setFlow("", deleteCookie)
 	u, err := r.redeemCode(f)
 	if err != nil {
 		return r.refuseOIDC(f, err)
 	}
 	r.action = "Log in with OpenID Connect as " + u.Subject
 	r.beginLogin(u)
-	// After a redirect the browser would still be coming from the provider, and keep the strict cookie back.
+	// Do not redirect. The browser would count that as a request from the provider's site, and would not send the new
+	// login cookie, which is SameSite=Strict. f.Next can be parsed, because localPath has checked it.
 	r.w.Header().Set("Refresh", "0; url="+must(url.Parse(f.Next)).String())
 	return r.show(&page{Title: "Welcome", Buttons: []button{{Label: "Continue", Style: "primary", Href: f.Next}}})
 }
@@ -390,7 +400,7 @@ func (p *provider) renewal(subject, refresh string) func(context.Context) (Accou
 	}
 }
 
-// refuses tells the provider's "no" (RFC 6749, section 5.2) from its trouble.
+// refuses reports whether the provider has rejected the request (RFC 6749, section 5.2), as opposed to having failed.
 func refuses(no *oauth2.RetrieveError) bool {
 	if no.ErrorCode == "temporarily_unavailable" || no.ErrorCode == "server_error" {
 		return false

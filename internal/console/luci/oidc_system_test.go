@@ -134,7 +134,7 @@ func TestOIDC_Glewlwyd(t *testing.T) {
 	for range 2 { // Each refresh token is good once.
 		c.recheck(t.Context())
 	}
-	if l := c.openLogins(); len(l) != 1 || l[0].renew == nil || must(l[0].renew(t.Context())).Groups == nil {
+	if l := c.pruneLogins(); len(l) != 1 || l[0].renew == nil || must(l[0].renew(t.Context())).Groups == nil {
 		t.Fatalf("the provider does not vouch for %+v", l)
 	}
 

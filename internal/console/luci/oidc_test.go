@@ -140,7 +140,7 @@ func TestOIDC_RefusesForgedAndForeignTokens(t *testing.T) {
 		},
 	} {
 		p.set(change)
-		if !strings.Contains(textOf(p.login().doc), "did not work") || len(c.openLogins()) > 0 {
+		if !strings.Contains(textOf(p.login().doc), "did not work") || len(c.pruneLogins()) > 0 {
 			t.Fatalf("a token was not refused: %s", name)
 		}
 	}

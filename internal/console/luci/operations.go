@@ -5,9 +5,13 @@ import "github.com/haobox/haobox/internal/console/webapi"
 // operations returns the addresses of the API that belong to luci itself; api_nodes.go adds those of the node API.
 // Each names the routes of routes.go that it stands for, and needs the permission of the first. TestAPI_HasEachPage
 // fails for a route that has no address. After a change, run "go generate ./conf".
+//
+// There are three kinds. An action posts the form of a page, a typed operation has a handler of its own, and a
+// download returns a file. The arguments are the ID, the address, the summary, the handler if any, and the routes.
 func operations() []operation {
 	const (
-		get, post = "GET /clusters/{cluster}", "POST /clusters/{cluster}"
+		get, post      = "GET /clusters/{cluster}", "POST /clusters/{cluster}"
+		give, takeAway = true, false
 		// These begin the patterns of routes.
 		c           = "/cluster/{cluster}/"
 		shown, sent = "GET " + c, "POST " + c
@@ -29,9 +33,9 @@ func operations() []operation {
 		action[webapi.UserChange]("changeUser", "POST /users/{name}", "Lock a user, or set the password.",
 			"/admin/users/{name}"),
 		typed("grant", "POST /users/{name}/grant", "Give permissions to a user or a group.",
-			changePermissions(true), "/admin/users/{name}"),
+			changePermissions(give), "/admin/users/{name}"),
 		typed("revoke", "POST /users/{name}/revoke", "Take permissions from a user or a group.",
-			changePermissions(false), "/admin/users/{name}"),
+			changePermissions(takeAway), "/admin/users/{name}"),
 		action[webapi.Confirmation]("deleteUser", "POST /users/{name}/delete", "Delete a user or a group.",
 			"POST /admin/users/{name}/delete"),
 		typed("listLogins", "GET /logins", "List the browsers that are logged in.",

@@ -1,4 +1,5 @@
-// This file has the lists of clusters, and the overview of one cluster with its what-if questions.
+// This file has the lists of clusters, and the overview of one cluster. The overview answers what-if questions, such
+// as "what if node n1 fails?": rgmanager plans what it would do, and nothing is changed.
 
 package luci
 

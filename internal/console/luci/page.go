@@ -181,6 +181,8 @@ type frame struct {
 // maxSidebar is the number of clusters in the side bar.
 const maxSidebar = 12
 
+// frame puts the navigation around a page. Unless the request is a background update, it also takes the notices that
+// wait in the login, so each is shown once.
 func (r *request) frame(p *page) *frame {
 	f := &frame{
 		page: p, Nonce: r.nonce, Path: r.URL.Path, Query: r.Form.Get("q"), User: r.user,
@@ -233,7 +235,7 @@ func (r *request) show(p *page) error {
 	if r.api != nil {
 		return r.forAPI().answerWith(p)
 	}
-	if r.overflows(p) {
+	if r.takeOverflow(p) {
 		return errPageTooLarge
 	}
 	f := r.frame(p)
@@ -315,6 +317,7 @@ func (r *request) pageRange(p *page, total int) (from, to int) {
 	if total <= pageSize {
 		return 0, total
 	}
+	// Anything but a number means the first page.
 	from, _ = strconv.Atoi(r.FormValue("from"))
 	from = max(0, min(from, total-1))
 	to = min(from+pageSize, total)

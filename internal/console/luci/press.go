@@ -1,4 +1,11 @@
-// This file is how a button calls an operation of the node API.
+// This file is how a button calls an operation of the node API. The operation runs as a job, in the background, and
+// the request waits for it for a while. There are three outcomes:
+//   - The job ends in time. The user sees the result.
+//   - It takes longer. The user returns to a page, which shows the job as a task.
+//   - The node asks for a confirmation. The job ends, and the user gets the question as a form. Posting that form
+//     calls press again with the answer, and press continues with the input at which it had stopped.
+//
+// For a dangerous action, a click is not enough: the user must type a word, such as the name of the node.
 
 package luci
 
@@ -70,6 +77,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 		}
 		t.Steps = append(t.Steps, strings.TrimSpace(o.doing+" "+quoted(status.Short(targetOf(in)), maxQuoted)))
 	}
+	// The field is missing in the first request, which begins at step 0.
 	t.Step, _ = strconv.Atoi(r.PostForm.Get(doneField))
 	if t.Step < 0 || t.Step >= len(inputs) {
 		return errNotFound
@@ -101,6 +109,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	if err != nil {
 		return err
 	}
+	// Wait here for the first part of longWait, even if the browser has left. awaitJob adds pageWait.
 	if o.lasting {
 		r.leaveTurn()
 		r.s.await(r.Context(), j.ended, longWait-pageWait)
@@ -118,6 +127,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	switch {
 	case answers.open != nil:
 		if results == nil {
+			// Nothing was done yet, so the audit log notes only a question.
 			r.action = ""
 		}
 		r.PostForm.Set(doneField, strconv.Itoa(j.task.Step))
@@ -150,8 +160,12 @@ func (r *clusterScope) leavePage(how *again, tab string) error {
 	return r.redirect(r.back(tab))
 }
 
-// awaitJob reports whether a job has ended while the user was waiting. Otherwise it detaches the job. Until the node
-// reports progress, it may still ask or refuse, so the brief wait begins only then.
+// waitForResult makes awaitJob patient.
+const waitForResult = true
+
+// awaitJob waits for a job, and reports whether it has ended. If not, it detaches the job. A patient caller waits up
+// to limit, and a call of the API up to longWait. Any other waits only for briefWait after the node's first line of
+// progress. Before that line, the node may still ask a question or refuse, and the user should see that at once.
 func (r *clusterScope) awaitJob(j *job, limit time.Duration, patient bool) bool {
 	r.leaveTurn()
 	begun := j.lines
@@ -214,7 +228,8 @@ func (r *request) formAnswers(required string) *formAnswers {
 // maxQuestions ends a dialog with a node that keeps asking. Our choice.
 const maxQuestions = 100
 
-// ask is rpc.Dialog.Ask.
+// ask is rpc.Dialog.Ask. It accepts a question if the user has typed its word. Otherwise it keeps the question in
+// a.open, and returns an error, which ends the operation.
 func (a *formAnswers) ask(q rpc.Question) error {
 	q.Word = cmp.Or(q.Word, a.required)
 	typedItsWord := q.Word != "" && q.Word == a.word

@@ -52,11 +52,11 @@ func (r configPages) quorumDevicePage() error {
 
 func (r configPages) removeQuorumDevice() error {
 	const title = "Remove the quorum device"
-	if !r.confirmed("") {
+	if !r.confirmed(noWord) {
 		return r.confirm(&page{Title: title + "?", Tab: r.dialogs.configureTab(), Form: &form{
 			Intro:  "The cluster keeps running, but only the votes of its nodes will count.",
 			Button: "Remove", Back: r.scope.url("quorum-device"),
-		}}, "")
+		}}, noWord)
 	}
 	return press(r.scope, qdevice.Remove,
 		order[api.Change]{title: title, doing: "removing", button: "Remove", tab: "quorum-device", patient: true},

@@ -1,5 +1,6 @@
-// This file gives each problem its buttons. luci chooses them by the kind of the problem, so that a hostile node
-// cannot offer an action of its own.
+// This file gives each problem of a cluster its remedies: the buttons that help to fix it. A problem has a kind, and
+// an object, which is usually the name of a node or a service. luci chooses the buttons by the kind alone, so that a
+// hostile node cannot offer an action of its own.
 
 package luci
 
@@ -338,7 +339,8 @@ func (x remedyFinder) confirmOff() []button {
 	return x.nodeRemedy("confirm")
 }
 
-// startRGManager knows that rgmanager waits, at the start of a cluster, until the missing nodes are fenced.
+// startRGManager offers to start rgmanager. At the start of a cluster, rgmanager waits until the missing nodes are
+// fenced. Starting it would not help then, so the button leads to those nodes.
 func (x remedyFinder) startRGManager() []button {
 	if !x.scope.state.status.Complete && x.scope.state.countProblems(statuspage.KindNodeUnfenced) > 0 {
 		return x.offer("See Who Must Be Fenced", "nodes")
@@ -346,7 +348,7 @@ func (x remedyFinder) startRGManager() []button {
 	return x.nodeRemedy("start-rgmanager")
 }
 
-// endWait is for a node that may run services, and that nobody is fencing.
+// endWait is for a node that the cluster waits for: services may be running there, and nobody is fencing it.
 func (x remedyFinder) endWait() []button {
 	if !x.scope.state.member(x.object) {
 		return slices.Concat(x.nodeRemedy("start"), x.nodeRemedy("fence"), x.openNode())

@@ -27,8 +27,8 @@ var recoveryPolicies = []option{{"", "Default (Restart)"}, {"relocate", "Relocat
 
 const cloneHelp = "To run it on several nodes at once, enter their number, or all."
 
-// knownParams have the labels and the order of figures 22 to 26 of the manual. Each
-// agent gets those that it has; its other parameters follow. What few people change is folded away.
+// knownParams gives common parameters their labels and their order. Each agent gets those that it has; its other
+// parameters follow. Those that few people change are Advanced, which folds them away.
 var knownParams = []field{
 	{Attr: "name", Label: "Name"},
 	{Attr: "address", Label: "IP Address"},
@@ -170,6 +170,8 @@ func resourceSection(rule *resource.Rule, e *xmldoc.Element) *section {
 // parameter have become attributes.
 func asAttributes(typed *section) *section {
 	s := &section{at: typed.at, Fields: slices.Clone(typed.Fields)}
+	// The form has separate fields for an address and its netmask, and cluster.conf has ADDRESS/BITS. If the agent has
+	// a real parameter "netmask", that field has an Attr, and the two stay apart.
 	if bits, a := s.get("netmask"), s.get("address"); bits.Attr == "" {
 		a.Value, a.Was = strings.TrimSuffix(a.Value+"/"+bits.Value, "/"), strings.TrimSuffix(a.Was+"/"+bits.Was, "/")
 	}
@@ -186,7 +188,7 @@ func primary(rule *resource.Rule, s *section) *field {
 	return s.get(rule.Params[0].Name)
 }
 
-// freeFSID is the ID for NFS that the original gives a new file system.
+// freeFSID returns an unused NFS file system ID. Like the luci of RHEL 6, it starts from a checksum of the name.
 func freeFSID(root *xmldoc.Element, name string) string {
 	all := descendants(root)
 	for id := max(1, int(uint16(crc32.ChecksumIEEE([]byte(name))))); ; id++ {
@@ -303,7 +305,8 @@ func (e *editor) addResource(parent *xmldoc.Element, kind string, attrs []string
 		e.ccs("addresource", append([]string{kind}, attrs...)...)
 	case "service":
 		e.ccs("addsubservice", append([]string{nameOf(parent), kind}, attrs...)...)
-	default: // addsubservice counts parents, and the count may change before Apply
+	// addsubservice would name the parent by a number, which another edit can change before Apply. Use its path.
+	default:
 		e.ccs("exp", append([]string{kind, placeOf(parent)}, attrs...)...)
 	}
 }

@@ -1,4 +1,6 @@
-// This file shows clones, their instances and their roles, and promotes an instance when a user asks for it.
+// This file shows clones, and promotes an instance when a user asks for it. A clone is a service group that runs on
+// several nodes at once, such as a replicated database "pg". Its instance on node n1 is "pg@n1". A role is another
+// service group that promotes the instance on its own node to be the primary. Moving the role is a switchover.
 
 package luci
 
@@ -203,7 +205,7 @@ func (r servicePages) promoteAction() error {
 	if !r.PostForm.Has("confirmed") {
 		return r.confirm(&page{Title: title + "?", Tab: "services", Cards: []*card{r.knownDataCard(name)},
 			Form: &form{Intro: "Choose the node that has the data: the others follow it.", Button: "Promote",
-				Back: r.scope.back("services")}}, "")
+				Back: r.scope.back("services")}}, noWord)
 	}
 	return press(r.scope, service.Promote, order[service.Result]{
 		title: title, doing: "promoting", button: "Promote", tab: "services", word: node, patient: true,

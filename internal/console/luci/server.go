@@ -166,7 +166,7 @@ func (s *commonState) now() time.Time { return s.Env.Clock.Now() }
 // Serve watches the clusters and answers browsers on l, with TLS, until ctx
 // ends; then it returns nil. Call it once, and not after Import.
 func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) error {
-	defer s.countRefusals(true)
+	defer s.writeFoldedCounts(allCounts)
 	defer s.workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -176,7 +176,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) 
 	s.workers.Go(func() {
 		for s.Env.Clock.Sleep(ctx, scanInterval) == nil {
 			s.scan()
-			s.countRefusals(false)
+			s.writeFoldedCounts(dueCounts)
 		}
 	})
 	_, err := s.browserKey()

@@ -1,4 +1,5 @@
-// This file has the permissions to run a single service group.
+// This file has the permissions to run a single service group, such as "web" in one cluster. Such a permission refers
+// to the group by name, so luci must make sure that the name cannot come to mean another group.
 
 package luci
 
@@ -13,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// exactName is a name that rgmanager cannot take for another. Where the service "web" is missing or
-// invalid, it takes "web" for "vm:web".
+// exactName returns the name under which rgmanager finds exactly this service. If the service "web" is missing or
+// invalid, rgmanager takes "web" to mean "vm:web". So where such a virtual machine exists, the type is spelled out.
 func exactName(doc *xmldoc.Document, name string) string {
 	if findService(doc, "vm:"+name) != nil {
 		return "service:" + name
@@ -114,7 +115,7 @@ func (s *accountStore) endGrants(cluster, why string, ends func(access.Permissio
 			continue // a damaged file permits nothing
 		}
 		ended := slices.DeleteFunc(u.Clusters[cluster], func(p access.Permission) bool { return !ends(p) })
-		failed := s.updateUser(name, false, func(u *user) error {
+		failed := s.updateUser(name, mustExist, func(u *user) error {
 			u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends)
 			if len(u.Clusters[cluster]) == 0 {
 				delete(u.Clusters, cluster)

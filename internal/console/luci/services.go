@@ -60,7 +60,7 @@ func (s *snapshot) repeatsStop(verb, name string) bool {
 	return slices.Contains([]string{"start", "move", "stop"}, verb) && s.row(name).State == "failed"
 }
 
-// serviceWarnings guard against a stray click, which a command need not fear.
+// serviceWarnings has the verbs that the user must confirm, because a button is easily clicked by mistake.
 var serviceWarnings = map[string]string{
 	"stop":    "The service group stops, and stays stopped until somebody starts it.",
 	"restart": "The service group stops and starts again. Its clients are interrupted.",
@@ -75,9 +75,9 @@ func (r servicePages) serviceAction() error {
 	}
 	verb, node := r.FormValue("do"), r.FormValue("node")
 	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+quoted(node, maxQuoted), " → ")
-	if warning := serviceWarnings[verb]; warning != "" && !r.confirmed("") {
+	if warning := serviceWarnings[verb]; warning != "" && !r.confirmed(noWord) {
 		return r.confirm(&page{Title: title + "?", Tab: "services",
-			Form: &form{Intro: warning, Button: capital(verb), Back: r.scope.back("services")}}, "")
+			Form: &form{Intro: warning, Button: capital(verb), Back: r.scope.back("services")}}, noWord)
 	}
 	var requests []service.Request
 	var placements []service.Placement
@@ -179,7 +179,7 @@ func (r servicePages) servicePage() error {
 	if _, known := r.scope.state.services[name]; known {
 		uptime, log := r.observedCards(name)
 		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name), uptime, log})
-		// A clone as a whole has no such card, because each instance has a story of its own.
+		// A clone as a whole has no such card, because each instance has its own reasons.
 		if asked := r.PathValue("name"); r.scope.state.row(asked).Instances == nil {
 			p.Cards = append(p.Cards, r.whyCard(asked))
 		}
@@ -195,7 +195,7 @@ func (r servicePages) moveVerb(name string) string {
 	return "move"
 }
 
-// controlCard is figure 31 of the manual: start a service group on a chosen node.
+// controlCard shows where a service group runs, with buttons that start it on another node or move it there.
 func (r servicePages) controlCard(name string) *card {
 	v, verbs := r.scope.state.services[name], []string{"start", "stop", "freeze"}
 	if v.Instances != nil {
@@ -297,7 +297,7 @@ func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element
 	return out
 }
 
-// serviceSection is figure 26 of the manual.
+// serviceSection has the fields for the attributes of a service group or a virtual machine.
 func (r servicePages) serviceSection(root, e *xmldoc.Element) *section {
 	s := &section{Fields: withRest(ruleFields(cmp.Or(r.scope.rules().Find(e.Name), resource.Builtin().Find(e.Name))),
 		e)}

@@ -1,5 +1,6 @@
-// This file has the forms of a node's setup, and finishes or undoes one that has failed. The failed task is the mark:
-// it goes when its node is a member, or is given up.
+// This file has the forms for a setup, the task that makes a machine a node, and retries or undoes one that has
+// failed. A failed setup stays in the list of tasks, which is how luci knows that the node is unfinished. The task is
+// dropped when the node becomes a member, or when the user gives it up.
 
 package luci
 
@@ -98,7 +99,8 @@ func (o setup) preparation() client.Preparation {
 // setUp starts a task for each node.
 func (r nodeEnrollment) setUp(c *cluster, all []*candidate, o setup) error {
 	for _, n := range all {
-		if err := r.setUpNode(c, n.Name, o, false); err != nil {
+		const prepared = false
+		if err := r.setUpNode(c, n.Name, o, prepared); err != nil {
 			return err
 		}
 	}
@@ -106,6 +108,7 @@ func (r nodeEnrollment) setUp(c *cluster, all []*candidate, o setup) error {
 }
 
 // setUpNode starts the task that makes a machine a member, unless one is running.
+// If prepared is set, the packages are installed already, and only the join is left.
 func (r nodeEnrollment) setUpNode(c *cluster, name string, o setup, prepared bool) error {
 	t := task{Title: fmt.Sprintf("Creating node %s for cluster %s", name, c.name), User: r.user.Name,
 		Node: name, Setup: &o}
@@ -138,7 +141,7 @@ func (s *snapshot) settingUp(node string) bool {
 	})
 }
 
-// dropFinishedSetups ends the mark of nodes that somebody has finished by hand, or has deleted.
+// dropFinishedSetups drops the failed setups of nodes that have become members in another way, or have been removed.
 func (c *cluster) dropFinishedSetups() {
 	state := c.snapshot()
 	for _, t := range state.unfinished() {
@@ -242,7 +245,7 @@ func (r *clusterScope) giveUpNode(t task) error {
 		return err
 	}
 	if p := r.state.peer(t.Node); p != nil {
-		r.endTrustOn(p, false)
+		r.endTrustOn(p, onlyThisNode)
 	}
 	if err := r.c.store(func(rec *record) { rec.forget([]string{t.Node}) }); err != nil {
 		return err

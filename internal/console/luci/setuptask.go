@@ -66,6 +66,7 @@ func (j *job) prepare(ctx context.Context, p *peer) (err error) {
 		if err != nil {
 			continue // The node may be rebooting.
 		}
+		// The last step, the join, is not a part of the batch, so the node's progress must not reach it.
 		j.begin(max(0, min(progress.Step, len(j.task.Steps)-2)))
 		if progress.Done {
 			return progress.Err
@@ -98,7 +99,7 @@ func (j *job) awaitTurn(ctx context.Context) error {
 func (j *job) makeMember(ctx context.Context, p *peer) error {
 	o, dialog := j.task.Setup, rpc.Dialog{User: j.task.User, Progress: j.progress}
 	node := nodesetup.NewNode{Node: p.Name, OpenFirewall: o.OpenFirewall}
-	by, err := j.inviter()
+	by, err := j.chooseInviter()
 	if err != nil {
 		return err
 	}
@@ -116,8 +117,12 @@ func (j *job) makeMember(ctx context.Context, p *peer) error {
 	return err
 }
 
-// inviter returns the node that lets the task's node in. That is the node itself if it creates the cluster.
-func (j *job) inviter() (*peer, error) {
+// chooseInviter returns the node that lets the task's node into the cluster. In order of preference, that is:
+//  1. Another member that has quorum.
+//  2. For a new cluster, its founder. The first setup that gets here stores its own node as the founder, so that only
+//     one node ever creates the cluster. The result may therefore be the task's own node.
+//  3. Another node that has a cluster.conf.
+func (j *job) chooseInviter() (*peer, error) {
 	state := j.c.snapshot()
 	for _, p := range state.peers {
 		hasQuorum := p.runsCluster() && p.status.Quorate

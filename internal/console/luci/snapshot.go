@@ -1,3 +1,7 @@
+// This file combines what the nodes of a cluster report into a snapshot, from which pages are made. A peer is a node
+// that luci watches through its ricci. The contact is the peer whose view of the cluster luci shows. The snapshot has
+// the problems that the cluster reports, and those that only luci can see, such as a node that it cannot reach.
+
 package luci
 
 import (
@@ -19,6 +23,7 @@ import (
 // snapshot is what luci knows of a cluster at one moment. It never changes.
 type snapshot struct {
 	summary
+	// count is the number of the cluster's changes so far. A live page uses it to find out whether it is outdated.
 	count   int
 	conf    *config.Config
 	confKey string
@@ -66,6 +71,7 @@ func (s summary) Worst(n int) (out []problem) {
 	return out
 }
 
+// snapshot returns the present state. It is cached until the next change.
 func (c *cluster) snapshot() *snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -98,15 +104,15 @@ func (s *snapshot) summarize(name string) {
 	switch {
 	case s.contact == nil:
 		s.Level, s.Status = unknown, "Unknown"
-		s.problem(unknown, kindSilent, "", "No node answers. The cluster may still be running.")
+		s.addProblem(unknown, kindSilent, "", "No node answers. The cluster may still be running.")
 	case !s.status.Quorate:
 		s.Level, s.Status = bad, "Not Quorate"
 	}
-	for _, n := range s.refusal() {
-		s.problem(n.Level, kindTooLarge, "", "%s", n.Text)
+	for _, n := range s.oversizeNotices() {
+		s.addProblem(n.Level, kindTooLarge, "", "%s", n.Text)
 	}
 	for _, t := range s.unfinished() {
-		s.problem(bad, kindUnfinished, t.Node, "The setup of node %s is unfinished. Try again, or give up.", t.Node)
+		s.addProblem(bad, kindUnfinished, t.Node, "The setup of node %s is unfinished. Try again, or give up.", t.Node)
 	}
 	s.services = make(map[string]statuspage.ServiceRow, len(s.status.Services))
 	for _, v := range s.status.Services {
@@ -136,7 +142,7 @@ func (s *snapshot) summarize(name string) {
 	isSetUp := s.conf.Version > 0 && !s.settingUp("")
 	unreported := len(unfenced) > 0 && s.countProblems(statuspage.KindFencingMissing) == 0
 	if isSetUp && unreported {
-		s.problem(busy, statuspage.KindFencingMissing, unfenced[0],
+		s.addProblem(busy, statuspage.KindFencingMissing, unfenced[0],
 			"There is no fencing for %s, so services cannot fail over from there. "+
 				"Add a fence device, then a fence method on each node's page.", list(unfenced))
 	}
@@ -177,7 +183,8 @@ func (s *snapshot) countProblems(kinds ...api.ProblemKind) (n int) {
 	return n
 }
 
-func (s *snapshot) problem(l level, kind api.ProblemKind, object, format string, args ...any) {
+// addProblem adds a problem that luci has found itself.
+func (s *snapshot) addProblem(l level, kind api.ProblemKind, object, format string, args ...any) {
 	text := s.conf.Redactor().Text(fmt.Sprintf(format, args...))
 	s.add(problem{Level: l, Text: text, What: text, kind: kind, object: object})
 }
@@ -189,16 +196,17 @@ func (s *snapshot) add(p problem) {
 	}
 }
 
-// checkContact reports what is wrong between luci and a node.
+// checkContact adds a problem if something is wrong between luci and a node.
 func (s *snapshot) checkContact(name string) {
 	switch p := s.peer(name); {
 	case p == nil:
-		s.problem(busy, kindNotConnected, name, "Node %s is not connected to luci.", name)
+		s.addProblem(busy, kindNotConnected, name, "Node %s is not connected to luci.", name)
 	case errors.Is(p.err, client.ErrCertificate):
-		s.problem(bad, kindNotConnected, name, "Node %s shows a different certificate, so luci does not talk to it. "+
-			"If it was reinstalled, connect it again.", name)
+		s.addProblem(bad, kindNotConnected, name,
+			"Node %s shows a different certificate, so luci does not talk to it. "+
+				"If it was reinstalled, connect it again.", name)
 	case p.err != nil:
-		s.problem(busy, kindSilent, name, "luci cannot reach node %s. The node's page says why.", name)
+		s.addProblem(busy, kindSilent, name, "luci cannot reach node %s. The node's page says why.", name)
 	case p.status != nil && s.canCompareVersion(name):
 		s.checkVersion(p)
 	}
@@ -206,7 +214,7 @@ func (s *snapshot) checkContact(name string) {
 
 // canCompareVersion reports whether luci has the cluster's present cluster.conf, and the node should have it too.
 func (s *snapshot) canCompareVersion(node string) bool {
-	return s.confKey != "" && s.refusal() == nil && !s.settingUp(node)
+	return s.confKey != "" && s.oversizeNotices() == nil && !s.settingUp(node)
 }
 
 // checkVersion reports a node that does not have the cluster's configuration, or does not use it.
@@ -218,10 +226,10 @@ func (s *snapshot) checkVersion(p *peer) {
 	case hasYetToJoin && p.status.ConfigVersion < s.conf.Version:
 		return // It gets the cluster's version when it joins.
 	case p.status.ConfigVersion != s.conf.Version:
-		s.problem(busy, kindDrifted, name, "Node %s has version %d of the configuration, not %d.",
+		s.addProblem(busy, kindDrifted, name, "Node %s has version %d of the configuration, not %d.",
 			name, p.status.ConfigVersion, s.conf.Version)
 	case usesAVersion && p.status.RunningVersion != s.conf.Version:
-		s.problem(busy, kindDrifted, name,
+		s.addProblem(busy, kindDrifted, name,
 			"Node %s has version %d of the configuration, but is still using version %d.",
 			name, s.conf.Version, p.status.RunningVersion)
 	}
@@ -297,7 +305,7 @@ func canBeFenced(n *config.Node) bool {
 	return slices.ContainsFunc(n.Methods, func(m config.Method) bool { return len(m.Devices) > 0 })
 }
 
-// nodeState uses the words of the original.
+// nodeState returns the badge of a node, in the words of RHEL 6's luci.
 func (s *snapshot) nodeState(name string) cell {
 	n, p := s.node(name), s.peer(name)
 	switch {

@@ -1,5 +1,8 @@
-// This file keeps clients that have not logged in from using up luci's connections and password checks. It also finds
-// the real client behind a reverse proxy.
+// This file keeps strangers, the clients that have not logged in, from using up luci's connections and password
+// checks. Each connection has a place in a gate.Room, where strangers can only push out other strangers. Each password
+// is a guess that is charged to a budget; a browser that has logged in before (a known browser) has its own.
+//
+// The file also finds the real client behind a reverse proxy.
 
 package luci
 
@@ -37,7 +40,7 @@ func onlyHTTP1() *http.Protocols {
 func (s *Server) classifyConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		r := signIn{&request{Request: req.WithContext(req.Context()), s: s}}
-		scheme := r.behindProxy()
+		scheme := r.applyProxyHeaders()
 		place := r.Context().Value(placeKey{}).(*gate.Conn)
 		if name := r.loginName(); name != "" {
 			place.Known(name)
@@ -54,8 +57,9 @@ func (s *Server) classifyConnection(next http.Handler) http.Handler {
 	})
 }
 
-// behindProxy believes the headers of a trusted proxy, and returns the browser's scheme.
-func (r signIn) behindProxy() (scheme string) {
+// applyProxyHeaders sets r.RemoteAddr and r.Host from the headers of a trusted proxy, and returns the browser's
+// scheme. It ignores the headers of anybody else.
+func (r signIn) applyProxyHeaders() (scheme string) {
 	peer := gate.Address(r.RemoteAddr)
 	if !r.s.Proxies.Has(peer) {
 		return "https"
@@ -126,8 +130,8 @@ func (r signIn) beginGuess(name string) (guess *gate.Guess, done func(), err err
 	return guess, turns.release, nil
 }
 
-// relayPassword sends ricci the password that a user has typed. ricci sees only luci, so luci
-// keeps one user from using up the guesses of all.
+// relayPassword sends a node's ricci the password that a user has typed. To ricci, all users of luci are one client
+// with one budget of wrong passwords. So luci limits each user, or one of them could lock out the others.
 func (s *accountStore) relayPassword(
 	ctx context.Context, user string, node *client.Client, n *candidate,
 ) (ricci.Hello, error) {

@@ -1,3 +1,6 @@
+// This file has tasks, the stored records of luci's background work (jobs), and their buttons. A setup is the task
+// that makes a machine a node. It continues after a restart of luci; any other task is then ended.
+
 package luci
 
 import (
@@ -14,10 +17,11 @@ import (
 // task is what pages show of a job. One that has failed stays on the screen until somebody dismisses it, or tries
 // again.
 type task struct {
-	ID    string    `json:"id"`
-	Title string    `json:"title"`
-	User  string    `json:"user"`
-	Node  string    `json:"node"`
+	ID    string `json:"id"`
+	Title string `json:"title"`
+	User  string `json:"user"`
+	Node  string `json:"node"`
+	// Batch is the ID of the ricci batch that prepares the machine of a setup, or 0 before that has started.
 	Batch int       `json:"batch"`
 	Began time.Time `json:"began"`
 	Steps []string  `json:"steps"`
@@ -52,7 +56,8 @@ const (
 	maxTasks  = 100
 )
 
-// addTask drops the failed setup of a node if t is a new one. It refuses a second one that would run.
+// addTask adds t. A node has at most one setup: a new one replaces one that has failed, and is refused while another
+// is running.
 func (rec *record) addTask(t task) error {
 	sameSetup := func(old task) bool { return t.Setup != nil && old.Setup != nil && old.Node == t.Node }
 	switch {

@@ -93,6 +93,7 @@ func (s *accountStore) token(id string) (*token, error) {
 // whyEnded returns why a token will never work again, as far as luci's own files tell, or nil.
 func (s *accountStore) whyEnded(t *token) error {
 	u, err := s.user(t.User)
+	// orphan is fs.ErrNotExist if the parent token is gone, but also if t never had one.
 	_, orphan := s.token(t.Parent)
 	switch {
 	case !s.now().Before(t.Expires):
@@ -119,14 +120,15 @@ func (s *accountStore) endToken(t *token, why error) {
 	}
 }
 
-// validTokens removes the tokens that have ended, and returns the others, oldest first.
-func (s *accountStore) validTokens() (all []*token) {
+// pruneTokens removes the tokens that have ended, and returns the others, oldest first.
+func (s *accountStore) pruneTokens() (all []*token) {
 	for _, id := range s.stored("tokens") {
 		if t, err := s.token(id); err == nil { // A damaged file opens nothing.
 			all = append(all, t)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *token) int { // A parent goes first.
+	// A parent goes first. If it is removed below, its children then end in the same pass.
+	slices.SortStableFunc(all, func(a, b *token) int {
 		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.Parent, b.Parent))
 	})
 	return slices.DeleteFunc(all, func(t *token) bool {
@@ -174,7 +176,7 @@ func (s *accountStore) newToken(
 
 	s.tokens.mu.Lock()
 	defer s.tokens.mu.Unlock()
-	if len(slices.DeleteFunc(s.validTokens(), func(o *token) bool { return o.User != u.Name })) >= maxTokens {
+	if len(slices.DeleteFunc(s.pruneTokens(), func(o *token) bool { return o.User != u.Name })) >= maxTokens {
 		return webapi.NewToken{}, fmt.Errorf("%s has %d tokens already; revoke one first", u.Name, maxTokens)
 	}
 	err := record(fmt.Sprintf("Make token %s for %s; name=%q; limit=%s; until %s",
@@ -198,7 +200,9 @@ func (r signIn) bearerToken() (*token, error) {
 	id, _, _ := strings.Cut(strings.TrimPrefix(secret, tokenPrefix), "_")
 	from, sum := gate.Address(r.RemoteAddr), sha256.Sum256([]byte(secret))
 	state := &r.s.tokens
-	state.mu.Lock() // Right tokens that come at the same time must not use up the guesses.
+	// Check one token at a time. A guess counts as wrong until it is refunded, so many valid requests at once would
+	// otherwise use up the budget.
+	state.mu.Lock()
 	defer state.mu.Unlock()
 	attempt := gate.Attempt{Account: "token " + id, From: from}
 	if use, used := state.uses[id]; used && use.from == from {
@@ -252,7 +256,8 @@ func (r signIn) identifyByToken() error {
 	return nil
 }
 
-// originOf finds out what a login of the user would know about the account now.
+// originOf returns who confirms the user of a token, and what they know of the account now. For a user of OpenID
+// Connect it takes that from a login in a browser, and keeps that login from expiring as idle.
 func (s *accountStore) originOf(ctx context.Context, u *user) (*origin, error) {
 	if u.Hash != nil {
 		return &origin{by: byLuci}, nil
@@ -284,7 +289,7 @@ func (s *accountStore) recentAccount(ctx context.Context, name string) (Account,
 	if s.now().Sub(known.askedAt) >= recheckInterval {
 		ctx, cancel := context.WithTimeout(ctx, recheckLimit)
 		defer cancel()
-		account, err := s.SystemAccount(ctx, name, true)
+		account, err := s.SystemAccount(ctx, name, withLoginRules)
 		s.warn("check the account of "+name+" for a token", err)
 		known.askedAt = s.now()
 		if err == nil {
@@ -319,7 +324,7 @@ func (u *user) withinLimit(p access.Permission, cluster string) bool {
 
 // ownTokens returns the tokens of the request's user, or for an administrator those of all users.
 func (r accountPages) ownTokens() (all []webapi.Token) {
-	for _, t := range r.s.validTokens() {
+	for _, t := range r.s.pruneTokens() {
 		if t.User == r.user.Name || r.may(access.Administer) {
 			all = append(all, t.Token)
 		}
@@ -426,7 +431,7 @@ func (s *accountStore) AddToken(
 
 // Tokens returns the tokens of all users that are in force, oldest first.
 func (s *accountStore) Tokens() (all []webapi.Token) {
-	for _, t := range s.validTokens() {
+	for _, t := range s.pruneTokens() {
 		all = append(all, t.Token)
 	}
 	return all

@@ -17,9 +17,13 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file hands changes of the configuration to the cluster. A member carries each one out as the transaction of
-// "haobox config apply", and luci follows it as a task. luci activates nothing itself, so the preflight and the
-// rollback are the same as on the command line.
+// This file hands a new cluster.conf to the cluster. There are two ways:
+//   - In a running cluster, one member carries out the change as a transaction, like "haobox config apply". It runs
+//     the preflight (a test on all nodes), activates the file, and rolls back after a failure. luci only follows this
+//     as a task: background work that pages show, and that is stored so that it survives a restart of luci.
+//   - In a stopped cluster, luci stores the file on each node itself.
+//
+// Pending changes are the edits that a user has prepared in luci, but has not applied yet.
 
 // basis is the configuration on which a change builds, and the node that is to get the change.
 type basis struct {
@@ -29,7 +33,7 @@ type basis struct {
 	stopped bool
 }
 
-// basis asks a node. What luci has seen earlier may be out of date.
+// basis reads the present configuration from a node, because luci's own copy may be out of date.
 func (c *cluster) basis(ctx context.Context) (b basis, err error) {
 	state := c.snapshot()
 	if !state.status.Member {
@@ -74,8 +78,11 @@ func contentSum(doc *xmldoc.Document) string {
 	return fmt.Sprintf("%x", sha256.Sum256(config.Dump(doc)))
 }
 
-// concludeChange notes the end of a task. A change may be active although its task has failed: a new service has not
-// started, or the answer is lost. Its user must not be asked to apply it again.
+// concludeChange runs when a task has ended. It reloads cluster.conf, and drops the task's pending changes if they
+// were applied, or else marks them as failed.
+//
+// A change may be active although its task has failed, for example if a new service did not start, or if the node's
+// answer was lost. So concludeChange also compares the contents. Otherwise the user would be asked to apply it again.
 func (c *cluster) concludeChange(t task, result error) {
 	if t.Transaction == nil {
 		return
@@ -90,8 +97,8 @@ func (c *cluster) concludeChange(t task, result error) {
 	}))
 }
 
-// endInheritedTask ends the task of a job that an earlier luci has left. The cluster finishes a change by itself, so
-// luci gives it the time of a preflight to become active.
+// endInheritedTask ends a task that was running when luci was restarted. The cluster finishes a change without luci,
+// so this first waits up to checkLimit for the new configuration to appear.
 func (c *cluster) endInheritedTask(t task) {
 	ctx, cancel := context.WithTimeout(c.ctx, checkLimit)
 	defer cancel()
@@ -109,6 +116,9 @@ func (c *cluster) endInheritedTask(t task) {
 func (rec *record) forget(names []string) {
 	rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
 }
+
+// dropChanges makes settlePending drop the changes.
+const dropChanges = true
 
 // settlePending drops some pending changes of a user, or unless drop is set marks them as failed. The others stay.
 func (rec *record) settlePending(user string, ids []string, drop bool) {
@@ -167,7 +177,7 @@ func (r configChanges) submit(s submission) (api.Change, error) {
 	if err != nil {
 		return api.Change{}, err
 	}
-	if !r.scope.awaitJob(j, s.wait, true) {
+	if !r.scope.awaitJob(j, s.wait, waitForResult) {
 		return api.Change{}, errStillRunning
 	}
 	if err := j.collect(); err != nil {
@@ -187,8 +197,9 @@ func withoutSecretsOf(err error, docs ...*xmldoc.Document) error {
 	return err
 }
 
-// nextVersion is the version that a changed file gets. In a stopped cluster, a node that is down may have the last one
-// that luci has given out.
+// nextVersion returns the version number for a changed file. In a stopped cluster, it is also higher than the last one
+// that luci has stored. That version may be only on a node that is down now, and two different files must not get the
+// same number.
 func (c *cluster) nextVersion(b basis, next *xmldoc.Document) int {
 	n := max(config.VersionOf(b.doc)+1, config.VersionOf(next))
 	c.mu.Lock()
@@ -199,8 +210,9 @@ func (c *cluster) nextVersion(b basis, next *xmldoc.Document) int {
 	return n
 }
 
-// storeOnNodes is submit for a stopped cluster, where no daemon can pass a file on. The node with the newest file
-// goes first, and refuses if somebody else was faster. After that the change counts.
+// storeOnNodes is submit for a stopped cluster, where no daemon can pass a file on.
+//  1. The node with the newest file gets the new one. It refuses if somebody else has changed its file meanwhile.
+//  2. From then on the change counts as applied. The other nodes get the file, and a failure there is only a note.
 func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	doc := s.next.Clone()
 	if s.next != s.doc {
@@ -208,6 +220,7 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	}
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
 	file := clusterops.XMLOf(doc)
+	const anyNotNewer = 0
 	store := func(p *peer, replaces int) error {
 		in := clusterops.StoreRequest{XML: file, Replaces: replaces}
 		_, err := clusterops.StoreConfig.Call(r.Context(), p.client, in)
@@ -219,7 +232,7 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	others := slices.DeleteFunc(nodeNames(s.doc), func(name string) bool {
 		return name == s.node.Name || !slices.Contains(nodeNames(doc), name)
 	})
-	for i, err := range r.scope.state.onEach(others, func(_ int, p *peer) error { return store(p, 0) }) {
+	for i, err := range r.scope.state.onEach(others, func(_ int, p *peer) error { return store(p, anyNotNewer) }) {
 		if err != nil {
 			r.action += "; missed by " + others[i]
 			change.Notes = append(change.Notes, fmt.Sprintf("node %s does not have version %d, so start %s first: %v",
@@ -229,7 +242,7 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	r.scope.c.reload(s.node.Name)
 	r.s.warn("note the end of a change", r.scope.c.store(func(rec *record) {
 		rec.Stored = change.Version
-		rec.settlePending(r.user.Name, s.changes, true)
+		rec.settlePending(r.user.Name, s.changes, dropChanges)
 	}))
 	return change, nil
 }

@@ -1,4 +1,5 @@
-// This file shows and revokes whom the nodes trust, and wipes nodes that were deleted.
+// This file has the tab Trust, which lists the certificates and keys that give access to the nodes, and revokes them.
+// It also wipes nodes that were removed: it deletes the cluster's secrets there.
 
 package luci
 
@@ -66,6 +67,7 @@ func (r memberPages) revokeTrust() error {
 	if id == r.enrollment.ownID() {
 		return errors.New("this is luci's own certificate; remove the cluster from luci to end that trust")
 	}
+	// It is enough that one node lists the trust, so the nodes that do not answer are ignored.
 	all, _ := r.enrollment.trusts()
 	i := slices.IndexFunc(all, func(t trust.Trust) bool { return t.ID == id })
 	if i < 0 || !trust.IsID(id) {
@@ -77,9 +79,9 @@ func (r memberPages) revokeTrust() error {
 	if t.Kind == trust.Key {
 		intro = "All members get a new key, without interruption."
 	}
-	if !r.confirmed("") {
+	if !r.confirmed(noWord) {
 		return r.confirm(&page{Title: "Revoke " + what + "?", Tab: "trust",
-			Form: &form{Button: "Revoke", Back: r.scope.url("trust"), Intro: intro}}, "")
+			Form: &form{Button: "Revoke", Back: r.scope.url("trust"), Intro: intro}}, noWord)
 	}
 	r.action = fmt.Sprintf("Revoke %s: %s", id, what)
 	if err := r.record(); err != nil {
@@ -91,8 +93,8 @@ func (r memberPages) revokeTrust() error {
 	return r.redirect(r.scope.url("trust"))
 }
 
-// revoke has one of the nodes named in by do it for all, and tells the user the result.
-// luci itself informs the nodes that are not members.
+// revoke ends the cluster's trust in the certificates or keys ids, and in the removed nodes. One of the nodes in by
+// does that for all members. luci then informs the nodes that were missed, and tells the user the result.
 func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	state := r.scope.c.snapshot()
 	var first *peer
@@ -159,7 +161,7 @@ func (r nodeEnrollment) wipe(name string) (ids []string) {
 				clustertrust.WipeRequest{Cluster: r.scope.c.name, Node: name, Keep: r.ownID()})
 		}
 		if err == nil || p.reachable() == nil {
-			trustErr := p.client.EndOwnTrust(r.Context(), false)
+			trustErr := p.client.EndOwnTrust(r.Context(), onlyThisNode)
 			err = cmp.Or(err, trustErr)
 		}
 	}
@@ -199,9 +201,13 @@ func (r nodeEnrollment) revokeDeletedNodes(names []string) {
 // endOwnTrust ends luci's trust on all nodes of the cluster.
 func (r nodeEnrollment) endOwnTrust() {
 	peers := r.scope.state.peers
+	// If luci cannot reach a node, the others must pass the end of the trust on to it.
 	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
 	parallel.Run(len(peers), func(i int) error { r.scope.endTrustOn(peers[i], away); return nil })
 }
+
+// onlyThisNode is a value for everywhere: the node does not pass the end of the trust on to the others.
+const onlyThisNode = false
 
 // endTrustOn ends a node's trust in luci, or tells the user. With everywhere, the node passes that on to the others.
 func (r *clusterScope) endTrustOn(p *peer, everywhere bool) {

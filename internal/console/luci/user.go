@@ -152,6 +152,9 @@ func (s *accountStore) user(name string) (*user, error) {
 	return u, err
 }
 
+// These are the values for the argument create of updateUser.
+const addIfMissing, mustExist = true, false
+
 // updateUser changes a user. With create, the user need not exist yet.
 func (s *accountStore) updateUser(name string, create bool, change func(*user) error) error {
 	if err := checkEntry(name); err != nil {
@@ -186,6 +189,6 @@ func (s *accountStore) SetPassword(name, password string, admin bool) error {
 	}
 	return s.command(fmt.Sprintf("Set the password of %s (make administrator: %t)", name, admin),
 		func() (string, error) {
-			return "", s.updateUser(name, true, change)
+			return "", s.updateUser(name, addIfMissing, change)
 		})
 }

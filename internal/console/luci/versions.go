@@ -125,7 +125,7 @@ func (r *clusterScope) namedRevision() (n int, doc *xmldoc.Document, err error) 
 func (r configPages) versionsPage() error {
 	table := &card{Head: []string{"Version", "Time", "User", "Change", "Result"}}
 	p := &page{Title: "History", Lead: `The nodes keep this history. "haobox config history" shows the same.`,
-		Notices: r.scope.state.refusal(), Buttons: r.fileButtons(),
+		Notices: r.scope.state.oversizeNotices(), Buttons: r.fileButtons(),
 		Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("versions"), Cards: []*card{table}}
 	all, err := r.scope.history()
 	if err != nil {

@@ -115,12 +115,16 @@ func (h *Certificate) follow(ctx context.Context, reload <-chan os.Signal) {
 		if ctx.Err() != nil {
 			return
 		}
-		_ = h.Refresh(ctx, asked) // It has complained.
+		_ = h.Refresh(ctx, asked) // Refresh logs the error, and the old certificate stays in use.
 	}
 }
 
-// Refresh reads the file, and writes it if it is missing, or is luci's own and out of date. A new address
-// counts only if somebody asked: those of services come and go, and each new certificate makes browsers warn.
+// Refresh reads the file. It writes a new certificate if the file is missing, or if luci has made it and it is out of
+// date.
+//
+// asked says that an administrator has caused this call, by starting luci or by SIGHUP. Only then is a new IP address
+// of the machine a reason for a new certificate. The addresses of services come and go, and each new certificate makes
+// browsers warn.
 func (h *Certificate) Refresh(ctx context.Context, asked bool) error {
 	chosen, found := h.names(ctx)
 	all := slices.Concat(chosen, found)
@@ -174,8 +178,9 @@ func (h *Certificate) names(ctx context.Context) (chosen, found []string) {
 	return append([]string{name}, h.given...), found
 }
 
-// outdated reports whether the certificate is luci's own, and lacks a name or is not in the first two thirds of its
-// life.
+// outdated reports whether luci has made the certificate and should replace it. head is the first line that the file
+// should have, and names are those that the certificate must cover. A certificate is also replaced when two thirds of
+// its lifetime are over.
 func (h *Certificate) outdated(head string, names []string) bool {
 	leaf, now := h.pair.Leaf, h.env.Clock.Now()
 	if !bytes.HasPrefix(h.text, []byte(selfMade)) || !bytes.Equal(leaf.RawIssuer, leaf.RawSubject) {

@@ -73,7 +73,8 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 	if err != nil {
 		return err
 	}
-	if err := cert.Refresh(ctx, true); err != nil {
+	const askedByAdministrator = true // A start counts as a request to cover the machine's present addresses.
+	if err := cert.Refresh(ctx, askedByAdministrator); err != nil {
 		return fmt.Errorf("use the certificate %s: %w; %s", file, err, hostcert.Advice)
 	}
 	pair, _ := cert.Get(nil) // It never fails.

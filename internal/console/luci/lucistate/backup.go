@@ -77,8 +77,9 @@ func unchanged(old, now fs.FileInfo) bool {
 	return os.SameFile(old, now) && old.ModTime().Equal(now.ModTime()) && old.Size() == now.Size()
 }
 
-// snapshot reads the folder as it was at one moment. luci replaces files as a whole, so it is enough
-// to read until a pass finds that nothing has changed but the audit log.
+// snapshot returns the files as they were at one moment, although luci may be running. It walks the folder again and
+// again, and reads the files that have changed, until one pass finds no change. That is enough, because luci replaces
+// each file as a whole. The exception is the audit log, which may grow without causing another pass.
 func snapshot(dir fs.FS) (files, error) {
 	all, seen := files{}, map[string]fs.FileInfo{}
 	for range maxPasses {
@@ -101,6 +102,7 @@ func snapshot(dir fs.FS) (files, error) {
 			if err == nil {
 				err = size.add(name, info.Size())
 			}
+			// old is nil for a new file. unchanged is false then, because os.SameFile is.
 			if old := seen[name]; err == nil && !unchanged(old, info) {
 				logHasGrown := isLog(name) && os.SameFile(old, info)
 				changed = changed || !logHasGrown

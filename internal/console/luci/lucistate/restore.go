@@ -1,5 +1,14 @@
 //go:build linux
 
+// This file replaces luci's state by a backup, in a way that survives a crash. It cannot rename the state folder as a
+// whole, because that may be a mount point, and luci cannot write to its parent. So it moves the entries:
+//  1. It writes the backup's files to the folder "unpacked". A crash up to here changes nothing.
+//  2. It renames "unpacked" to "decided". This commits the restore.
+//  3. It moves the present state into "displaced", and renames "decided" to "arriving".
+//  4. It moves the entries of "arriving" into the state folder, and keeps "displaced" under a name with the time.
+//
+// After a crash, the next process that locks the folder sees "decided" or "arriving", and continues from there.
+
 package lucistate
 
 import (
@@ -18,9 +27,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// A restore works inside the state folder, which may be a mount point, and whose parent luci cannot write to.
-// The name of the new state says how far it is, so whoever comes next can finish it.
 const (
+	// lockFile and the other names are relative to the state folder.
 	lockFile = "/.lock"
 	workDir  = "/.restore"
 	// unpacked is being written, and counts for nothing.
@@ -99,6 +107,7 @@ func Restore(env platform.Env, dir, file string) error {
 			defer release()
 		}
 	}
+	// An error from above is returned inside Record, so that the audit log has the failed attempt too.
 	return luci.New(luci.Options{Env: env, Dir: dir}).Record("Restore the state from "+file, func() error {
 		if err == nil {
 			err = prepareRestore(env, dir, all)

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file describes a system account for luci: whether it may log in, its groups, and its stamp. The stamp is a hash
+// that changes with the password or the user ID, so that luci can end the logins from before such a change.
+
 package sysaccount
 
 import (
@@ -13,8 +16,9 @@ import (
 	"github.com/haobox/haobox/platform/nss"
 )
 
-// entry returns the fields of a user in a database of NSS, or nil. A directory may find "ANN" for ann, and getent
-// takes "0" for root; only the real name counts, or a lock in luci would not.
+// entry returns the fields of a user in a database of NSS, or nil if there is no user of exactly this name. A
+// directory may find ann when asked for "ANN", and getent finds root for "0". Such a match is refused. Otherwise a
+// user who is locked in luci could log in under another spelling.
 func (s System) entry(ctx context.Context, database nss.Database, user string) (nss.Entry, error) {
 	e, err := nss.Ask(ctx, s.Env.Runner, database, user, passwordLimit)
 	foundByAlias := err == nil && e.Name() != user
@@ -34,6 +38,7 @@ func (s System) lookUp(ctx context.Context, user string, rules bool) (none luci.
 	if err != nil {
 		return none, err
 	}
+	// Field 1 is the password hash in both databases. In passwd, "x" means that shadow has it, and field 2 is the UID.
 	hash := passwd[1]
 	if hash == "x" && local != nil {
 		hash = local[1]
@@ -41,7 +46,8 @@ func (s System) lookUp(ctx context.Context, user string, rules bool) (none luci.
 	if hash == "" { // With nullok, which Debian and RHEL set, PAM would take any password.
 		return none, nil
 	}
-	if rules { // before id, because sssd now fetches the groups again
+	// Ask PAM before reading the groups, because sssd refreshes the groups during PAM's check.
+	if rules {
 		if open, err := s.mayLogIn(ctx, user, local != nil); !open {
 			return none, err
 		}
@@ -50,14 +56,17 @@ func (s System) lookUp(ctx context.Context, user string, rules bool) (none luci.
 	if err != nil {
 		return none, err
 	}
-	// The hash has a salt, which stays here. So the stamp does not help to guess the password.
+	// The stamp does not help to guess the password, because that needs the salt in the hash, which luci never gets.
 	stamp := fmt.Sprintf("%x", sha256.Sum256([]byte(passwd[2]+":"+hash)))
 	return luci.Account{Open: true, Groups: groups, Stamp: stamp}, nil
 }
 
+// mayLogIn asks PAM, or else /etc/shadow, whether an account may log in now. It checks no password. local says that
+// /etc/shadow may be asked although PAM has the service luci.
 func (s System) mayLogIn(ctx context.Context, user string, local bool) (bool, error) {
 	switch pam := s.hasService(pamService); {
 	case pam && s.hasService(pamAccountService):
+		// This service accepts any password, so "none" is a placeholder.
 		return s.pam(ctx, pamAccountService, user, "none")
 	case pam && !local:
 		return false, fmt.Errorf("%s%s is missing; run luci --setup-pam", pamDir, pamAccountService)
@@ -65,7 +74,7 @@ func (s System) mayLogIn(ctx context.Context, user string, local bool) (bool, er
 	return verdict(shadow.Open(ctx, s.Env.Runner, user))
 }
 
-// verdict refuses a user whom /etc/shadow does not have, like any other: anybody can type a name.
+// verdict turns shadow.ErrNoEntry into a plain refusal. Anybody can type an unknown name, so that is not a failure.
 func verdict(ok bool, err error) (bool, error) {
 	if errors.Is(err, shadow.ErrNoEntry) {
 		return false, nil

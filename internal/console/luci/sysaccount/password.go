@@ -118,18 +118,19 @@ func (s System) check(ctx context.Context, q question) (a luci.Account, err erro
 // checkPassword reports whether the password is right and the account may log in. Where PAM has the service luci,
 // only that decides: /etc/shadow in its place would skip the site's rules.
 func (s System) checkPassword(ctx context.Context, user, password string) (right bool, err error) {
+	const mayAskShadow = true
 	if !s.hasService(pamService) {
 		right, err = verdict(shadow.Password(ctx, s.Env.Runner, user, password))
 		if !right {
 			return false, err
 		}
-		return s.mayLogIn(ctx, user, true)
+		return s.mayLogIn(ctx, user, mayAskShadow)
 	}
 	right, err = s.pam(ctx, pamService, user, password)
 	if !right || !s.hasService(pamAccountService) {
 		return right, err
 	}
-	right, err = s.mayLogIn(ctx, user, true)
+	right, err = s.mayLogIn(ctx, user, mayAskShadow)
 	if !right && err == nil { // The login would end at its first check.
 		err = fmt.Errorf("PAM lets %s use the service %s, but not %s; allow both", user, pamService, pamAccountService)
 	}
