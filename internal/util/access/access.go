@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Permission is what a user needs for a page or an action. Its values are the names of the original's groups,
+// Permission is what a user needs for a page or an action. Its values are the names of the groups in RHEL 6's luci,
 // and are stored in the users' files.
 type Permission string
 
-// Nobody is given these. Operations and pages need them.
+// These permissions are never granted to a user. Operations and pages name them as what they need.
 const (
 	// Root is for what only root on a node of the cluster may do. No grant includes it.
 	Root Permission = "root"

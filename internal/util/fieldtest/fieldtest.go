@@ -42,6 +42,7 @@ func Check[T any](t testing.TB, c Codec[T]) {
 }
 
 func (c Codec[T]) faults() (faults []string, err error) {
+	// local has a key for each name in c.Local. Its value becomes true when a field of that name is met.
 	local := map[string]bool{}
 	for _, name := range c.Local {
 		local[name] = false
@@ -63,7 +64,8 @@ func (c Codec[T]) faults() (faults []string, err error) {
 	return faults, nil
 }
 
-// try fills a value and sends it through the codec. It returns the leaves from before and after.
+// try fills a value and sends it through the codec. It returns the numbers, texts and flags of the value by their
+// paths, from before and after.
 func (c Codec[T]) try(local map[string]bool) (sent, got map[string]any, err error) {
 	var value T
 	if c.New != nil {

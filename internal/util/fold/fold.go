@@ -15,8 +15,8 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Folder lets Burst entries of a key pass at once, and then one per Every. A count takes
-// the place of an entry. It is safe for concurrent use.
+// Folder limits the entries of each key, such as a client's address. It lets Burst entries pass at once, and then one
+// per Every. The summary of the entries that did not pass counts as one entry. It is safe for concurrent use.
 type Folder[T any] struct {
 	Burst int
 	Every time.Duration
@@ -47,9 +47,11 @@ func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 		f.by = map[string]*account[T]{}
 	}
 	if f.by[key] == nil {
+		// Forget the keys that hold nothing back and have their full burst again: they are no different from new keys.
 		maps.DeleteFunc(f.by, func(_ string, a *account[T]) bool {
 			return a.held.N == 0 && a.allowance.TokensAt(now) >= float64(f.Burst)
 		})
+		// All keys beyond the bound share the empty key.
 		if f.Keys > 0 && len(f.by) >= f.Keys {
 			key = ""
 		}

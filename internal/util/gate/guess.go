@@ -10,9 +10,14 @@ import (
 	"unicode"
 )
 
-// Each limit allows a burst of wrong passwords, and then one for each interval. NIST SP
-// 800-63B, section 5.2.2, allows 100 in a row: that is more than the strangers and two
-// groups of known clients get together.
+// This file limits the guessing of passwords, without letting an attacker lock the real user out.
+//
+// A known client is a browser or certificate that has logged in before; everybody else is a stranger. Each guess is
+// charged to several budgets at once: for a stranger, those of its network and of the account; for a known client, its
+// own and that of its group. The password is checked only if all of these budgets have something left.
+
+// Each limit allows a burst of wrong passwords, and then one for each interval. NIST SP 800-63B, section 5.2.2, allows
+// 100 in a row. The strangers and two groups of known clients together get 3 x AccountBurst, which is less.
 const (
 	// NetworkBurst and NetworkInterval limit the strangers of one network, for all accounts.
 	NetworkBurst    = 5
@@ -23,8 +28,8 @@ const (
 	AccountInterval = 15 * time.Minute
 	// ClientBurst limits one known client, with AccountInterval.
 	ClientBurst = 10
-	// RelayBurst and RelayInterval limit one user of a client. They leave half of the
-	// client's budget to its other users.
+	// RelayBurst and RelayInterval limit the passwords that one user makes this server send to another server. That
+	// server counts them all against one client. So one user gets only half of ClientBurst, and half of the rate.
 	RelayBurst    = ClientBurst / 2
 	RelayInterval = 2 * AccountInterval
 )
@@ -37,7 +42,7 @@ type Attempt struct {
 	// Client names a browser or certificate that has proved that it knew the password
 	// once. It is empty for a stranger.
 	Client string
-	// Group names the clients that share a limit, so that collecting many gains little.
+	// Group names the clients that share a limit, so that an attacker gains little by collecting many known clients.
 	Group string
 }
 
@@ -49,15 +54,18 @@ type Guesses struct {
 	networks, accounts, clients, groups, relays ledger
 }
 
-// ledger says until when each name pays for its guesses. It has a cell for each hash of a
-// name, and takes 512 KiB. So it never grows, and never forgets one name for another. Names
-// that share a cell share a limit.
+// ledger holds one budget for each name, as a leaky bucket: a cell has the time at which all past guesses of the name
+// are paid off. Each guess moves that time ahead by one interval. A guess is refused if that would put the time more
+// than burst intervals into the future.
+//
+// The cell is chosen by a hash of the name, and all cells together take 512 KiB. So a flood of names neither grows the
+// ledger nor pushes a name out of it. Names that share a cell share a limit.
 type ledger []time.Duration
 
 // charge is what a guess costs in one ledger.
 type charge struct {
 	paidUntil *time.Duration
-	burst     time.Duration
+	burst     time.Duration // how far paidUntil may lie in the future
 	interval  time.Duration
 }
 

@@ -13,8 +13,11 @@ import (
 	"sync"
 )
 
-// A stage says how far a connection has come. Each stage has places of its own, so a
-// flood pushes out only those who have come no further than the flood itself.
+// A stage says how far a connection has come. A new connection is silent. It becomes talking once the server has
+// answered it or it has sent more than a greeting, heavy after much traffic, and known after a login.
+//
+// Each stage has a fixed number of places for connections; see Places. So a flood of silent connections pushes out
+// only other silent ones, and never a client that is logging in or has logged in.
 type stage int
 
 const (
@@ -25,8 +28,8 @@ const (
 	stages
 )
 
-// A stranger that reads or writes more than this moves on to the next stage. The numbers
-// are bytes and ours. A greeting of TLS has 2 KiB, and a browser's request 1 KiB.
+// A stranger (a client that has not logged in) moves on to the next stage when the server has read from it, or written
+// to it, more than these numbers of bytes. Our choice: a greeting of TLS has 2 KiB, and a browser's request 1 KiB.
 const (
 	silentRead     = 4 << 10
 	talkingRead    = 8 << 10
@@ -54,8 +57,8 @@ type Places struct {
 // strangers, or one known user. The zero value is ready, and safe for concurrent use.
 type Room struct {
 	Places Places
-	// Shared reports whether an address speaks for many clients, as a proxy does. Its
-	// connections are no crowd. Shared may be nil.
+	// Shared reports whether an address speaks for many clients, as a proxy does. Each connection from such an address
+	// counts as a crowd of its own. Shared may be nil.
 	Shared func(netip.Addr) bool
 
 	mu    sync.Mutex
@@ -64,7 +67,8 @@ type Room struct {
 
 // line has the connections of a stage, the oldest first.
 type line struct {
-	conns  []*Conn
+	conns []*Conn
+	// crowds has the number of connections of each crowd. Conn.size points to the same counter.
 	crowds map[string]*int
 	// reducedLimit replaces the number of places until the line is empty. It is 0 if descriptors suffice.
 	reducedLimit int
@@ -80,7 +84,7 @@ type Conn struct {
 	// Room.mu guards the rest.
 	stage stage
 	crowd string
-	// size is that of the crowd, or nil without a place.
+	// size points to the size of its crowd. It is nil once the connection has lost its place.
 	size          *int
 	read, written int
 }
@@ -95,9 +99,10 @@ func Address(remote string) netip.Addr {
 	return a.Unmap().WithZone("")
 }
 
-// network is who counts as one: an IPv4 address, or the /64 that an IPv6 host has.
+// network returns the key under which an address is counted: an IPv4 address itself, or the /64 of an IPv6 address,
+// because one host can use all of those.
 func network(a netip.Addr) string {
-	p, _ := a.Prefix(min(64, a.BitLen()))
+	p, _ := a.Prefix(min(64, a.BitLen())) // It cannot fail: the length fits the address.
 	return p.String()
 }
 
@@ -117,7 +122,8 @@ func (r *Room) Admit(raw net.Conn) *Conn {
 	return c
 }
 
-// change closes the connections that have lost their places in f.
+// change calls f with the lock held. f returns the connections that have lost their places, and change closes them
+// afterwards, because Close takes the lock too.
 func (r *Room) change(f func() []*Conn) {
 	r.mu.Lock()
 	out := f()
@@ -127,7 +133,7 @@ func (r *Room) change(f func() []*Conn) {
 	}
 }
 
-// place puts c at the end of a line, and returns those who make room.
+// place puts c at the end of the line of a stage. It returns the connections that lose their places for it.
 func (r *Room) place(c *Conn, s stage, crowd string) []*Conn {
 	r.remove(c)
 	l := &r.lines[s]
@@ -143,6 +149,7 @@ func (r *Room) place(c *Conn, s stage, crowd string) []*Conn {
 	return r.trim(s)
 }
 
+// trim removes connections from a stage until they fit into its places, and returns them for the caller to close.
 func (r *Room) trim(s stage) (out []*Conn) {
 	l, p := &r.lines[s], r.Places
 	places := [stages]int{cmp.Or(p.Silent, 2048), cmp.Or(p.Talking, 512), cmp.Or(p.Heavy, 32),
@@ -150,8 +157,8 @@ func (r *Room) trim(s stage) (out []*Conn) {
 	for len(l.conns) > min(places, cmp.Or(l.reducedLimit, places)) {
 		among := l.conns
 		if s != known {
-			// The younger half stays. A flood that takes a new address for each connection
-			// would otherwise make a crowd of a browser's six.
+			// Only the older half can lose its place. A browser opens six connections at once. If a flood used a new
+			// address for each connection, those six would be the largest crowd, and be closed as soon as they arrive.
 			among = among[:len(among)/2]
 		}
 		c := slices.MaxFunc(among, func(a, b *Conn) int { return *a.size - *b.size })
@@ -251,6 +258,7 @@ func (c *Conn) update(f func() []*Conn) {
 	})
 }
 
+// count adds to the bytes that were read and written, and moves a stranger to the stage that fits them.
 func (c *Conn) count(read, written int) {
 	c.update(func() []*Conn {
 		if c.stage >= heavy {

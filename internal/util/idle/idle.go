@@ -45,16 +45,18 @@ func Wait(ctx context.Context, period time.Duration) error {
 			return ctx.Err()
 		case <-time.After(period):
 		}
-		if wasUsed() {
+		if takeUsage() {
 			continue
 		}
+		// A connection may arrive at this very moment. So first stop all listeners from accepting, and then look
+		// again. If a connection has slipped in, it has its hold by then, and the listeners resume.
 		process.Lock()
 		listeners := process.listeners
 		process.Unlock()
 		for _, l := range listeners {
 			l.pause()
 		}
-		if !wasUsed() {
+		if !takeUsage() {
 			return nil
 		}
 		for _, l := range listeners {
@@ -63,8 +65,8 @@ func Wait(ctx context.Context, period time.Duration) error {
 	}
 }
 
-// wasUsed reports whether there has been a hold since its last call.
-func wasUsed() bool {
+// takeUsage reports whether there has been a hold since its last call, and resets that record.
+func takeUsage() bool {
 	process.Lock()
 	defer process.Unlock()
 	used := process.used || process.holds > 0
@@ -93,6 +95,8 @@ type listener struct {
 	accepting chan struct{}
 }
 
+// pause makes the listener accept nothing until its deadline is cleared. A deadline in the past interrupts a waiting
+// Accept. Passing through l.accepting then waits until a connection that was just accepted has its hold.
 func (l *listener) pause() {
 	_ = l.SetDeadline(time.Unix(1, 0)) // It fails only if the listener is closed.
 	l.accepting <- struct{}{}

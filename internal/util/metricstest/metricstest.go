@@ -23,9 +23,11 @@ func Parse(text string) (families map[string]*Family, faults []string) {
 	bad := func(line, format string, args ...any) {
 		faults = append(faults, line+": "+fmt.Sprintf(format, args...))
 	}
+	// seen has the samples so far, and helped is the name in the last HELP line.
 	seen, helped := map[string]bool{}, ""
 	var current *Family
 	currentName := ""
+	// These have the value and the labels of the last bucket of each histogram series.
 	last, lastSet := map[string]float64{}, map[string]string{}
 	if !strings.HasSuffix(text, "\n") {
 		bad("the end", "no line end")

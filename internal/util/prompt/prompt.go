@@ -34,6 +34,7 @@ func (p *Prompter) Line(ctx context.Context, env platform.Env, question string) 
 	return p.line(ctx, env, false, question)
 }
 
+// line prints the question and reads the answer. If secret is true, a terminal does not show what is typed.
 func (p *Prompter) line(ctx context.Context, env platform.Env, secret bool, question string) (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -43,7 +44,7 @@ func (p *Prompter) line(ctx context.Context, env platform.Env, secret bool, ques
 			defer func() { restore(); fmt.Fprintln(env.Stderr) }()
 		}
 	} else if !secret && !proc.IsTerminal(env.Stdin) {
-		defer fmt.Fprintln(env.Stderr) // nobody presses Enter
+		defer fmt.Fprintln(env.Stderr) // No terminal echoes an Enter, so end the line of the question here.
 	}
 	if p.in == nil {
 		p.in = bufio.NewReader(io.LimitReader(env.Stdin, 64<<10))
@@ -53,7 +54,7 @@ func (p *Prompter) line(ctx context.Context, env platform.Env, secret bool, ques
 		err  error
 	}
 	got := make(chan answer, 1)
-	go func() { // ends with the process: nothing ends a read from a terminal
+	go func() { // A read from a terminal cannot be interrupted, so this goroutine may outlive ctx.
 		text, err := p.in.ReadString('\n')
 		got <- answer{text, err}
 	}()

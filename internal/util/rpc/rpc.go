@@ -41,9 +41,11 @@ type Spec struct {
 	Name string
 	// Summary is one sentence for the OpenAPI document.
 	Summary string
-	// Permission is what a user of luci needs. A node refuses access.Root to every console.
+	// Permission is what a user of luci needs. A node refuses access.Root to every console, which is any client other
+	// than root on a node, such as luci.
 	Permission access.Permission
-	// Guests says that the operation is for guests, who may call no other. Its handler must authenticate them.
+	// Guests says that the operation is for guests: clients that the node does not trust yet, such as a machine that
+	// wants to join. Guests may call no other operation. The handler must authenticate them.
 	Guests bool
 	// ReadOnly says that the operation changes nothing, so a client may repeat it on another node.
 	ReadOnly bool
@@ -73,13 +75,13 @@ type Request struct {
 
 // Origin says who has sent a request.
 type Origin struct {
-	// User is the person who asks, by the client's own word.
+	// User is the person who asks, as the client states it. It is not verified.
 	User string `json:"user,omitempty"`
-	// Node is the member that asks, by its own word. It is "" for other clients.
+	// Node is the member that asks, as that member states it. It is "" for other clients.
 	Node string `json:"node,omitempty"`
 	// Console names a client that is not root on a cluster node. The listener sets it, whatever the client says.
 	Console string `json:"console,omitempty"`
-	// Call is a random word of the client, by which a later request can refer to this one. It may be empty.
+	// Call is a random ID that the client chooses, so that a later request can refer to this one. It may be empty.
 	Call string `json:"call,omitempty"`
 	// Guest is the address of a client without any trust, such as a machine that wants to join. The listener sets it.
 	Guest netip.AddrPort `json:"guest,omitzero"`
@@ -146,7 +148,9 @@ const maxRemembered = 64
 func (d Dialog) converse(ctx context.Context, to Endpoint, r Request, limit time.Duration) (Reply, error) {
 	var shown []string
 	for {
-		repeated := shown // The handler starts over, and says the same up to its question.
+		// After an answer the handler starts over, and sends the same lines of progress up to its question.
+		// repeated has those that are still to come, so that the user does not see them twice.
+		repeated := shown
 		attempt, cancel := context.WithTimeout(ctx, limit)
 		reply, err := to.Call(attempt, r, func(line string) {
 			if len(repeated) > 0 && repeated[0] == line {

@@ -46,7 +46,7 @@ func (r Row) Decode(input json.RawMessage) (any, error) {
 
 // Target returns what an input acts on. It returns "" if the input is invalid or not Targeted.
 func (r Row) Target(input json.RawMessage) string {
-	in, _ := r.Decode(input)
+	in, _ := r.Decode(input) // After an error, in is nil, which is not Targeted.
 	if t, ok := in.(Targeted); ok {
 		return t.Target()
 	}

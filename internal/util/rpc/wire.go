@@ -29,7 +29,7 @@ const (
 type Line struct {
 	Progress string `json:"progress,omitempty"`
 	Reply    *Reply `json:"reply,omitempty"`
-	// Lost says why a server that has passed the request on has no reply.
+	// Lost is set by a server that has passed the request on to another one, and got no reply. It says why.
 	Lost string `json:"lost,omitempty"`
 	// Unreachable says why that server could not pass the request on.
 	Unreachable string `json:"unreachable,omitempty"`

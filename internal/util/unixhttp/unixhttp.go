@@ -176,12 +176,13 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	return err
 }
 
-// conns are the open connections of a server, with the number of the change since
-// which each waits for a request; 0 stands for a request under way. Safe for
-// concurrent use.
+// conns limits the open connections of a server to maxConns. It is safe for concurrent use.
 type conns struct {
-	mu      sync.Mutex
-	all     map[net.Conn]uint64
+	mu sync.Mutex
+	// all has a sequence number for each connection that waits for a request: the lowest has waited longest. It
+	// has 0 for a connection whose request is being served.
+	all map[net.Conn]uint64
+	// changes is the last sequence number that was given out.
 	changes uint64
 }
 
@@ -225,8 +226,8 @@ type Client struct {
 
 func (c *Client) limit() time.Duration { return cmp.Or(c.Limit, DefaultLimit) }
 
-// refusal returns the error for an answer with a status of 400 or above, in the words of the daemon
-// or, if they are none of Fail, of the server.
+// refusal returns the error for an answer with a status of 400 or above. If the body was written by Fail, the error
+// has the daemon's text. Otherwise the answer comes from Go's HTTP server, as for an unknown route.
 func refusal(method, path string, status int, text []byte) *Error {
 	var e errorBody
 	if json.Unmarshal(text, &e) != nil || e.Error == "" {
@@ -357,7 +358,7 @@ func (c *Client) Exchange(ctx context.Context, method, path string, in any, each
 		return fail("read the daemon's answer", context.DeadlineExceeded)
 	}
 	if resp.StatusCode >= 400 {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody))
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody)) // The status is an error even without a text.
 		return refusal(method, path, resp.StatusCode, text)
 	}
 	lines := bufio.NewScanner(resp.Body)

@@ -404,8 +404,8 @@ func (p Paths) Of(e *Element) string {
 	return "/" + strings.Join(steps, "/")
 }
 
-// count finds the last steps of the paths to e and its siblings, and returns
-// that to e.
+// count records the last step of the path, such as "clusternode[2]", for e and all its siblings. It returns the step
+// of e.
 func (p Paths) count(e *Element) string {
 	if e.Parent == nil {
 		return e.Name
@@ -441,8 +441,8 @@ func (d *Document) pos(off int) Pos {
 	return Pos{File: d.Name, Line: line + 1, Column: d.before(off) - d.before(d.lines[line]) + 1}
 }
 
-// runesEvery bytes the characters are counted once: a file of one long line
-// must not be counted from its beginning for every position.
+// runesEvery is the distance in bytes between the entries of Document.runes. Without that index, each position in a
+// file of one long line would need a count of the characters from the beginning of the file.
 const runesEvery = 4096
 
 // before is how many characters begin before an offset.
