@@ -27,6 +27,12 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
+// This file adds, removes and tests alerts. An alert sends the events of the cluster to a program or a webhook.
+//
+// AddAlert first makes a dry run of the change, and checks that every member has the alert's files. It then stores the
+// confidential values as named secrets, has every member send a test event, and changes cluster.conf last. If one of
+// these steps fails, it discards the new secrets. With Force, the members check and send nothing.
+
 // maxAlertName leaves room for the rest of the name of a secret.
 const maxAlertName = 40
 
@@ -183,20 +189,23 @@ func (a *addition) commit(ctx context.Context, conf *config.Config, o api.ApplyO
 	return out, err
 }
 
+// edit adds the alert to cluster.conf. It changes nothing if an equal alert exists, and fails if the name is taken by
+// a different one.
 func (a *addition) edit(doc *xmldoc.Document) error {
 	e := a.spec.element()
 	old, missing := findAlert(config.Decode(doc), a.spec.Name)
 	if missing != nil {
 		doc.Root.Ensure("logging").Append(e)
-	} else if !reflect.DeepEqual(a.meaning(old), a.meaning(config.AlertOf(e))) {
+	} else if !reflect.DeepEqual(a.resolved(old), a.resolved(config.AlertOf(e))) {
 		return fmt.Errorf(`alert %s already exists with other settings; run "haobox alert remove %[1]s" first`,
 			a.spec.Name)
 	}
 	return nil
 }
 
-// meaning returns an alert with the values of its secrets, and without its place in a file.
-func (a *addition) meaning(x config.Alert) config.Alert {
+// resolved returns an alert in a form that can be compared: with the values of its secrets in the place of their
+// names, and without its XML element.
+func (a *addition) resolved(x config.Alert) config.Alert {
 	x.Elem = nil
 	eachSecret(&x.URL, &x.Key, &x.Proxy, x.Headers, func(_ string, value *string) {
 		if name, named := secrets.Named(*value); named {
@@ -206,9 +215,10 @@ func (a *addition) meaning(x config.Alert) config.Alert {
 	return x
 }
 
+// try has every member carry out the trial. It ignores offline nodes, and returns the first failure as its error.
 func (a *addition) try(ctx context.Context, conf *config.Config, trial AlertTrial) (all []Delivery, err error) {
 	results := peer.CallMembers(ctx, a.peers(conf), configapply.NodeNames(conf), TryAlert, trial)
-	if trial.FilesOnly { // It comes first, so that the user is told once.
+	if trial.FilesOnly { // Warn of offline nodes only in this first trial, and not again in the second.
 		results = withoutOffline(ctx, results)
 	}
 	for _, r := range slices.DeleteFunc(results, isOffline) {
@@ -300,7 +310,8 @@ func (h Handlers) TestAlerts(ctx context.Context, in AlertTest) (all []Delivery,
 	return all, err
 }
 
-// testOthers has the other members send the tests that this node has sent.
+// testOthers has the other members send the tests that this node has sent. own has this node's deliveries: a member
+// that returns none gets a delivery with its error for each of those alerts.
 func (h Handlers) testOthers(ctx context.Context, conf *config.Config, name string, own []Delivery) (all []Delivery) {
 	c := h.peers(conf)
 	for _, r := range withoutOffline(ctx, peer.CallMembers(ctx, c, c.Others(ctx), TestAlerts, AlertTest{Name: name})) {

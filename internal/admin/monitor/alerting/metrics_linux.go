@@ -28,6 +28,10 @@ import (
 	"github.com/haobox/haobox/platform/firewalld"
 )
 
+// This file turns the port for Prometheus on and off. After the change of cluster.conf, it asks each member for the
+// PortState of that port until all have followed. The methods whose names end in Fault judge a PortState: each returns
+// what is wrong for the user, or "".
+
 const (
 	// scrapeLimit bounds one request for the metrics. It is the default scrape_timeout of Prometheus.
 	scrapeLimit = 10 * time.Second
@@ -194,7 +198,7 @@ func (h Handlers) InspectMetrics(ctx context.Context, in PortQuery) (s PortState
 		return s, err
 	}
 	s.Stopped = api.IsNotRunning(api.NewClient(env.FS).Ping(ctx, api.RGManager))
-	sockets, _ := prober.Listening() // Unknown is not in use.
+	sockets, _ := prober.Listening() // If the sockets cannot be listed, the port counts as free.
 	for _, socket := range sockets {
 		s.InUse = s.InUse || int(socket.Port()) == in.Port
 	}

@@ -54,6 +54,7 @@ func withProblems(all []Finding, f *Facts) []Finding {
 		if statuspage.Fails(x) {
 			verdict = severity.Problem
 		}
+		// A check may have found the problem in the same words (same), or in its own words (told).
 		same := slices.IndexFunc(all, func(o Finding) bool { return o.Text == x.Text })
 		told := slices.ContainsFunc(all, func(o Finding) bool {
 			return o.Check == ownChecks[x.Kind] && o.Verdict == verdict && strings.Contains(o.Text, x.Object)

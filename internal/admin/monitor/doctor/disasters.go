@@ -9,9 +9,12 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// checkDisasters says whether the cluster survives the loss of each site, host and link: as it is now, or as
-// cluster.conf describes it while it is stopped. If all nodes are at one place, that is only a note. What the file
-// alone shows to be missing is a warning of the check "config".
+// checkDisasters says whether the cluster survives the loss of each site, host and link. For a running cluster it
+// takes the answers of "haobox status" (Facts.Promises). For a stopped one it computes them from cluster.conf.
+//
+// A loss that the cluster does not survive is a warning only if the nodes are spread over several places
+// (Conf.Spread). If all nodes are at one place, nobody expects the cluster to survive its loss, so that is only a note
+// in the returned text.
 func checkDisasters(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
@@ -24,6 +27,7 @@ func checkDisasters(f *Facts, r *report) string {
 		answers = whatif.Cluster{Layout: f.Conf.Layout(), Schedule: schedule}.AskDisasters()
 	}
 	var notes []string
+	// Leave out the losses that cluster.conf alone shows to be fatal: the check "config" already warns of those.
 	inFile := f.Conf.Disasters()
 	for _, a := range whatif.Merge(slices.DeleteFunc(answers, func(a whatif.Answer) bool {
 		return slices.ContainsFunc(inFile, func(o whatif.Answer) bool {

@@ -39,8 +39,8 @@ type Finding struct {
 	Fix string `json:"fix,omitempty"`
 	// Safe says that Fix is a command that disturbs nothing that runs.
 	Safe bool `json:"safe,omitempty"`
-	// Open is a zone of the firewall with ports that are to be opened, in the place of
-	// running Fix.
+	// Open is nil unless the finding is about closed ports. Then --fix opens the ports of this zone through firewalld,
+	// instead of running Fix.
 	Open *Zone `json:"-"`
 }
 
@@ -95,9 +95,9 @@ type Facts struct {
 	Reports []api.NodeReport
 	// Problems are those of "haobox status". There are none while the daemons of this node are stopped.
 	Problems []api.Problem
-	// Remarks are also those of "haobox status".
+	// Remarks are those of "haobox status", such as the differences between the nodes of a service.
 	Remarks []statuspage.Remark
-	// Promises are those of "haobox status", or nil.
+	// Promises are the answers of "haobox status" on which losses the cluster would survive, or nil.
 	Promises []whatif.Answer
 	// SBD is nil unless a fence method of this node relies on sbd.
 	SBD *SBD
@@ -186,8 +186,8 @@ type Facts struct {
 	Program string
 }
 
-// Zone is one of firewalld, with interfaces of the cluster and ports ("5405/udp") that
-// it needs and that are closed.
+// Zone is a zone of firewalld that has interfaces of the cluster. Ports, such as "5405/udp", are those that the
+// cluster needs and the zone keeps closed.
 type Zone struct {
 	Name  string
 	Ports []string
@@ -203,8 +203,8 @@ type Disk struct {
 	AtBoot bool
 }
 
-// check is a row of the answer. run reports what it finds, and returns what to say if that is nothing; "" leaves the
-// row out.
+// check judges one topic. run adds its findings to the report, and returns the text of the "ok" line. Judge uses that
+// text only if run has added nothing; with "", there is no such line.
 type check struct {
 	name string
 	run  func(f *Facts, r *report) string

@@ -76,7 +76,8 @@ func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (
 	return f, nil
 }
 
-// driverRows returns a row for each of them. The drivers have judged already.
+// driverRows returns a check for each of driverChecks. Those have judged their findings while the facts were gathered,
+// so the check only copies them into the report.
 func driverRows() (rows []check) {
 	for _, c := range driverChecks() {
 		rows = append(rows, check{c.Name, func(f *Facts, r *report) string {

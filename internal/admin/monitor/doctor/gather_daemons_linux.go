@@ -27,8 +27,10 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	replaced := daemon.Replaced(e.env)
 	facts, err := status.Facts(ctx, e.env, daemonLimit)
 	page := new(statuspage.Page)
-	// A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
-	// corosync alone may be Pacemaker's, or an administrator's.
+	// Report the problems of "haobox status" only for a node that is in a cluster:
+	//   - A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
+	//   - A running corosync alone proves nothing, as it may be Pacemaker's or an administrator's. It counts only if
+	//     haobox has been started here, and has left its running configuration.
 	_, neverStarted := e.env.FS.Stat(config.RunningPath)
 	member := facts.Status != nil && neverStarted == nil
 	daemonsStopped := api.IsNotRunning(facts.RGManager) && api.IsNotRunning(facts.Fenced)

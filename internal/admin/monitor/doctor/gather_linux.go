@@ -1,4 +1,9 @@
-// This file collects the facts that the checks judge. Each method of examiner is the question of one check.
+// This file collects the facts that the checks judge.
+//
+// Each check has a question: a method of examiner that does the I/O. All questions run at the same time, each with a
+// time limit, because any of them may hang on a dead disk or server. A question does not write to the Facts. It
+// returns an answer, which is a function that does. So a late answer can be dropped without a data race. A nil answer
+// without an error means that there is nothing to add.
 
 package doctor
 
@@ -113,8 +118,8 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	return f, ctx.Err()
 }
 
-// gather adds the answers to base. waiting is called with the checks that have none
-// after a while.
+// gather asks all questions, and returns a copy of base with their answers. Each question adds itself to running until
+// it has ended. After progressDelay, waiting is called once with the checks that have no answer yet.
 func gather(
 	ctx context.Context, base *Facts, running *sync.WaitGroup, waiting func(checks []string), all []question,
 ) *Facts {
@@ -124,7 +129,9 @@ func gather(
 		set   answer
 		err   error
 	}
-	results := make(chan result, 2*len(all)) // nobody waits for a reader that is gone
+	// Each question sends two results: its own, and a timeout soon after its context has ended. The first one counts.
+	// The channel holds them all, so no sender blocks after this function has returned.
+	results := make(chan result, 2*len(all))
 	for _, q := range all {
 		ctx, cancel := context.WithTimeout(ctx, q.limit)
 		running.Go(func() {
@@ -205,6 +212,7 @@ func (e examiner) readConfig(ctx context.Context, f *Facts) {
 	if info, err := e.env.FS.Stat(f.File); err == nil {
 		f.Mode = info.Mode()
 	}
+	// Running stays nil if there is no running configuration that can be read.
 	f.Running, _ = localnode.ReadConfig(e.env, config.RunningPath, localnode.Running)
 }
 
@@ -244,7 +252,7 @@ func (e examiner) others(ctx context.Context, f *Facts) map[string]netip.Addr {
 	var all sync.WaitGroup
 	for _, n := range f.Conf.Nodes {
 		all.Go(func() {
-			found, _ := host.Addresses(ctx, e.env.Runner, n.Host()) // names reports it
+			found, _ := host.Addresses(ctx, e.env.Runner, n.Host()) // The check "names" reports a failure.
 			if len(found) == 0 {
 				return
 			}
@@ -454,6 +462,7 @@ func (e examiner) kernel(context.Context, *Facts) (answer, error) {
 		return nil, err
 	}
 	dir := "/lib/modules/" + strings.TrimSpace(string(release))
+	// A kernel need not have all of these files. One that cannot be read names no modules.
 	running, _ := e.env.FS.ReadFile("/proc/modules")
 	builtin, _ := e.env.FS.ReadFile(dir + "/modules.builtin")
 	systems, _ := e.env.FS.ReadFile("/proc/filesystems")
@@ -528,7 +537,8 @@ func (e examiner) agents(_ context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Agents, f.Files, f.OptInHints = faults, files, hints }, nil
 }
 
-// disks finds the quorum disk of cluster.conf.
+// disks finds the devices that hold the quorum disk of cluster.conf. fault says why the device that cluster.conf names
+// cannot be used. err means that the search itself has failed, so nothing is known.
 func (e examiner) disks(f *Facts) (found []Disk, fault string, err error) {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return nil, "", nil
@@ -569,8 +579,8 @@ func (e examiner) disks(f *Facts) (found []Disk, fault string, err error) {
 	return found, fault, nil
 }
 
-// bootText is all that says which devices come online at a boot: the rules that
-// chzdev writes, the files of older tools, the kernel's parameters.
+// bootText returns the text of all files that say which devices come online at a boot: the udev rules that chzdev
+// writes, the files of older tools, and the kernel's parameters. No machine has them all, so it ignores errors.
 func (e examiner) bootText() string {
 	const rules = "/etc/udev/rules.d"
 	var all strings.Builder
@@ -609,8 +619,8 @@ func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Unlinked = without }, err
 }
 
-// unlinked returns the guests that run without a link to the disk that self has at the address of the device bus
-// ("0.0.0200"). One that is off has no links.
+// unlinked returns those of the z/VM guests that are running without a link to a disk. The disk is the one that the
+// guest self has under the bus ID, such as "0.0.0200". A guest that is off has no links, so it is not listed.
 func unlinked(
 	ctx context.Context, client *smapi.Client, self, bus string, guests map[string]string,
 ) ([]string, error) {

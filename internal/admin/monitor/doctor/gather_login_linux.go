@@ -12,10 +12,12 @@ import (
 // asker is question.ask.
 type asker = func(context.Context, *Facts) (answer, error)
 
-// firstLogin has the check of the fence devices try the SMAPI password before other questions send it: z/VM
-// may revoke the user after three wrong ones.
+// firstLogin keeps the doctor from sending a wrong SMAPI password several times, because z/VM may revoke the user
+// after three wrong ones. The question about the fence devices tries the password first. The other questions that need
+// it wait for that one, and are skipped if the password was refused.
 type firstLogin struct {
-	fenced  api.Client
+	fenced api.Client
+	// done is closed when the first question has ended. refused may be read only after that.
 	done    chan struct{}
 	refused bool
 }
@@ -32,7 +34,8 @@ func (l *firstLogin) first(ask asker) asker {
 		l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
 			return api.PasswordRefused(m.Reason())
 		})
-		incomplete := found.Fencing == nil || found.FencingStopped != "" // It may have given way to a fencing.
+		// The check is skipped or stopped while fenced has to fence a node. Then ask fenced what it knows.
+		incomplete := found.Fencing == nil || found.FencingStopped != ""
 		if incomplete && !l.refused {
 			l.refused = l.knownAsRefused(ctx)
 		}
@@ -40,7 +43,8 @@ func (l *firstLogin) first(ask asker) asker {
 	}
 }
 
-// knownAsRefused reports whether a proof says that a password is refused.
+// knownAsRefused reports whether a password was refused in one of fenced's proofs, which are its own checks of the
+// fence devices.
 func (l *firstLogin) knownAsRefused(ctx context.Context) bool {
 	proofs, _ := l.fenced.Proofs(context.WithoutCancel(ctx)) // Without fenced, nothing is known.
 	return slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
@@ -59,7 +63,7 @@ func (l *firstLogin) after(limit time.Duration, ask asker) asker {
 			return nil, ctx.Err()
 		}
 		if l.refused {
-			return nil, nil // fencing says what is wrong
+			return nil, nil // The check "fencing" reports the refused password.
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()

@@ -21,7 +21,8 @@ func (e examiner) volumes(ctx context.Context, f *Facts) (answer, error) {
 		return nil, errRoot
 	}
 	nodes := configapply.NodeNames(f.Conf)
-	m, done := resourceexec.AgentMachine(false)
+	const watchInterfaces = false // That is for a process that keeps running.
+	m, done := resourceexec.AgentMachine(watchInterfaces)
 	defer done()
 	var all []Volume
 	for _, res := range resources {

@@ -15,6 +15,9 @@ import (
 	"github.com/haobox/haobox/platform/sbd"
 )
 
+// With max_pause, cluster.conf lets the storage be silent for a while. This file finds the timeouts outside of
+// cluster.conf that could end such a pause early: those of multipath, iSCSI, Fibre Channel, DASD and sbd.
+
 // multipathCheck is the default polling_interval of multipath.conf(5), which is the unit of no_path_retry.
 const multipathCheck = 5 * time.Second
 
@@ -38,7 +41,7 @@ func (e examiner) diskTimeouts(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.DiskTimeouts = all }, nil
 }
 
-// sysfsValues returns an attribute of each device of a class that has it, by the device's name.
+// sysfsValues returns a pair of device name and value for each device of a class that has the attribute.
 func sysfsValues(files platform.FS, class, attribute string) (all [][2]string) {
 	entries, _ := files.ReadDir(class) // Without the driver there is no such folder.
 	for _, entry := range entries {
@@ -50,7 +53,9 @@ func sysfsValues(files platform.FS, class, attribute string) (all [][2]string) {
 	return all
 }
 
-// pathTimeouts asks multipath if it has maps. It then holds the I/O that a path has given up.
+// pathTimeouts returns the timeouts of multipath if it has maps, and otherwise those of the transports. With
+// multipath, the timeout of a single path does not matter, because multipath queues the I/O that the path has given
+// up.
 func (e examiner) pathTimeouts(ctx context.Context) ([]DiskTimeout, error) {
 	isMap := func(uuid [2]string) bool { return strings.HasPrefix(uuid[1], "mpath-") }
 	if !slices.ContainsFunc(sysfsValues(e.env.FS, "/sys/block", "dm/uuid"), isMap) {
@@ -109,12 +114,12 @@ func dasdTimeouts(files platform.FS) (all []DiskTimeout) {
 	const class = "/sys/bus/ccw/devices"
 	for _, attribute := range []string{"failfast", "timeout"} {
 		for _, v := range sysfsValues(files, class, attribute) {
-			seconds, _ := strconv.Atoi(v[1])
+			seconds, _ := strconv.Atoi(v[1]) // What is no number counts as 0, which means off.
 			if seconds == 0 {
 				continue
 			}
 			if attribute == "failfast" {
-				seconds = 0
+				seconds = 0 // failfast is a flag: the I/O fails at once.
 			}
 			all = append(all, DiskTimeout{"DASD " + v[0] + " fails its I/O", time.Duration(seconds) * time.Second,
 				"chzdev dasd " + v[0] + " " + attribute + "=0"})

@@ -14,7 +14,8 @@ func (e examiner) takeover(_ context.Context, f *Facts) (answer, error) {
 	if len(addresses) == 0 {
 		return nil, nil
 	}
-	net, err := netif.Open(false)
+	const watch = false // The interfaces are read only once.
+	net, err := netif.Open(watch)
 	if err != nil {
 		return nil, err
 	}

@@ -16,15 +16,18 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// resources examines this node itself, so that it works before the cluster runs. It asks rgmanager for the others.
+// resources finds the rivals of the cluster: units and lines in fstab that start its resources behind its back. It
+// examines this node directly, so that it works before the cluster runs, and asks rgmanager about the other nodes. The
+// faults of replicated databases go into the same list.
 func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 	databases := e.databases(ctx, f)
 	if len(f.claims("")) == 0 {
 		return func(f *Facts) { f.Rivals = databases }, nil
 	}
-	name, _ := localnode.LocalName(ctx, e.env, f.Conf) // names reports it
+	name, _ := localnode.LocalName(ctx, e.env, f.Conf) // The check "names" reports a failure.
 	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Inspect(ctx, f.claims(name))
-	found = append(found, daemon.AskRivals(ctx, e.env, false)...)
+	const withThisNode = false
+	found = append(found, daemon.AskRivals(ctx, e.env, withThisNode)...)
 	return func(f *Facts) { f.Rivals = append(found, databases...) }, nil
 }
 

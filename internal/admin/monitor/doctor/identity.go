@@ -7,9 +7,12 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// otherCluster reports where corosync and cluster.conf disagree. It returns true if corosync's
-// members and quorum are not those of this cluster.
-func otherCluster(f *Facts, r *report) bool {
+// reportOtherCluster adds a finding if this node must stay out of its cluster, or if corosync and cluster.conf
+// disagree. It returns true if the caller must not judge corosync's members and quorum, because they are not those of
+// this cluster.
+//
+// Match.Connect returns nil if the daemons may use this corosync in spite of the differences.
+func reportOtherCluster(f *Facts, r *report) bool {
 	switch m := f.Match; {
 	case f.StaysOut != nil:
 		r.add(severity.Problem, f.StaysOut.Problem(), f.StaysOut.Remedy)

@@ -1,4 +1,6 @@
 // This file checks the kernel's modules, the fence devices, the agents, the quorum disk and SELinux.
+// Each check function adds its findings to the report. It returns the text of the "ok" line, which is shown only if it
+// has added none.
 
 package doctor
 
@@ -160,6 +162,7 @@ func checkFencing(f *Facts, r *report) string {
 		}
 		x := &fault{nodes: []string{m.Node}, method: strconv.Itoa(m.Method), why: m.Reason()}
 		x.why, _ = api.Diagnose("", x.why)
+		// The agent's reason names the node's plug. Without that name, the reasons of several nodes can be compared.
 		plugs := f.plugs(m.Node)
 		for _, name := range plugs {
 			x.why = strings.TrimPrefix(x.why, "status of "+name+": ")
@@ -204,7 +207,7 @@ func checkFencing(f *Facts, r *report) string {
 				methods-tested, phrase.Count(methods, "method"), refused), "haobox fence check")
 	}
 	if methods == 0 {
-		return "" // config says so
+		return "" // The check "config" reports that.
 	}
 	return fmt.Sprintf(`%s answered; for a full test, "haobox node fence NODE" switches a node off`,
 		phrase.Count(tested-skipped, "method"))

@@ -1,4 +1,6 @@
 // This file checks a node's configuration, its corosync, its names and ports, and its clock.
+// Each check function adds its findings to the report. It returns the text of the "ok" line, which is shown only if it
+// has added none.
 
 package doctor
 
@@ -108,7 +110,7 @@ func checkMembers(f *Facts, r *report) string {
 
 // checkCluster checks corosync's view.
 func checkCluster(f *Facts, r *report) string {
-	if otherCluster(f, r) {
+	if reportOtherCluster(f, r) {
 		return ""
 	}
 	s := f.Status
@@ -120,7 +122,8 @@ func checkCluster(f *Facts, r *report) string {
 		if x.Kind == statuspage.KindNoQuorum {
 			verdict = severity.Problem
 			if i := slices.IndexFunc(f.Problems, func(o api.Problem) bool { return o.Kind == x.Kind }); i >= 0 {
-				x = f.Problems[i] // Its remedy follows from a search for signs of life.
+				// This one has a better remedy: "haobox status" has searched for signs that missing nodes are alive.
+				x = f.Problems[i]
 			}
 		}
 		r.add(verdict, x.Text, x.Remedy)
@@ -304,14 +307,17 @@ func checkServicePorts(f *Facts, r *report) (fine string) {
 		for _, p := range n.Firewall.Ports {
 			fine = "firewalld lets clients reach the services"
 			where := strings.TrimPrefix(p.Service, "service:") + " on " + n.Name + ": "
-			better := func(o api.Node) bool {
+			// A closed port is a problem if it makes the node unready, or if the service declares it. A port that was
+			// only found may be internal. That is a warning only if another node lets more clients in, or if no port
+			// of the service is open on this node.
+			betterElsewhere := func(o api.Node) bool {
 				return o.RGManager && p.Access.Below(o.Firewall.Port(p.Service, p.Port).Access)
 			}
 			reachable := func(o api.FirewallPort) bool { return o.Service == p.Service && o.Access != api.PortClosed }
 			switch {
 			case slices.Contains(n.Lacks, p.Shortfall()), p.Declared && p.Access == api.PortClosed:
 				r.add(severity.Problem, where+p.Obstacle(), p.Remedy())
-			case slices.ContainsFunc(f.Nodes, better), !slices.ContainsFunc(n.Firewall.Ports, reachable):
+			case slices.ContainsFunc(f.Nodes, betterElsewhere), !slices.ContainsFunc(n.Firewall.Ports, reachable):
 				r.add(severity.Warning, where+p.Obstacle(), p.Remedy())
 			case p.Temporary:
 				r.add(severity.Warning,
@@ -322,8 +328,8 @@ func checkServicePorts(f *Facts, r *report) (fine string) {
 	return fine
 }
 
-// maxClockOffset is how far clocks may be apart before it is worth a word. Our choice: more than
-// that, and the logs of two nodes cannot be read side by side.
+// maxClockOffset is the difference between two clocks from which on the doctor warns. Our choice: with more, the logs
+// of two nodes cannot be read side by side.
 const maxClockOffset = time.Second
 
 // checkClock checks the time on this node and on the others.
@@ -363,6 +369,7 @@ func list(words []string) string {
 	return strings.Join(words[:len(words)-1], ", ") + " and " + words[len(words)-1]
 }
 
+// verb returns one for a single word, and otherwise many.
 func verb(words []string, one, many string) string {
 	if len(words) == 1 {
 		return one

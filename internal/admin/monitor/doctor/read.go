@@ -13,6 +13,7 @@ import (
 func readSockets(text string, ports map[string]int) {
 	for line := range strings.Lines(text) {
 		w := strings.Fields(line)
+		// Field 1 is the local ADDRESS:PORT in hexadecimal, and field 9 is the inode.
 		if len(w) < 10 {
 			continue
 		}

@@ -5,7 +5,7 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// claims returns what only the cluster may start on a node.
+// claims returns what only the cluster may start on a node, such as units and mounts.
 func (f *Facts) claims(node string) []rivals.Claim { return rivals.Claims(f.resourceSet(), node) }
 
 // checkResources checks units and lines in fstab that compete with the cluster.

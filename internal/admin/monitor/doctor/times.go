@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Time is a time that the cluster goes by.
+// Time is a timeout, a delay or an interval of the cluster.
 type Time struct {
 	What string `json:"what"`
 	// Seconds are -1 for a wait without an end.
@@ -27,7 +27,7 @@ type Time struct {
 func Times(c *config.Config) []Time {
 	var out []Time
 	add := func(what string, d time.Duration, from string) { out = append(out, Time{what, d.Seconds(), from}) }
-	// from is the attribute, or why there is a value without it.
+	// from names the line of cluster.conf that sets an attribute. If none does, it returns otherwise.
 	from := func(e *xmldoc.Element, attr, otherwise string) string {
 		if e != nil && e.Get(attr) != "" {
 			return fmt.Sprintf("line %d: %s of %s", e.AttrPos(attr).Line, attr, e.Name)

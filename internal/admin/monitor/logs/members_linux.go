@@ -17,6 +17,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file collects the log lines of all nodes: the node that gets the request reads its own, and asks the others for
+// theirs. A console is a client other than root on a node, such as luci. It may read less than root.
+
 // GetOwn is how one node asks another for its lines.
 var GetOwn = rpc.Operation[Query, Answer]{
 	Name: "member.logs", Summary: "Get the log lines of this node.", Permission: access.Root, ReadOnly: true,
@@ -29,7 +32,7 @@ const consoleAge = 24*time.Hour + time.Minute
 type Answer struct {
 	Lines []Line    `json:"lines"`
 	CutAt time.Time `json:"cut_at,omitzero"`
-	// Unread is that of Log.
+	// Unread names the sources whose older lines were not searched; see Log.
 	Unread []string `json:"unread,omitempty"`
 	// Error says why lines are missing, or is "".
 	Error string `json:"error,omitempty"`
@@ -67,7 +70,8 @@ func (h Handlers) Get(ctx context.Context, in Request) (r Report, err error) {
 		return r, err
 	}
 	began, q, ask := h.Env.Clock.Now(), in.Query, peer.CallMembers[Query, Answer]
-	// A console's user may see only the cluster's daemons, and cannot go to a stopped node to read its lines there.
+	// A console's user may see only the lines of the cluster's daemons. That user cannot log in to a stopped node to
+	// read its lines, so all nodes are asked, and not only the members.
 	console := rpc.OriginOf(ctx).Console != ""
 	if console {
 		if q.Since.IsZero() {
@@ -82,7 +86,7 @@ func (h Handlers) Get(ctx context.Context, in Request) (r Report, err error) {
 	for _, n := range conf.Nodes {
 		wanted := len(in.Nodes) == 0 || slices.Contains(in.Nodes, n.Name)
 		if wanted && n.Name == local {
-			own, _ := h.GetOwn(ctx, q) // It never fails.
+			own, _ := h.GetOwn(ctx, q) // GetOwn puts its errors into the answer.
 			r.add(own.report(local, began, h.Env.Clock.Now()))
 		} else if wanted {
 			others = append(others, n.Name)
@@ -113,11 +117,12 @@ func (a Answer) report(node string, began, ended time.Time) Report {
 	if a.Error != "" {
 		r.Missing = append(r.Missing, Gap{node, a.Error})
 	}
-	// Older lines do not matter if the room is used up by newer ones.
+	// If the answer was cut for its size (CutAt), older lines would have been left out anyway.
 	if a.Unread != nil && a.CutAt.IsZero() {
 		r.Missing = append(r.Missing, Gap{node, fmt.Sprintf("%s has too many older lines to search; "+
 			"use journalctl there, or a later --since", strings.Join(a.Unread, ", "))})
 	}
+	// The node has read its clock between began and ended. So it is wrong by at least the distance from that period.
 	if skew := max(a.Now.Sub(ended), began.Sub(a.Now)); !a.Now.IsZero() && skew > maxSkew {
 		r.Warnings = []string{fmt.Sprintf("the clock of %s differs from this node's, so the order of the lines "+
 			"is not reliable; synchronize the clocks", node)}

@@ -82,9 +82,10 @@ type Follower struct {
 	source Source
 	clock  platform.Clock
 	query  Query
-	// since has for each node where its next question begins. That of a silent node stays, so that nothing is lost.
+	// since has for each node the time at which its next question begins. It does not advance for a node that fails to
+	// answer, so that no line is lost.
 	since map[string]time.Time
-	// shown counts the lines that a later answer may have again.
+	// shown counts the lines that were returned already. The questions overlap, so a later answer may have them again.
 	shown map[lineKey]int
 	begun bool
 }
@@ -125,7 +126,7 @@ func (f *Follower) Next(ctx context.Context) (r Report, err error) {
 		}
 		r.add(part)
 	}
-	r.Lines = f.unseen(r.Lines)
+	r.Lines = f.takeUnseen(r.Lines)
 	for node, since := range f.since {
 		if !slices.ContainsFunc(r.Missing, func(g Gap) bool { return g.Node == node }) {
 			f.since[node] = later(later(since, next), r.CutAt)
@@ -136,8 +137,8 @@ func (f *Follower) Next(ctx context.Context) (r Report, err error) {
 	return r, nil
 }
 
-// unseen returns the lines that no earlier answer had.
-func (f *Follower) unseen(lines []Line) (fresh []Line) {
+// takeUnseen returns the lines that no earlier answer had, and records them as shown.
+func (f *Follower) takeUnseen(lines []Line) (fresh []Line) {
 	count := map[lineKey]int{}
 	for _, l := range lines {
 		k := lineKey{l.Time.Unix(), l.Node, l.Program, l.Text}

@@ -22,8 +22,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// These limits are ours. They hold for each source, so that none pushes out another, and the sources of "cluster"
-// together fit into one message of ricci. The newest lines count.
+// These limits are our choice. They apply to each source (one program, see the type source), so that a busy program
+// cannot push out the lines of another. The sources of the tag "cluster" together fit into one message of ricci. If a
+// source has more lines, the newest are kept.
 const (
 	// MaxLines is the most lines of a source.
 	MaxLines = 1000
@@ -39,8 +40,9 @@ const (
 	journalLimit = 6 * time.Second
 )
 
-// A source is a program in its unit. Any user can write a line with any tag, but journald
-// itself adds the user and the unit (systemd.journal-fields(7)).
+// A source is a program in its systemd unit. The program's name alone proves nothing, because any user can write to
+// the journal under any name. So a line must also have the right user or unit, which journald adds itself
+// (systemd.journal-fields(7)).
 type source struct {
 	// program is the tag, "" for all that are not the cluster's. unit is "" for any.
 	program, unit string
@@ -51,15 +53,18 @@ type source struct {
 type proof uint8
 
 const (
-	// byRoot is a line of root, in the unit or in none: journald finds no unit for a process
-	// that has ended, such as an agent. The unit alone would let in the servers of services.
+	// byRoot accepts a line of root that is from the source's unit, or from no unit: journald finds no unit for a
+	// process that has ended, such as an agent. The unit alone would not do, because the servers that rgmanager starts
+	// for services run in its unit, too.
 	byRoot proof = iota
-	// byUnit is for a daemon that is not root's, and starts no programs.
+	// byUnit accepts any line of the unit. It is for a daemon that does not run as root, and starts no programs.
 	byUnit
+	// byKernel accepts the messages of the kernel.
 	byKernel
 )
 
-// sourcesOfTag returns the sources of a tag: one of the original's groups, or a program.
+// sourcesOfTag returns the sources of a tag. A tag is a program, one of the groups that RHEL 6's ricci knows, or ""
+// for all.
 func sourcesOfTag(tag string) []source {
 	rgmanager := source{"rgmanager", "haobox-rgmanager.service", byRoot}
 	dlm := source{"dlm_controld", "dlm.service", byRoot}
@@ -67,7 +72,8 @@ func sourcesOfTag(tag string) []source {
 		{"qdiskd", "haobox-qdiskd.service", byRoot}, rgmanager, {"ricci", "haobox-ricci-worker.service", byRoot},
 		{"ricci", "haobox-ricci.service", byUnit}, {"modclusterd", "haobox-modclusterd.service", byUnit}, dlm,
 		{program: "cman_tool"}}
-	storage := []source{{program: "lvm"}, {program: "lvmlockd"}, dlm, {"kernel", "", byKernel}}
+	kernel, otherPrograms := source{"kernel", "", byKernel}, source{}
+	storage := []source{{program: "lvm"}, {program: "lvmlockd"}, dlm, kernel}
 	switch tag {
 	case "cluster":
 		return cluster
@@ -76,9 +82,9 @@ func sourcesOfTag(tag string) []source {
 	case "storage":
 		return storage
 	case "":
-		return slices.Concat(cluster, storage[3:], []source{{}})
+		return append(cluster, kernel, otherPrograms)
 	}
-	known := slices.DeleteFunc(append(cluster, storage[3]), func(s source) bool {
+	known := slices.DeleteFunc(append(cluster, kernel), func(s source) bool {
 		return !strings.EqualFold(s.program, tag)
 	})
 	if len(known) == 0 {
@@ -87,7 +93,8 @@ func sourcesOfTag(tag string) []source {
 	return known
 }
 
-// matches select the source's lines in the journal. For byRoot, has checks the rest.
+// matches returns the arguments with which journalctl selects the source's lines. They cannot say "this unit or none",
+// so the method has checks the unit of each line.
 func (s source) matches() []string {
 	switch {
 	case s.proof == byKernel:
@@ -100,6 +107,7 @@ func (s source) matches() []string {
 	return []string{"SYSLOG_IDENTIFIER=" + s.program, "_UID=0"}
 }
 
+// has reports whether a line that journalctl has selected belongs to the source.
 func (s source) has(program, unit string) bool {
 	if s.program == "" {
 		return !slices.ContainsFunc(sourcesOfTag("cluster"), func(o source) bool { return o.program == program })
@@ -151,8 +159,9 @@ func newSearch(q Query, redactor *config.Redactor) *search {
 	}
 }
 
-// finds reports whether a line is wanted. service is its field of that name in the journal, or "". A password is not
-// among the words of a line, or the answer would tell whether a guess is right.
+// finds reports whether a line is wanted. service is the line's field SERVICE in the journal, or "". The words must
+// also match after the secrets in the line are masked. Otherwise a user could search for a guessed password, and learn
+// from the result whether the guess is right.
 func (q *search) finds(l Line, service string) bool {
 	if !q.Until.IsZero() && l.Time.After(q.Until) {
 		return false
@@ -174,7 +183,7 @@ func (q *search) finds(l Line, service string) bool {
 type excerpt struct {
 	lines []Line
 	size  int
-	// seen counts the lines before the search.
+	// seen counts the source's lines in the journal, including those that the query did not want.
 	seen int
 	// full says that there was no room for older lines, and unread that not all of them were searched.
 	full, unread bool
@@ -195,7 +204,8 @@ func (x *excerpt) add(l Line) bool {
 type Log struct {
 	// Lines are in the order of time.
 	Lines []Line
-	// Full are the sources that have more lines than there is room for. From Complete on, none is missing for that.
+	// Full names the sources that have more lines than the limits allow. Their older lines are left out. From the time
+	// Complete on, no line is missing for that reason.
 	Full     []string
 	Complete time.Time
 	// Unread are the sources whose older lines were not searched, because the journal was slow or the file long.
@@ -225,7 +235,7 @@ func Read(ctx context.Context, env platform.Env, query Query) (log Log, err erro
 		log.Lines = append(log.Lines, x.lines...)
 		if x.full {
 			log.Full = append(log.Full, s.String())
-			log.Complete = later(log.Complete, x.lines[0].Time)
+			log.Complete = later(log.Complete, x.lines[0].Time) // One line always fits, so x has some.
 		} else if x.unread {
 			log.Unread = append(log.Unread, s.String())
 		}
@@ -359,16 +369,18 @@ func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 	return x, nil
 }
 
-// withFile adds the lines that only the daemon's file has. Any user can make journald forget
-// old lines, and a busy server makes it drop those of rgmanager. Only root writes the files.
+// withFile adds the lines that the daemon's log file has and the journal lacks. The journal can lose lines: any user
+// can flood it until old ones are deleted, and journald drops rgmanager's lines if a server in the same unit logs too
+// much. Only root writes the files.
 func (q *search) withFile(journal excerpt, s source) excerpt {
 	if s.unit == "" || s.unit == "haobox-ricci.service" { // ricci's file is the worker's.
 		return journal
 	}
 	ours := strings.HasPrefix(s.unit, "haobox-")
-	if !ours && journal.seen > 0 { // The files of other programs have other words than the journal.
+	if !ours && journal.seen > 0 { // Their files word the lines differently, so each would appear twice.
 		return journal
 	}
+	// twins counts how often the journal has each text. The file adds only the occurrences beyond that.
 	file, twins := q.logFile(s.program), map[string]int{}
 	for _, l := range journal.lines {
 		twins[l.Text]++
@@ -410,6 +422,7 @@ func (q *search) logFile(program string) (x excerpt) {
 		text = text[:max(0, start)]
 		end := min(len(line), len(time.Stamp))
 		at, err := time.ParseInLocation("2006 "+time.Stamp, year+line[:end], time.Local)
+		// The file has no years. A date in the future belongs to the year before.
 		if at.After(q.now.AddDate(0, 0, 1)) {
 			at = at.AddDate(-1, 0, 0)
 		}

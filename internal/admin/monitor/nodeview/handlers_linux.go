@@ -39,7 +39,7 @@ var errNoConfig = errors.New("this node has no readable cluster.conf")
 type Handlers struct {
 	env     platform.Env
 	monitor *monitor
-	// examinations has an element for each run of the doctor that has not ended.
+	// examinations is a semaphore: it has an element for each run of the doctor that has not ended.
 	examinations chan struct{}
 	// reporting is held while the support report is made or read. It guards reportID, which is "" without a report.
 	reporting sync.Mutex
@@ -74,14 +74,15 @@ func (h *Handlers) history(d api.Daemon, conf *config.Config) history.Source {
 	return history.Source{Daemon: d, Client: client, Files: h.env.FS, Conf: conf}
 }
 
-// Timeline returns what is known. It fails only if that is nothing because a daemon does not answer: the status
-// reports such a daemon anyway.
+// Timeline returns the events that are known. It fails only if there are none and a daemon does not answer. If there
+// are some, it ignores a silent daemon, because the status reports that anyway.
 func (h *Handlers) Timeline(ctx context.Context, _ rpc.None) ([]status.Mark, error) {
 	conf, seen := h.conf(), h.monitor.current().events
 	if conf == nil {
 		return nil, errNoConfig
 	}
-	// In this order: no start is shown without the fencing before it.
+	// Ask rgmanager before fenced. In the other order, a node could be fenced between the two questions, and the
+	// timeline would show the start of its services without the fencing that allowed it.
 	rgmanager := h.history(api.RGManager, conf)
 	decisions, silent := rgmanager.Client.Decisions(ctx)
 	if silent != nil {
@@ -210,7 +211,8 @@ func (h *Handlers) MakeReport(ctx context.Context, _ rpc.None) (out SupportRepor
 	return SupportReport{ID: h.reportID, Size: int(info.Size())}, nil
 }
 
-// ReadReport removes the file with the last part.
+// ReadReport returns the part of the support report that begins at the offset. After the last part it removes the
+// file.
 func (h *Handlers) ReadReport(_ context.Context, in ReportQuery) (out ReportPart, err error) {
 	const partSize = 512 << 10 // bytes; ours, well below what a client takes in one reply
 	h.reporting.Lock()

@@ -23,6 +23,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file keeps the live status that luci shows. Clients use long polling: each sends the tag of the last status
+// that it has seen, and gets its answer when there is a status with another tag.
+//
+// One goroutine takes the samples. It is woken when a daemon announces a change, and every recheckPause while a client
+// waits. So the load on the daemons hardly grows with the number of clients.
+
 // These times of the monitor are ours. A change has 0.5 s to reach the screen.
 const (
 	// samplePause bounds how often busy daemons are asked.
@@ -55,12 +61,12 @@ type monitor struct {
 // sample is the node at a moment. It is never changed.
 type sample struct {
 	status   *status.Status
-	sum      string         // of status
-	tag      string         // random, because viewers see it and sum depends on the passwords
+	sum      string         // the checksum of status
+	tag      string         // random, and new for each sum; viewers could test passwords against the sum itself
 	conf     *config.Config // the one in use, or nil
 	events   []status.Mark
 	beganAt  time.Time
-	replaced chan struct{}
+	replaced chan struct{} // closed when there is a newer sample
 }
 
 // confCache parses a configuration only when it has changed.
@@ -204,7 +210,9 @@ func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Confi
 	return s, conf
 }
 
-// next returns a sample whose tag is not known, or nil after WatchWait without one.
+// next waits for a sample whose tag differs from known, and returns it. It returns nil if there is none after
+// WatchWait. A new client has no tag, and gets only a sample that was begun after its request: the last one may be
+// very old.
 func (m *monitor) next(ctx context.Context, known string) (*sample, error) {
 	asked := m.env.Clock.Now()
 	m.started.Do(m.start)

@@ -21,7 +21,16 @@ var (
 	haobox = agentx.OID{1, 3, 6, 1, 4, 1, 8072, 9999, 9999, 4626}
 )
 
-// The bits of rhcClusterStatusCode. All but the last are those of the original.
+// These are the numbers in the MIB at which a series of objects begins. All but the last are below rhcCluster.
+const (
+	rhcClusterVotesNeededForQuorum = 4
+	rhcClusterVotes                = 5
+	rhcClusterNodesNum             = 7
+	rhcClusterServicesNum          = 13
+	haoboxCanLoseNum               = 4
+)
+
+// The bits of rhcClusterStatusCode. All but the last are those of RHEL's cluster-snmp.
 const (
 	allFunctional = 1 << iota
 	servicesFailed
@@ -133,7 +142,7 @@ func (t *tree) health(p *statuspage.Page) {
 		lines = append(lines, x.Line())
 	}
 	t.scalars(haobox.Sub(1), 1, number(int(p.Level)+1), number(len(lines)), text(strings.Join(lines, "\n")))
-	t.scalars(haobox.Sub(1), 4, list(p.CanLose)...)
+	t.scalars(haobox.Sub(1), haoboxCanLoseNum, list(p.CanLose)...)
 }
 
 func (t *tree) quorum(st *api.Status) (bits int) {
@@ -147,9 +156,9 @@ func (t *tree) quorum(st *api.Status) (bits int) {
 		quorate, bits = 0, notQuorate
 	}
 	if st.Quorum != 0 {
-		t.scalars(redHatCluster.Sub(2), 4, number(st.Quorum))
+		t.scalars(redHatCluster.Sub(2), rhcClusterVotesNeededForQuorum, number(st.Quorum))
 	}
-	t.scalars(redHatCluster.Sub(2), 5, number(votes), number(quorate))
+	t.scalars(redHatCluster.Sub(2), rhcClusterVotes, number(votes), number(quorate))
 	return bits
 }
 
@@ -171,7 +180,8 @@ func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) 
 		}
 		t.row(redHatCluster.Sub(3, 1), n.Name, row...)
 	}
-	t.scalars(redHatCluster.Sub(2), 7, slices.Concat(list(slices.Concat(in, out)), list(in), list(out))...)
+	t.scalars(redHatCluster.Sub(2), rhcClusterNodesNum,
+		slices.Concat(list(slices.Concat(in, out)), list(in), list(out))...)
 	return bits
 }
 
@@ -205,7 +215,7 @@ func (t *tree) services(
 		t.row(redHatCluster.Sub(3, 2), s.Name, number(code), text([...]string{"running", "stopped", "failed"}[code]),
 			text(cmp.Or(modes[s.Name], "unknown")), text(node))
 	}
-	t.scalars(redHatCluster.Sub(2), 13, slices.Concat(list(slices.Concat(names[:]...)),
+	t.scalars(redHatCluster.Sub(2), rhcClusterServicesNum, slices.Concat(list(slices.Concat(names[:]...)),
 		list(names[running]), list(names[stopped]), list(names[failed]))...)
 	return hosted, bits
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// Ask gets the status from rgmanager, or else from the cluster engine. limit bounds each question. The error means
-// that the configuration cannot be read.
+// Ask gets the status from rgmanager, or else from the cluster engine. The fields RGManager and Engine of the result
+// are errors: each says why that source has not answered. limit bounds each question. The returned error means that
+// the configuration cannot be read.
 func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.NodeStatus, err error) {
 	a.Status, a.RGManager = api.NewClient(env.FS).WithLimit(limit).Status(ctx)
 	if a.RGManager == nil {
@@ -53,10 +54,10 @@ func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.N
 // cluster engine. limit bounds each question.
 func Facts(ctx context.Context, env platform.Env, limit time.Duration) (statuspage.Facts, error) {
 	f, err := daemon.GatherFacts(ctx, env, limit, func() (daemon.NodeStatus, error) { return Ask(ctx, env, limit) })
-	if f.RGManager == nil { // otherwise nobody keeps the file up to date
+	if f.RGManager == nil { // rgmanager answers. Only then is its file of problems up to date.
 		f.Memory = daemon.ReadProblems(env)
 	}
-	if api.IsNotRunning(f.Fenced) { // Otherwise its report has that problem.
+	if api.IsNotRunning(f.Fenced) { // A running fenced reports a missing cluster.conf itself.
 		f.SpareConfig = SpareConfig(env)
 	}
 	return f, err
@@ -97,6 +98,7 @@ func Page(ctx context.Context, env platform.Env, thorough bool) (*statuspage.Pag
 func Deepen(ctx context.Context, env platform.Env, f *statuspage.Facts) {
 	AddSigns(ctx, env, f)
 	if f.RGManager == nil {
-		f.Rivals, f.RivalsFresh = daemon.AskRivals(ctx, env, true), true
+		const withThisNode = true
+		f.Rivals, f.RivalsFresh = daemon.AskRivals(ctx, env, withThisNode), true
 	}
 }

@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// This file shortens the timeline for people. A mark is one event of the timeline. Two kinds of series become one
+// entry: a wave, in which the same thing happens to many services or nodes ("12 services started"), and a repeat, in
+// which one event happens again and again.
+
 // Entry is a mark, or several that are shown as one.
 type Entry struct {
 	// Mark is the newest of them. For a wave it sums them up, and Node is "" unless they have the same.
@@ -37,7 +41,8 @@ func Fold(marks []Mark) []Entry {
 	}
 	type waveKey struct {
 		kind MarkKind
-		// era is 0 for nodes. For services it grows with each mark of a node, which may be another cause.
+		// era keeps the services before an event of a node apart from those after it, which may have another cause. It
+		// grows with each mark of a node. It is 0 in the keys of nodes.
 		era int
 	}
 	era := 1
@@ -50,7 +55,7 @@ func Fold(marks []Mark) []Entry {
 	})
 	type repeatKey struct {
 		node, text string
-		// era is 0 for nodes. For services it grows with each mark of their own node.
+		// era is as in waveKey, but counts only the marks of the service's own node.
 		era int
 	}
 	eras := map[string]int{}
@@ -63,7 +68,9 @@ func Fold(marks []Mark) []Entry {
 	})
 }
 
-// foldBy offers join each series of entries that have one key and no longer pause.
+// foldBy groups the entries into series: entries with the same key that are at most pause apart. It calls join for
+// each series. If join returns true, its entry replaces the series, in the place of the newest member. key is called
+// once for each entry, oldest first.
 func foldBy[K comparable](all []Entry, pause time.Duration, join func([]Entry) (Entry, bool),
 	key func(Entry) K) (out []Entry) {
 	type series struct {

@@ -1,5 +1,8 @@
-// This file searches for signs that missing nodes are alive. A person who goes on without a node that is only cut off
-// would start its services a second time.
+// This file searches for signs that missing nodes are alive. An administrator can tell the cluster to go on without a
+// missing node. If that node is only cut off, its services would then run twice, so the commands warn first.
+//
+// The signs come from corosync's membership, the daemons of other nodes, the quorum device, the addresses of nodes and
+// services, and the fence devices. Finding no sign does not prove that a node is off.
 
 package status
 
@@ -24,9 +27,11 @@ import (
 
 // These limits are ours.
 const (
-	// echoLimit is how long an address gets to answer. Mostly its node is off, so status waits that long.
+	// echoLimit is how long an address gets to answer. A missing node is usually off, so "haobox status" usually waits
+	// for all of this time.
 	echoLimit = 500 * time.Millisecond
-	// pingLead is the head start of a ping over a TCP connection, which would wake ricci up.
+	// pingLead is how long a ping gets before a TCP connection is tried too. A connection would start ricci on that
+	// node, which a ping avoids.
 	pingLead = 100 * time.Millisecond
 	// maxServiceAddresses is how many addresses of services are tried.
 	maxServiceAddresses = 64
@@ -105,7 +110,8 @@ type searcher struct {
 	nodes  []string
 }
 
-// inRing finds a victim that has only lost its fenced.
+// inRing finds the nodes that are still members of corosync. Such a node waits for fencing only because its fenced has
+// ended.
 func (s searcher) inRing(context.Context) (signs []statuspage.Sign) {
 	for _, name := range s.nodes {
 		if n := s.status.Node(name); n != nil && n.Online {
@@ -120,7 +126,9 @@ func (s searcher) inRing(context.Context) (signs []statuspage.Sign) {
 // fromDaemons finds the daemons of other nodes, on the network and on the quorum disk.
 func (s searcher) fromDaemons(ctx context.Context) (signs []statuspage.Sign) {
 	for _, found := range daemon.NewRollout(s.env).SignsOfLife(ctx, s.conf) {
-		if s.conf.Node(found.Node) == nil && !s.status.Quorate { // This node's cluster.conf may be old.
+		// Without quorum, this node's cluster.conf may be old, so an unknown node may be a new member. Keep its
+		// sign, as one that belongs to no particular node.
+		if s.conf.Node(found.Node) == nil && !s.status.Quorate {
 			found.Node = ""
 		}
 		signs = append(signs, statuspage.Sign{Node: found.Node, Liveness: statuspage.Active, Text: found.Text})
@@ -136,7 +144,8 @@ func (s searcher) atQuorumDevice(ctx context.Context) []statuspage.Sign {
 	return []statuspage.Sign{{Liveness: liveness, Text: "the quorum device votes for another part of the cluster"}}
 }
 
-// withheldVote returns what it shows that a corosync-qnetd that can be reached gives this node no vote, or 0.
+// withheldVote interprets a missing vote of the quorum device, assuming that this node can reach corosync-qnetd. It
+// returns how strongly that shows that another part of the cluster is alive, or 0 if it shows nothing.
 func withheldVote(conf *config.Config, st *api.Status) statuspage.Liveness {
 	switch {
 	case conf.Qdevice == nil || slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.DeviceVote }):
@@ -144,7 +153,7 @@ func withheldVote(conf *config.Config, st *api.Status) statuspage.Liveness {
 	case conf.Qdevice.Algorithm == config.QdeviceLMS:
 		return statuspage.Indirect // The reason may lie in the past.
 	case 2*countMembers(st) == len(conf.Nodes):
-		return statuspage.Active
+		return statuspage.Active // ffsplit votes for one of two halves, so the other half has the vote.
 	}
 	return 0 // ffsplit never votes for less than a half.
 }
@@ -173,7 +182,9 @@ func (s searcher) targets() (all []target) {
 			owners[g.Name] = g.Wait.On
 		}
 	}
-	// Any service is elsewhere if no other member can have it. The last known owner may have changed since.
+	// Normally, only the addresses of services whose owner is missing are tried. Without quorum, the last known owners
+	// may be out of date. A single member without a list of services knows no owners at all. In these cases an answer
+	// from any service's address counts, as a sign that belongs to no particular node.
 	aloneWithoutStatus := len(owners) == 0 && countMembers(s.status) == 1
 	anywhere := !s.status.Quorate || aloneWithoutStatus
 	for _, a := range s.conf.ServiceAddresses() {
@@ -213,6 +224,7 @@ func (s searcher) atAddresses(ctx context.Context) (signs []statuspage.Sign) {
 		})
 	}
 	answered := make([]bool, len(targets))
+	// A name that cannot be resolved has no addresses, and so gives no sign. The errors are not needed.
 	parallel.Run(len(targets), func(i int) error {
 		lookup, cancel := platform.WithLimit(ctx, echoLimit)
 		defer cancel()

@@ -1,4 +1,10 @@
-// This file makes the timeline that luci shows, from the daemons' histories and from what this node has observed.
+// This file makes the timeline that luci shows. A mark is one event on it. The marks have three sources:
+//   1. Observe compares each status of this node with the one before it. It runs in ricci, the server of the node API,
+//     so it misses what happens while ricci is stopped, and notices everything a little late.
+//   2. The history of fenced has fencings, joins, losses of nodes and of quorum, and changes of the configuration.
+//   3. The decisions of rgmanager say why a service was started or stopped, but not when that was finished.
+//
+// Timeline merges the three. It drops duplicates, and moves times slightly so that no effect comes before its cause.
 
 package status
 
@@ -177,17 +183,18 @@ func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks 
 	lackedQuorum := was.Member && !was.Quorate
 	switch {
 	case was.Quorate && !is.Quorate:
-		marks = append(marks, quorumMark(at, is.Node, false, votes))
+		marks = append(marks, quorumLostMark(at, is.Node, votes))
 	case lackedQuorum && is.Quorate:
-		marks = append(marks, quorumMark(at, is.Node, true, votes))
+		marks = append(marks, quorumGainedMark(at, is.Node, votes))
 	}
 	return marks
 }
 
-func quorumMark(at time.Time, node string, quorate bool, why string) Mark {
-	if quorate {
-		return Mark{Time: at, Node: node, Kind: Quorum, Text: "Quorum gained on " + node, Why: why}
-	}
+func quorumGainedMark(at time.Time, node, why string) Mark {
+	return Mark{Time: at, Node: node, Kind: Quorum, Text: "Quorum gained on " + node, Why: why}
+}
+
+func quorumLostMark(at time.Time, node, why string) Mark {
 	return Mark{Time: at, Node: node, Kind: QuorumLost, Level: api.LevelBad, Text: "Quorum lost on " + node, Why: why}
 }
 
@@ -241,9 +248,9 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 		case api.EventLost:
 			e = lossMark(p.Time, p.Node, conf)
 		case api.EventQuorumLost:
-			e = quorumMark(p.Time, p.Node, false, "its partition had only "+p.Detail)
+			e = quorumLostMark(p.Time, p.Node, "its partition had only "+p.Detail)
 		case api.EventQuorumRegained:
-			e = quorumMark(p.Time, p.Node, true, "enough votes were present again")
+			e = quorumGainedMark(p.Time, p.Node, "enough votes were present again")
 		case api.EventConfigured:
 			e = configMark(p)
 		case api.EventMaintenanceOn:
@@ -287,8 +294,8 @@ func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf 
 	return Newest(withReasons(marks))
 }
 
-// decisionMarks turns decisions into marks, in the lane of the node that has the service. nodes holds the marks of the
-// nodes.
+// decisionMarks turns rgmanager's decisions into marks. Each mark belongs to the node that has the service at that
+// time. nodes has the marks about nodes, and observed has what Observe has found.
 func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Mark) {
 	var last time.Time
 	owner, previous := map[string]string{}, map[string]api.Decision{}
@@ -300,7 +307,7 @@ func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Ma
 		before, target := previous[d.Service], d.Node
 		previous[d.Service] = d
 		switch d.To {
-		case api.ServiceStopping.String(): // its node is where the service goes
+		case api.ServiceStopping.String(): // d.Node is where the service will go, but it stops on its owner.
 			d.Node = owner[d.Service]
 		case api.ServiceStarting.String(), api.ServiceStarted.String():
 			d.Node = cmp.Or(d.Node, owner[d.Service])
@@ -391,8 +398,9 @@ func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time
 	return at
 }
 
-// withReasons gives each observed start or stop the reason of the decision that led
-// to it, and drops it if it says nothing new. A quick start is one event.
+// withReasons completes the starts and stops that Observe has found, which have no reason of their own. Each gets the
+// reason of the service's previous mark, or is dropped if it only repeats that mark. If a service has started within
+// lag, its mark "starting" is dropped. Marks are dropped by clearing their Kind, and deleted at the end.
 func withReasons(marks []Mark) []Mark {
 	last := map[string]*Mark{}
 	for i := range marks {
@@ -417,8 +425,9 @@ func withReasons(marks []Mark) []Mark {
 	return slices.DeleteFunc(marks, func(e Mark) bool { return e.Kind == "" })
 }
 
-// withLoss makes sure that a loss precedes the fencing of a failed node. ricci
-// may have noticed it after fenced did, or may not have been running.
+// withLoss makes sure that the loss of a failed node comes before its fencing. If ricci has noticed the loss later
+// than fenced, the mark is moved to the start of the fencing. If ricci was not running, a mark is added. A loss before
+// the time after belongs to an earlier fencing of the node.
 func withLoss(marks []Mark, op api.FenceOp, after time.Time, conf *config.Config) []Mark {
 	for i, e := range marks {
 		isLoss := e.Kind == Lost && e.Node == op.Name

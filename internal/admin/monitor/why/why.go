@@ -1,5 +1,6 @@
-// Package why answers "haobox why": the decisions that put a service where it is, and the story of a node. It asks
-// the daemons of this node, and reads their history files if they do not answer.
+// Package why answers "haobox why". For a service, it shows the decisions that put the service where it is. For a
+// node, it shows the node's story, which is the list of what has happened to it. It asks the daemons of this node, and
+// reads their history files if they do not answer.
 package why
 
 import (
@@ -102,6 +103,7 @@ func (a Asker) service(ctx context.Context, name string) (Answer, error) {
 		why.Outputs = api.LastOutputs(outputs)
 		return &why, nil
 	}
+	// If rgmanager has answered, it says whether the service exists. Otherwise cluster.conf does.
 	unknown := a.Conf() != nil && !configuredService(a.Conf(), name)
 	refusal, refused := errors.AsType[*unixhttp.Error](askErr)
 	if refused {
