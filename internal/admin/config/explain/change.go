@@ -50,8 +50,9 @@ func spareNodes(c *config.Config) (most int) {
 	return most
 }
 
-// MayInterrupt says what a change would interrupt, for a caller that cannot ask a running cluster. Only that knows
-// where a service would move. MayInterrupt leaves its marks on both sets.
+// MayInterrupt says what a change would interrupt, for a caller that cannot ask a running cluster. Only a running
+// cluster knows where a service would move, so that is left open. MayInterrupt changes both sets: resource.Delta marks
+// the resources that have to stop or start.
 func MayInterrupt(old, now *resource.Set) (out []string) {
 	const ifRunning = " if it is running"
 	resource.Delta(old, now)
@@ -95,8 +96,8 @@ func rulesOf(set *resource.Set, n *resource.Node) []any {
 	return all
 }
 
-// ResourceChanges says which resources a change stops or restarts in the services that are running. It leaves its
-// marks on both sets.
+// ResourceChanges says which resources a change stops or restarts in the services that are running. Like MayInterrupt,
+// it changes both sets.
 func ResourceChanges(old, now *resource.Set, running []string) (out []string) {
 	resource.Delta(old, now)
 	for _, n := range old.Tree {
@@ -107,7 +108,8 @@ func ResourceChanges(old, now *resource.Set, running []string) (out []string) {
 	return out
 }
 
-// resourceChanges describes the marks of resource.Delta on one service. after is nil if it is removed.
+// resourceChanges describes what resource.Delta has marked in one service. n is the service before the change, and
+// after is the same service afterwards, or nil if it is removed. suffix ends the sentences about stops and restarts.
 func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) (out []string) {
 	if after == nil && n.KeepOnDelete() {
 		return []string{n.ID() + " keeps running, but is no longer monitored"}

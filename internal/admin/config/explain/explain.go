@@ -295,13 +295,14 @@ func quorum(c *config.Config) Quorum {
 	for down := 0; down < len(votes) && down < most; down++ {
 		// Quorum never falls while members leave, so the one of the whole
 		// cluster counts.
+		const withDisk, withoutDisk = true, false
 		add := func(disk bool, total int) {
 			q.Cases = append(q.Cases, Case{Down: down, Disk: disk, Votes: total, Quorate: total >= q.Quorum})
 		}
 		if c.Quorumd != nil || c.Qdevice != nil {
-			add(true, left+c.DeviceVotes())
+			add(withDisk, left+c.DeviceVotes())
 		}
-		add(false, left)
+		add(withoutDisk, left)
 		left -= votes[down]
 	}
 	return q

@@ -72,6 +72,8 @@ func conditionsText(list []resource.Condition, between string) string {
 	return strings.Join(texts, between)
 }
 
+// combinationText puts a combined condition into words. It moves a negation into the parts: "not (a and b)" becomes
+// "(not a or not b)".
 func combinationText(c resource.Condition) string {
 	parts, between := c.Combination.Parts(), " or "
 	if c.Combination.NeedsAll() != c.Not {

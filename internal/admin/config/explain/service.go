@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// settings is the part of a Service that its own elements say.
+// settings returns a Service with the fields that need nothing but the service's own elements.
 func settings(n *resource.Node) Service {
 	own := n.Service()
 	s := Service{ID: n.ID(), Domain: own.Domain, RunsOn: []string{}, Recovery: string(own.Recovery),
@@ -131,6 +131,7 @@ func checks(n *resource.Node) []string {
 // ownsPolicy reports whether a resource has a recovery policy of its own.
 func ownsPolicy(n *resource.Node) bool { return n.Recovery != "" && !n.NonCritical }
 
+// mark says in a few words how a resource is recovered, or returns "" if it simply follows its service.
 func mark(n *resource.Node) string {
 	limit := ""
 	if n.MaxRestarts > 0 {
@@ -287,7 +288,8 @@ func placeFailures(c *config.Config, service string, nodes []string, disasters [
 	return all
 }
 
-// placeFailure puts the answer about a site or a host into words for one service.
+// placeFailure puts the answer about the loss of a site or a host into words for one service. nodes are those that may
+// run it. A gap is a reason why the cluster would not survive the loss.
 func placeFailure(c *config.Config, service string, nodes []string, a whatif.Answer) string {
 	left := func(n string) bool { return slices.Contains(a.Survivors, n) }
 	confined := a.Survivors != nil && !slices.ContainsFunc(nodes, left)

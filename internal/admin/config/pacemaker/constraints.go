@@ -1,4 +1,8 @@
 // This file turns the placement rules of the services into Pacemaker's constraints and scores.
+//
+// A part is a primitive, a group or a clone: something that a constraint can name. A service becomes a series of
+// steps, each of which starts one of its parts or promotes a part of another service. Constraints keep the steps in
+// order and on one node. The placement rules are attached to one of the steps, mostly the anchor.
 
 package pacemaker
 
@@ -17,11 +21,18 @@ const (
 	// scoreStep is the lowest score that we give. Our choice: it is above the stickiness of 1 that clones have by
 	// default, and far below the promotion scores of the usual agents.
 	scoreStep = 10
-	// givesWay is the influence of a service on one that it names: that one chooses its node first.
+	// givesWay is a value for the attribute influence of a colocation. It lets the other resource choose its node
+	// first, without regard to the dependent one.
 	givesWay = "false"
 
 	promoted   = "Promoted"
 	unpromoted = "Unpromoted"
+)
+
+// These say whether an order is symmetrical, that is, whether the opposite actions have the opposite order.
+const (
+	bothWays = true
+	oneWay   = false
 )
 
 // step is one thing that a service starts: a part of its own, or the promoted role of another service.
@@ -76,8 +87,9 @@ func (t *translation) chain(s *service) {
 	}
 	s.steps = steps
 	for i, x := range steps {
-		// Only the first part follows a role, and the others follow that part. Beside it, one that has to leave the
-		// node might not take the role along (findings/pacemaker-second-follower-holds-the-promoted-role.sh).
+		// Only the first part is colocated with a role, and the other parts with that first part. If two parts were
+		// colocated with the role, one that has to leave the node might not take the role along
+		// (findings/pacemaker-second-follower-holds-the-promoted-role.sh).
 		switch {
 		case x.of == "" && x.part != s.parts[0]:
 			t.colocate(x, step{part: s.parts[0]}, infinity, "")
@@ -85,7 +97,7 @@ func (t *translation) chain(s *service) {
 			t.colocate(x, s.anchor(), infinity, "")
 		}
 		if i > 0 {
-			t.order(steps[i-1].start(), x.start(), "Mandatory", true)
+			t.order(steps[i-1].start(), x.start(), "Mandatory", bothWays)
 		}
 	}
 }
@@ -153,14 +165,15 @@ type scoreTiers struct {
 	total int
 }
 
-// tier returns the next score, which a node can get so many times.
+// tier adds a criterion that is stronger than all earlier ones, and returns its score. times is how often one node can
+// get that score.
 func (l *scoreTiers) tier(times int) int {
 	score := l.total + scoreStep
 	l.total = min(l.total+score*times, infinity)
 	return score
 }
 
-// tiers returns the scores of so many conditions. The first counts most.
+// tiers adds count criteria, and returns their scores, the strongest first.
 func (l *scoreTiers) tiers(count int) []int {
 	all := make([]int, count)
 	for i := range slices.Backward(all) {
@@ -218,7 +231,8 @@ func (t *translation) scores(s *service) scoreTiers {
 // place adds the failover domain and the conditions of a service.
 func (t *translation) place(s *service) {
 	l, anchor := t.scores(s), s.anchor()
-	// What follows a role counts twice for it. That is so for its stickiness, so its preferences go there too.
+	// Pacemaker counts the scores of a resource that is colocated with a role twice for that role. The stickiness is
+	// on such a part. So the preferences go on a part too, and not on the role, to keep their proportion.
 	scored := anchor
 	if len(s.parts) > 0 {
 		scored = step{part: s.parts[0]}
@@ -330,7 +344,9 @@ func disjointCases(c resource.Condition) (cases [][]expression) {
 		}
 		return all
 	}
-	// undecided are the cases in which the parts so far leave the answer open.
+	// Evaluate the parts from left to right, as && and || do. A part decides an "and" if it is false, and an "or" if
+	// it is true. cases collects the ways in which some part decides, and undecided those in which none has so far. A
+	// plain "and" or a negated "or" holds if no part decides; the other two hold if one does.
 	undecided, all := [][]expression{nil}, c.Combination.NeedsAll()
 	for _, part := range c.Combination.Parts() {
 		deciding := part
@@ -360,19 +376,19 @@ func (t *translation) relate(s *service) {
 	}
 	for _, id := range s.After {
 		if other := t.find(id); other != nil {
-			t.order(other.last().start(), s.first().start(), "Optional", false)
+			t.order(other.last().start(), s.first().start(), "Optional", oneWay)
 		}
 	}
 	for _, c := range s.Require {
 		if other := t.find(c.Service); other != nil && c.Not {
-			t.order(s.first().stop(), other.first().start(), "Optional", false)
+			t.order(s.first().stop(), other.first().start(), "Optional", oneWay)
 		} else if other != nil {
-			t.order(other.last().start(), s.first().start(), "Mandatory", true)
+			t.order(other.last().start(), s.first().start(), "Mandatory", bothWays)
 		}
 	}
 	for _, c := range s.Prefer {
 		if other := t.find(c.Service); other != nil && c.Not { // it leaves once the other one has started
-			t.order(other.last().start(), s.last().stop(), "Optional", false)
+			t.order(other.last().start(), s.last().stop(), "Optional", oneWay)
 		}
 	}
 }

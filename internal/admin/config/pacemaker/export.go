@@ -100,10 +100,11 @@ func Export(c *config.Config, format string, opt Options) (string, error) {
 type exporter struct {
 	Options
 	model
-	conf  *config.Config
+	conf *config.Config
+	// shell says that a shell will read the output.
 	shell bool
 	ids   ids
-	// all are the resources; levels, by node, have their names.
+	// all has the stonith resources, and levels has the fencing levels of the nodes, which name those resources.
 	all    []*stonith
 	levels []level
 	notes  []string
@@ -117,8 +118,9 @@ type stonith struct {
 	// device is the fence device that it was made of.
 	device, name, agent string
 	params              []config.Arg
-	key                 string
-	hosts               []host
+	// key is made of the device and the parameters. Nodes with the same key share a resource.
+	key   string
+	hosts []host
 	// unfences says that the device lets nodes in (meta provides=unfencing):
 	// without it Pacemaker never runs the agent's "on" for a node that joins.
 	unfences bool
@@ -153,9 +155,9 @@ func (x *exporter) checkNames() error {
 	return errors.Join(all...)
 }
 
-// methodIsComplete reports whether all devices of a method are there. Without one of them
-// the others are no proof that the node is off: all of a method must succeed.
-func (x *exporter) methodIsComplete(node string, m config.Method) bool {
+// checkMethod reports whether all devices of a method can be exported, and adds a note if not. A method needs all its
+// devices: without one of them, the others do not prove that the node is off.
+func (x *exporter) checkMethod(node string, m config.Method) bool {
 	for _, d := range m.Devices {
 		switch fd := x.conf.FenceDevice(d.Name); {
 		case fd == nil || fd.Agent == "":
@@ -192,7 +194,7 @@ func (x *exporter) resources() {
 			x.note("node %s has no method: nothing can fence it", n.Name)
 		}
 		for i, m := range n.Methods {
-			if !x.methodIsComplete(n.Name, m) {
+			if !x.checkMethod(n.Name, m) {
 				continue
 			}
 			l := level{node: n.Name, index: i + 1}
@@ -241,12 +243,13 @@ func (x *exporter) unfencing() {
 	}
 }
 
-// action is what is configured; the last one counts.
+// action returns the action that is configured for a node's device. If there are several, the last one wins.
 func action(d config.Device, fd config.FenceDevice) string {
 	return config.FenceOptions(slices.Concat(d.Args, fd.Args)).Action()
 }
 
-// switchesOn reports whether a device of a whole method switches its node on.
+// switchesOn reports whether a device switches its node on. Its method must have passed checkMethod, so that the fence
+// device exists.
 func (x *exporter) switchesOn(d config.Device) bool {
 	a := action(d, *x.conf.FenceDevice(d.Name))
 	return a == "on" || a == "enable"
@@ -267,7 +270,9 @@ func (x *exporter) passed(d config.Device, fd config.FenceDevice) config.FenceOp
 	})
 }
 
-// resource finds or makes the resource for a node's device.
+// resource returns the stonith resource for a node's device, and adds the node to it. It makes a new one if none has
+// the same parameters. again says that the method switches the device on again later, so that "off" is half of a
+// reboot.
 func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevice, again bool) *stonith {
 	options := x.passed(d, fd)
 	plug := options.Plug()
@@ -378,7 +383,8 @@ func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 	return out
 }
 
-// placeholder is the value that stands for a secret; see quote.
+// placeholder returns the value that stands for a secret. For a shell it begins with a NUL byte, which no real value
+// has, and which makes shellWord write it as a variable.
 func (x *exporter) placeholder(owner, arg string) string {
 	if x.shell {
 		return "\x00" + variable(owner, arg)
@@ -415,8 +421,7 @@ func shellWord(value string) string {
 	return shell.Word(value)
 }
 
-// all are the parameters, with those that say which nodes the resource fences,
-// and when.
+// all returns the parameters of the resource, with those that say which nodes it fences, and after which delay.
 func (r *stonith) all() []config.Arg {
 	var names, pairs, delays []string
 	plugs := true
@@ -721,7 +726,7 @@ type dlmLine struct{ device, agent, args, own string }
 
 // dlmMethod are the lines of a method, none if not all of it can be written.
 func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
-	if !x.methodIsComplete(n.Name, m) {
+	if !x.checkMethod(n.Name, m) {
 		return nil
 	}
 	for _, d := range m.Devices {
@@ -743,8 +748,8 @@ func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 			d.Args, fd.Args = without(d.Args, "action", "option"), without(fd.Args, "action", "option")
 			d.Args = append(d.Args, config.Arg{Name: "action", Value: "off"})
 		}
-		// The fence device's are the last that agents get from fenced, and count;
-		// those of the connection are from dlm_controld.
+		// If the fence device and the node's line have the same option, the device's wins under fenced. Under
+		// dlm_controld the node's would win. So leave those out of the node's options.
 		own := slices.DeleteFunc(x.passed(d, fd), func(a config.Arg) bool {
 			return slices.ContainsFunc(fd.Args, func(b config.Arg) bool { return a.Name == b.Name })
 		})

@@ -11,6 +11,9 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// This file has the model of the exported services, and writes it in three formats: the methods pcs and crm write the
+// commands of those tools, and the methods cib write XML.
+
 // model is what Pacemaker gets besides the fencing, in its own terms. It has a writer for each format.
 type model struct {
 	properties  args
@@ -131,7 +134,7 @@ func (taken ids) claim(names ...string) string {
 			}
 			return '_'
 		}, names[min(i, len(names)-1)])
-		if id == "" || id[0] < 'A' {
+		if id == "" || id[0] < 'A' { // An id must not begin with a digit, a hyphen or a dot.
 			id = "_" + id
 		}
 		if i >= len(names) {

@@ -1,4 +1,8 @@
 // This file turns the services into Pacemaker's primitives, groups and clones.
+//
+// A part is what a constraint can name: a primitive, a group, or a clone of one of these. Most services become one
+// part. A service is split into several where it has a <promote>, or where only some of its resources can be promoted.
+// Whatever has no equivalent becomes a note, which is a comment in the output.
 
 package pacemaker
 
@@ -59,12 +63,14 @@ func (x *exporter) services() {
 		x.ids.claim(r.name)
 	}
 	t.choose()
-	// Without this, Pacemaker would start each resource before it knows its constraints, and while haobox still runs
-	// it. It comes after the fence devices: until it has one, crmsh 5 refuses every other change.
+	// Turn maintenance mode on. Otherwise Pacemaker would start each resource before it knows its constraints, and
+	// while haobox still runs it. This property is set after the fence devices, because crmsh 5 refuses every other
+	// change until the cluster has one.
 	if len(t.kept) > 0 {
 		t.properties.add("maintenance-mode", "true")
 	}
-	// Agents see the id of their primitive, and name files and promotion scores after it. So these choose first.
+	// Agents see the id of their primitive, and name files and promotion scores after it. So the primitives choose
+	// their ids before the groups and clones do.
 	for _, s := range t.kept {
 		for _, n := range s.members {
 			if n.Promotes() == "" {
@@ -118,7 +124,7 @@ func (t *translation) choose() {
 	}
 	for _, s := range t.kept {
 		for _, id := range s.Promotes {
-			t.find(id).promoter = s
+			t.find(id).promoter = s // It exists: obstacle has dropped each service that needs a missing one.
 		}
 	}
 }
@@ -291,7 +297,7 @@ func (s *service) limit(n *resource.Node) (l limit) {
 		return l // it is restarted in place forever
 	case n.NonCritical:
 		l.failures = n.MaxRestarts + 1
-	case n.Independent: // each failure of what is above takes so many of its own
+	case n.Independent: // One failure of the parent takes MaxRestarts+1 failures of this resource.
 		l.failures = min((n.MaxRestarts+1)*s.limit(n.Parent).failures, infinity)
 	case n != s.Node:
 		return s.limit(n.Parent)

@@ -46,6 +46,8 @@ func volumeGroup(r *resource.Resource) string {
 	return r.Value("vg_name")
 }
 
+// toXFS changes a GFS2 resource into an XFS one, and gives its service the volume group. XFS must be mounted on only
+// one node, so that is refused if several services use the volume group.
 func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 	group := volumeGroup(r)
 	var services, uses []*xmldoc.Element

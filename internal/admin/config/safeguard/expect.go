@@ -1,6 +1,11 @@
 //go:build linux
 
-// This file works out what each service has to do after a change, so that Verify can check it.
+// This file works out, before a change, what each service has to do after it. An Expectation records how the service
+// is doing now and what the change does to it. Verify later checks the service against that, so a service that was
+// failing before does not count against the change.
+//
+// resource.Delta compares the two files, and sets NeedStop and NeedStart on the resources that differ. A donor is a
+// service that loses a disk while another service gets one.
 
 package safeguard
 
@@ -23,7 +28,8 @@ import (
 type effect struct {
 	// changed says that a resource stops, starts or gets other parameters.
 	changed bool
-	// needsStop says that storage comes or goes while a server would go on running, or goes to another service.
+	// needsStop says that the whole service must stop before the change. Either storage is added or removed while a
+	// server would keep running on it, or the service is a donor.
 	needsStop bool
 	// startsProcesses says that a resource starts which may run processes, and startsUnit that it is a unit.
 	startsProcesses, startsUnit bool
@@ -31,7 +37,7 @@ type effect struct {
 	checkChanged bool
 	// checkPort is the port that the health check asks if that is new, or else 0.
 	checkPort uint16
-	// grace is the longer one of its two grace periods: a rollback needs the old one.
+	// grace is the longer one of the health check's old and new grace period: a rollback needs the old one.
 	grace time.Duration
 }
 
@@ -53,9 +59,11 @@ func (e *effect) noteStarts(x *resource.Node, starts bool) {
 func (e effect) expectation(s *api.Service) configapply.Expectation {
 	h := s.Health
 	undecided := h.State == api.HealthPending && !e.changed
-	// The end of a script's process is seen in time only through a check or a port.
+	// Watching a restarted server is useful only if its end would be noticed in time. That is so for a unit. The
+	// process of a script needs a health check or a port.
 	watched := e.startsUnit || e.checkChanged || h.State != api.HealthUnknown
-	// Other nodes try only the port of the check. A new one may be internal, unless the service has no other.
+	// If other nodes reach the service now, they must reach it afterwards. They try only the port of the health check.
+	// A new port may be closed to them on purpose, so that is not demanded then, unless it is the service's only port.
 	samePort := e.checkPort == 0 || slices.Equal(h.Ports, []uint16{e.checkPort})
 	unhealthy := h.State == api.HealthFailing || h.Recovering || undecided
 	return configapply.Expectation{
@@ -99,6 +107,8 @@ func effects(old, next *config.Config) map[string]effect {
 		if now == nil {
 			continue
 		}
+		// storage says that some storage stops or starts. server says that a resource keeps running that may use it,
+		// which is anything but storage, an address, or the service itself.
 		var changed, storage, server bool
 		was.All(func(x *resource.Node) {
 			stops := false
@@ -123,7 +133,7 @@ func effects(old, next *config.Config) map[string]effect {
 			}
 		})
 		oldCheck, check := was.HealthCheck(), now.HealthCheck()
-		oldCheck.Address = check.Address
+		oldCheck.Address = check.Address // Another address alone does not count as another check.
 		changesUnderServer := storage && server
 		e := effect{
 			changed: changed, needsStop: changesUnderServer || slices.Contains(donors, was.ID()),
@@ -160,10 +170,12 @@ func (Checks) Expect(
 	for _, s := range st.Services {
 		e, stays := byService[s.ConfiguredName()]
 		e.needsStop = e.needsStop || slices.Contains(donors, s.ConfiguredName())
-		if s.State == api.ServiceDisabled && !stays { // rgmanager forgets that with the service.
+		// rgmanager forgets that a removed service was disabled. Record it, so that a rollback disables it again.
+		if s.State == api.ServiceDisabled && !stays {
 			all = append(all, configapply.Expectation{Service: s.Name, Baseline: configapply.Baseline{Disabled: true}})
 		}
-		// Nobody can see a service whose owner has no rgmanager. It must not hold up a change that is not about it.
+		// The state of a service is unknown while rgmanager is not running on its owner. Such a service could never be
+		// verified, so it is left out, unless the change is about it.
 		owner := st.Node(s.OwnerName)
 		ownerSilent := owner != nil && !owner.RGManager && !isJoining(*owner)
 		concerned := e.changed || e.checkChanged

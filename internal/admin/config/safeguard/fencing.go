@@ -19,12 +19,17 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file tries the fence devices that a change of cluster.conf or of a secret affects, before the change is made.
+// It only asks for the status, and switches nothing. Without it, a typo in a password would show only when a node has
+// to be fenced. A problem refuses the change, and a warning does not.
+
 // tryFenceDevices asks the devices whose arguments or secret change for the status of their nodes. It stops at the
 // first that fails, so that a wrong password is sent only once. The failure is a warning if the node is not a member:
 // its guest may not exist now.
 func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candidate) (problems, warnings []string) {
 	if c.Secret.ID().Kind == secrets.File {
-		const trial = secrets.Dir + "/.trial.file" // Only one change at a time has the turn.
+		// The agent needs a path. A fixed one is safe, because only one change is made at a time.
+		const trial = secrets.Dir + "/.trial.file"
 		if err := env.FS.WriteFile(trial, []byte(c.Secret.Value), 0o600); err != nil {
 			return []string{err.Error()}, nil
 		}
@@ -44,6 +49,7 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candid
 		return problems, warnings
 	}
 	checker := ondemand.NewChecker(env, conf, ondemand.CheckOptions{NoRecord: true, Drivers: hypervisor.Drivers()})
+	// Try the members first. The first failure ends the loop, and a mere warning must not hide a problem.
 	for _, member := range []bool{true, false} {
 		for _, node := range nodes {
 			isMember := func(x api.DomainNode) bool { return x.Name == node.Name && x.Member }
@@ -62,8 +68,11 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candid
 	return nil, warnings
 }
 
-// compareAbsent compares the fence devices of the nodes that are no members with what those nodes last were. One that
-// is off may be moving to another guest. One that is still to be fenced may be running in its old one.
+// compareAbsent checks the nodes that are not members. It compares the machine that a node's fence device controls
+// with the machine on which the node last ran. If they differ, there are two cases:
+//   - The node still has to be fenced. It may be running on the old machine, and the device would switch off another
+//     one. That is a problem.
+//   - Otherwise the node may be moving to another machine, so that is only a warning.
 func compareAbsent(
 	conf *config.Config, nodes []api.DomainNode, last fencing.Identities,
 ) (problems, warnings []string) {

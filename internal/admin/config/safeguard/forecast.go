@@ -48,7 +48,8 @@ func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.
 	return f
 }
 
-// stoppedFirst returns the full names of the services that Stop will be asked to stop.
+// stoppedFirst returns the full names of the services that are stopped before the change, because their storage
+// changes.
 func stoppedFirst(old, next *config.Config) []string {
 	if !touchesServices(old, next) {
 		return nil

@@ -21,6 +21,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file has the preflight: the checks before a change of cluster.conf. A problem refuses the change, and a warning
+// is only shown. With Force, all problems become warnings.
+//
+// A new service may use systemd units that are running or enabled outside the cluster. TakeOver hands those units to
+// the cluster, and GiveBack restores them if the change is rolled back.
+
 // Checks are the configapply.Safeguards of a node. They ask its daemons, and run its fence agents.
 type Checks struct{}
 
@@ -56,15 +62,18 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Can
 }
 
 const (
-	// raceLimit is how long a change waits for a fence race. Ours: the three turns of a side that waits longest, with
-	// the default token, and some more.
+	// raceLimit is how long a change waits for the end of a fence race; see awaitRace. Our choice: somewhat more than
+	// the longest wait of a node in such a race, which is three delays with the default token timeout.
 	raceLimit = time.Minute
 	// racePoll is how often fenced is asked meanwhile.
 	racePoll = 200 * time.Millisecond
 )
 
-// awaitRace waits while this node of a pair may still be fenced by the other one. A change that it made alone would be
-// lost with it. Once it has tried to fence, changes go on: they may be the repair of a fence device.
+// awaitRace waits while this node is in a fence race. In a cluster of two nodes that have lost contact, each tries to
+// fence the other. If this node made a change now and then lost the race, the change would be lost with it.
+//
+// The wait ends as soon as this node has tried to fence the other one, even without success: the change may be the
+// repair of the fence device.
 func awaitRace(ctx context.Context, env platform.Env) (problems []string) {
 	for range platform.Poll(ctx, env.Clock, racePoll, raceLimit) {
 		domain, err := api.NewClient(env.FS).FenceDomain(ctx)

@@ -18,6 +18,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file checks that the services still work after a change of cluster.conf. The caller rolls the change back if
+// they do not, and then verifies again with Verification.Restore set.
+//
+// Verify polls rgmanager's status, and compares each service with its Expectation, which was recorded before the
+// change. The result is a pass, a service that is down, or unknown if no answer comes in time. Package verify judges
+// each service. The type watch decides what follows: a verdict, more waiting, or a request to start a service.
+
 // These times are our choice.
 const (
 	// pollInterval is the time between two requests for the status.
@@ -38,8 +45,9 @@ const (
 	minHealthyTime = 15 * time.Second
 )
 
-// Stop implements configapply.Safeguards. rgmanager would take the disk from under the server. After "stop", unlike
-// "disable", it starts the service by itself with the next configuration.
+// Stop implements configapply.Safeguards. It stops the services whose storage changes. Otherwise rgmanager would
+// change only the storage, under a server that is still running. It uses "stop" and not "disable", so that rgmanager
+// starts the service again by itself with the next configuration.
 func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verification) error {
 	daemons := api.NewClient(env.FS).WithLimit(v.Limit)
 	for _, e := range v.Services {
@@ -80,7 +88,9 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 	defer cancel()
 	daemons, w := api.NewClient(env.FS), newWatch(v)
 	if slices.ContainsFunc(v.Services, w.altered) {
-		// This question goes through the agreed order, so the status then has the failures that owners have reported.
+		// An empty Lock request only asks, and changes nothing. But it is delivered in the same order as all other
+		// messages of the cluster. So once it is answered, this node's status has the failures that were reported
+		// before.
 		_, _ = daemons.WithLimit(requestLimit).Lock(ctx, api.Lock{}) // The loop below handles a failure.
 	}
 	answered, told := env.Clock.Now(), ""
@@ -113,15 +123,15 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 		}
 		for _, r := range l.requests {
 			a, err := daemons.WithLimit(requestLimit).Request(limited, r)
-			if err == nil && a.Code == api.ResultAgain { // The owner has yet to say that it has the configuration.
+			if err == nil && a.Code == api.ResultAgain { // The owner lacks the configuration so far, so ask again.
 				delete(w.asked, r.Service)
 			}
 		}
-		_ = env.Clock.Sleep(limited, pollInterval) // The next round sees its end.
+		_ = env.Clock.Sleep(limited, pollInterval) // If the limit has ended, the next round notices that.
 	}
 }
 
-// watch passes one status after the other to package verify, and says what to do next. It touches nothing.
+// watch passes one status after the other to package verify, and says what to do next. It does no I/O.
 type watch struct {
 	configapply.Verification
 	verifier verify.Watch
@@ -159,7 +169,9 @@ func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
 			w.asked[s.Name] = true
 			l.requests = append(l.requests, api.Request{Service: s.Name, Action: "disable"})
 			l.waits = "disabling " + short(s.Name) + " again"
-		case e.New && s.State == api.ServiceFailed: // A rollback would forget what is left of it.
+		case e.New && s.State == api.ServiceFailed:
+			// Parts of the service may still be running. A rollback would remove the service, and the cluster would
+			// forget them. So the verdict is unknown, and not down.
 			return assessment{verdict: configapply.Verdict{Unknown: fmt.Errorf(
 				"%s has failed, and parts of it may still be running: %s; fix that, "+
 					`then run "haobox service start %[1]s"`,
@@ -237,11 +249,13 @@ func (w *watch) terms(e configapply.Expectation, s *api.Service) verify.Terms {
 		Failures: api.Failures{Count: e.Failures}, Unhealthy: e.Unhealthy, Unreached: !e.Reached, Partial: e.Partial,
 		DownLimit: downLimit,
 	}
-	if w.altered(e) { // No other node is tried then.
+	if w.altered(e) {
+		// With Strict, the first failure counts, without a wait for the recovery on another node.
 		changedWhileWhole := e.Changed && !e.Partial
 		newWithCheck := e.New && e.CheckChanged
 		t.Strict = changedWhileWhole || newWithCheck
-	} else { // It may only have missed its backend.
+	} else {
+		// The change is not about this service. It may fail for a while, because a service that it uses restarts.
 		t.Patience, t.Grace = minHealthyTime, max(e.Grace, minHealthyTime)
 	}
 	if s.Replication != nil {
@@ -261,7 +275,8 @@ func (w *watch) altered(e configapply.Expectation) bool {
 	return concerned && !w.Restore
 }
 
-// remedy returns the request that may make a service run, or "".
+// remedy returns the action of the request that may make a service run, or "". "convalesce" starts the missing parts
+// of a service that runs partially.
 func (w *watch) remedy(s *api.Service) string {
 	stoppedWithoutCause := s.State == api.ServiceStopped && s.Reason == "" && s.Wait.For == ""
 	switch {

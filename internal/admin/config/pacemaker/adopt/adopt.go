@@ -1,9 +1,13 @@
 // Package adopt takes a running cluster over from Pacemaker, and gives it back. No resource is started or stopped.
 //
-// Each node runs the same command, and the nodes meet in the CIB. A node that is ready puts the ID of its plan into a
-// transient attribute. When all have the same ID, it becomes a property of the cluster, and from then on each node
-// goes on by itself. On the way back, the attribute says that haobox has left the node. When all say so, maintenance
-// ends and the property goes. See docs/rules/pacemaker.md.
+// An administrator runs the same command on each node. The nodes agree through Pacemaker's CIB:
+//  1. Each node makes a plan, which is mainly the new cluster.conf. It puts the plan's ID into a transient attribute
+//     of its own.
+//  2. A node that sees the same ID on all nodes copies it into a property of the cluster.
+//  3. Once that property is set, each node goes on by itself, and replaces Pacemaker with haobox.
+//
+// To undo this, each node starts Pacemaker again and sets its attribute to markBack. When all have done so,
+// Pacemaker's maintenance mode is turned off and the property is deleted. See docs/rules/pacemaker.md.
 package adopt
 
 import (
@@ -42,7 +46,8 @@ type Plan struct {
 	Standby []string `json:"standby,omitempty"`
 }
 
-// id is the same for equal plans. It is too short to try passwords with.
+// id identifies a plan in the CIB. A plan has the passwords of fence devices, so the ID has only 24 bits of its hash:
+// too few to confirm a guessed password.
 func (p Plan) id() string {
 	text, _ := json.Marshal(p) // It cannot fail for strings.
 	sum := sha256.Sum256(text)
@@ -67,7 +72,9 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 			if service.Service().Autostart {
 				continue
 			}
-			what = state.SettingDisabled // Otherwise it would wait for the end of maintenance mode, which disables it.
+			// A service without autostart is disabled when maintenance mode ends. Disable it now, so that it
+			// does not wait for that.
+			what = state.SettingDisabled
 		}
 		if service.Instances() == 0 {
 			add(what, name)
@@ -97,7 +104,8 @@ func refusal(c *cib.CIB) error {
 	return c.Unsettled()
 }
 
-// unmarked returns the nodes that are away, or whose attribute lacks this value.
+// unmarked returns the names of the nodes that are offline, or whose attribute mark does not have this value. It
+// ignores remote nodes. The names are for a message: one that has another plan gets a remark.
 func unmarked(c *cib.CIB, value string) (names []string) {
 	for _, n := range c.Nodes {
 		has := n.Transient[mark]
@@ -149,6 +157,7 @@ func attributes(node string, values map[string]string, lifetime api.Lifetime) (a
 	return all
 }
 
+// isOfAgents reports whether resource agents may need an attribute, so that haobox has to take it over.
 func isOfAgents(name, value string) bool {
 	if slices.Contains([]string{mark, maintenance}, name) {
 		return false // The adoption sets these itself.

@@ -1,4 +1,8 @@
-// This file deals with the programs that call Pacemaker by themselves: the fence handlers of DLM and DRBD.
+// This file deals with the programs that call Pacemaker by themselves: the fence handlers of DLM and DRBD. Without
+// Pacemaker, they would wait forever after the failure of a node.
+//
+// The administrator has to replace DRBD's handler. For DLM, the adoption installs a relay: a script with the name of
+// Pacemaker's fence command, which comes earlier in the PATH of dlm_controld and asks fenced.
 
 package adopt
 
@@ -88,7 +92,7 @@ func (r *run) relayDLM() error {
 	return r.write(sharedstorage.DLMRelay, sharedstorage.DLMRelayScript(sharedstorage.FenceDomain()), 0o755)
 }
 
-// endRelay takes that back.
+// endRelay removes the script of relayDLM. It leaves a file alone that is missing, unreadable or not ours.
 func (r *run) endRelay() error {
 	if text, _ := r.Env.FS.ReadFile(sharedstorage.DLMRelay); !sharedstorage.IsDLMRelay(text) {
 		return nil

@@ -1,4 +1,5 @@
-// This file has what both directions need: the progress of this node, and the commands of Pacemaker and systemd.
+// This file has what an adoption and its undoing both need: the commands of Pacemaker and systemd, and the progress of
+// this node. The progress is saved after each step, so that an interrupted command can be run again.
 
 package adopt
 
@@ -61,7 +62,8 @@ type progress struct {
 	Plan Plan `json:"plan"`
 	// Node is the name of this node.
 	Node string `json:"node"`
-	// AtBoot says that a boot has started Pacemaker. Some clusters must not take a fenced node back by themselves.
+	// AtBoot says that Pacemaker was enabled at boot. haobox is enabled only then, because some administrators do not
+	// want a fenced node to rejoin by itself.
 	AtBoot bool `json:"at_boot"`
 	// Earlier is the setting of maintenance mode that was on this node's disk before the adoption, if any.
 	Earlier state.Setting `json:"earlier,omitzero"`
@@ -139,12 +141,17 @@ func (r *run) remove(names ...string) error {
 	return nil
 }
 
+// reach saves on disk that this node has come to a step.
 func (r *run) reach(s step) error {
 	r.progress.Step = s
 	return r.save(progressFile, r.progress, 0o600)
 }
 
-// isFinal reports whether this node knows that the adoption has ended.
+// isFinal reports whether this node knows that the adoption has ended, so that it can no longer be undone.
+//
+// An open adoption is maintenance mode with the special end time api.AdoptionEnd. So the adoption has ended if the
+// saved setting has another end time. A setting that was on the disk before the adoption (progress.Earlier) does not
+// count.
 func (r *run) isFinal() (bool, error) {
 	if r.progress.Step != stepTaking && r.progress.Step != stepTaken {
 		return false, nil
@@ -219,6 +226,7 @@ func (r *run) readCIB(ctx context.Context) (*cib.CIB, error) {
 	return cib.Parse("the CIB", text)
 }
 
+// askName asks Pacemaker for the name of this node, and stores it in r.progress.Node.
 func (r *run) askName(ctx context.Context) error {
 	name, err := r.output(ctx, "crm_node", "--name")
 	r.progress.Node = strings.TrimSpace(string(name))

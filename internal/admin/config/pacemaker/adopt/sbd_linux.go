@@ -36,8 +36,8 @@ func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 	return nil
 }
 
-// checkSBDDisks returns an error if the stop of Pacemaker could reset this node. While Pacemaker runs, sbd does
-// without its disks.
+// checkSBDDisks returns an error if the stop of Pacemaker could reset this node. While Pacemaker is running, sbd
+// tolerates the loss of its disks. Without Pacemaker it resets the node, so the disks must be readable first.
 func (r *run) checkSBDDisks(ctx context.Context) error {
 	if sbd.Daemon(r.Env.FS) == "" {
 		return nil

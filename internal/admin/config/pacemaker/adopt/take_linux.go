@@ -1,4 +1,12 @@
-// This file takes a node over from Pacemaker.
+// This file takes a node over from Pacemaker, while the resources keep running. The steps are:
+//   1. agree: check this node, make the plan (mainly the new cluster.conf), and wait until all nodes have the same.
+//     The CIB carries that agreement, in a node attribute and a cluster property that are both named mark.
+//   2. beginMaintenance: put Pacemaker into maintenance mode, and save its attributes.
+//   3. replacePacemaker: stop Pacemaker, and write the files of haobox.
+//   4. startInMaintenance: start haobox in its own maintenance mode, in which it only checks the services.
+//
+// r.progress.Step is saved on disk, so a second run continues where the first has stopped. The adoption can be undone
+// until an administrator turns maintenance mode off; then it is final.
 
 package adopt
 
@@ -27,6 +35,12 @@ import (
 
 // Importer makes the plan for a cluster, or refuses it. With review, it also checks the plan and shows the result.
 type Importer func(c *cib.CIB, review bool) (Plan, error)
+
+// These are the values of an Importer's argument review.
+const (
+	withReview    = true
+	withoutReview = false
+)
 
 // ErrFinal means that the adoption has ended.
 var ErrFinal = errors.New("maintenance mode has been turned off, so the adoption is final")
@@ -103,7 +117,9 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 		return "", r.commit(ctx, c, importer)
 	})
 	if err != nil && r.progress.Node != "" {
-		_ = r.dropMark(ctx) // If it stays, the others begin without this node, and then wait for it.
+		// Withdraw this node's agreement. If that fails, the other nodes may begin without this one, and then wait
+		// until the command is run here again.
+		_ = r.dropMark(ctx)
 	}
 	return err
 }
@@ -123,7 +139,7 @@ func (r *run) getReady(ctx context.Context, c *cib.CIB, importer Importer) error
 	if err != nil {
 		return err
 	}
-	plan, err := importer(c, true)
+	plan, err := importer(c, withReview)
 	if err != nil {
 		return err
 	}
@@ -236,8 +252,9 @@ func (r *run) checkPlan(ctx context.Context) error {
 // checkPorts says why the other nodes could not administer this one. That is no reason to refuse an adoption, because
 // fencing and failover need only corosync.
 func (r *run) checkPorts(ctx context.Context, conf *config.Config) (warnings []string) {
+	// These are only warnings, so errors are ignored. If ss fails, the port counts as free.
 	own, _ := r.ctl().Show(ctx, "haobox-ricci.socket", "ActiveState")
-	listeners, _ := r.output(ctx, "ss", "-Htln", fmt.Sprint("sport = ", peer.Port)) // Unknown is not in use.
+	listeners, _ := r.output(ctx, "ss", "-Htln", fmt.Sprint("sport = ", peer.Port))
 	if len(listeners) > 0 && own["ActiveState"] != "active" {
 		warnings = append(warnings, fmt.Sprintf("changes to the cluster need TCP port %d, which is in use; "+
 			`"ss -tlnp" shows the program`, peer.Port))
@@ -256,7 +273,7 @@ func (r *run) commit(ctx context.Context, c *cib.CIB, importer Importer) error {
 	if err != nil {
 		return err
 	}
-	plan, err := importer(c, false)
+	plan, err := importer(c, withoutReview)
 	if err != nil {
 		return err
 	}
@@ -304,7 +321,9 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// An earlier run may have ended before Pacemaker did, and a person may have ended the maintenance since.
+	// Outside maintenance mode, a stop of Pacemaker would stop the resources. So check again: an earlier run may have
+	// been interrupted here, and a person may have ended that mode since. An error is ignored, because an earlier run
+	// may also have stopped Pacemaker already, and then the CIB cannot be read.
 	if c, err := r.readCIB(ctx); err == nil && !c.Properties.Bool(maintenance, false) {
 		return errors.New("maintenance mode has ended, so Pacemaker must not stop")
 	}
@@ -320,12 +339,14 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// In the other order, systemd would forget KillMode, and end the servers that agents have started.
+	// Stop before mask: systemd forgets the KillMode of a masked unit, and would then kill the servers that the agents
+	// have started.
 	err = r.systemctl(ctx, "stop "+pacemakerUnit, "mask "+pacemakerUnit)
 	if err != nil {
 		return err
 	}
-	// Every other decision is later, so a node that comes late cannot turn maintenance mode on again.
+	// Among the nodes' decisions on maintenance mode, the latest wins. This one is dated 1970, so that every other is
+	// later. Otherwise a node that is adopted late could turn the mode on again after it has been turned off.
 	at := time.Unix(1, 0).UTC()
 	decision := fencing.MaintenanceDecision{Until: time.Unix(api.AdoptionEnd, 0), By: maintenanceBy, At: at}
 	const keep = "While this file exists, haobox leaves " + corosyncconf.Path + " alone.\n"
@@ -357,7 +378,8 @@ func (r *run) startInMaintenance(ctx context.Context) (api.Plan, error) {
 		r.Sayf(`like Pacemaker, it will not start at boot; "systemctl %s" changes that`, atBoot)
 		atBoot = "disable " + clusterUnit
 	}
-	// A stop of the target takes corosync along. So it is left out, unless a boot has ended corosync.
+	// Start the two daemons, and not the target. Undo would have to stop the target, which would stop corosync too.
+	// Only if corosync is not running, as after a boot, is the target needed.
 	start := fencedUnit + " " + rgmanagerUnit
 	if _, err := localnode.Status(ctx, r.Env); err != nil {
 		start = clusterUnit
@@ -371,7 +393,7 @@ func (r *run) startInMaintenance(ctx context.Context) (api.Plan, error) {
 	if err != nil {
 		return api.Plan{}, err
 	}
-	plan, err := daemons.Plan(ctx, "arm")
+	plan, err := daemons.Plan(ctx, "arm") // This is a dry run of turning maintenance mode off.
 	if err == nil && plan.Result != api.ResultOK.String() {
 		err = fmt.Errorf("maintenance mode cannot be turned off yet: %s", plan.Result)
 	}

@@ -1,4 +1,7 @@
-// This file gives a node back to Pacemaker.
+// This file gives a node back to Pacemaker, while the resources keep running:
+//   1. stopDaemons stops haobox, unless the adoption is final because its maintenance mode has been turned off.
+//   2. restorePacemaker starts Pacemaker, which is still in its own maintenance mode.
+//   3. endMaintenance sets this node's attribute mark to markBack, and ends that mode once all nodes have done so.
 
 package adopt
 
@@ -75,7 +78,8 @@ func (r *run) stopDaemons(ctx context.Context) error {
 		return err
 	}
 	r.Sayf("stopping haobox on this node; the resources keep running")
-	// Without this rgmanager, nobody can end maintenance mode.
+	// An administrator may turn maintenance mode off between the check above and this stop. That is no longer possible
+	// once this rgmanager has stopped. So check again afterwards, and start rgmanager again if it was too late.
 	err = r.systemctl(ctx, "stop "+rgmanagerUnit)
 	if err != nil {
 		return err
@@ -136,7 +140,7 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 func (r *run) endMaintenance(ctx context.Context) (missing string, err error) {
 	const starting = "Pacemaker on this node"
 	c, err := r.readCIB(ctx)
-	if err != nil {
+	if err != nil { // Pacemaker is still starting. The caller asks again until its time limit.
 		return starting, nil
 	}
 	own := c.Node(r.progress.Node)
@@ -156,7 +160,8 @@ func (r *run) endMaintenance(ctx context.Context) (missing string, err error) {
 }
 
 // comeBack restores the transient attributes, which Pacemaker has lost with its stop. Without its promotion score, an
-// instance would be demoted. When the CIB has them all, it tells the other nodes.
+// instance would be demoted. The CIB gets an attribute only a moment after it is set. So comeBack is called
+// repeatedly, and sets markBack for the other nodes only when it finds nothing missing.
 func (r *run) comeBack(ctx context.Context, own *cib.Node) error {
 	var saved []api.Attribute
 	if err := r.load(api.AdoptedTransientFile, &saved); err != nil {

@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// This file reads Pacemaker's constraints. One constraint can name many resources, through resource sets, tags,
+// templates and patterns. It is expanded into one Location for each resource, or one Colocation or Order for each
+// pair. If any part of a constraint cannot be read, all of it is left out, and recorded as a Fault.
+
 // Location rates nodes for a resource.
 type Location struct {
 	// Elem is the constraint.
@@ -66,7 +70,7 @@ type set struct {
 
 func (c *CIB) readConstraints() {
 	for _, e := range c.Configuration.Child("constraints").Elements() {
-		faults, l, k, o := len(c.Faults), len(c.Locations), len(c.Colocations), len(c.Orders)
+		faults, locations, colocations, orders := len(c.Faults), len(c.Locations), len(c.Colocations), len(c.Orders)
 		switch {
 		case e.Child("lifetime") != nil:
 			c.fault(e, "it has a lifetime: remove that, or the constraint")
@@ -78,8 +82,10 @@ func (c *CIB) readConstraints() {
 			c.readOrder(e)
 		}
 		if len(c.Faults) > faults {
-			c.fault(e, "%s", c.Faults[faults].Text) // that may be about a part, which is not listed by itself
-			c.Locations, c.Colocations, c.Orders = c.Locations[:l], c.Colocations[:k], c.Orders[:o]
+			// The new fault may be about a part of the constraint. Repeat it for the whole, which is what gets listed.
+			c.fault(e, "%s", c.Faults[faults].Text)
+			c.Locations, c.Colocations = c.Locations[:locations], c.Colocations[:colocations]
+			c.Orders = c.Orders[:orders]
 		}
 	}
 }
@@ -106,7 +112,7 @@ func (c *CIB) named(constraint *xmldoc.Element, id string) (all []*Resource) {
 // sets returns the resource sets of a constraint.
 func (c *CIB) sets(e *xmldoc.Element) (all []set) {
 	for _, ref := range e.ChildrenNamed("resource_set") {
-		x := c.resolve(ref)
+		x := c.resolve(ref) // After a fault x is nil, which reads as an empty element.
 		s := set{
 			role: ParseRole(x.Get("role")), action: cmp.Or(x.Get("action"), "start"),
 			sequential: Bool(x.Get("sequential"), true), elem: x,

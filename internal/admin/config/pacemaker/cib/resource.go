@@ -11,7 +11,8 @@ import (
 // Kind says what a Resource is.
 type Kind uint8
 
-// The kinds. The old element master is a Clone.
+// These are the kinds, from the innermost to the outermost: hasRoomFor relies on that order. The old element master is
+// a Clone.
 const (
 	Primitive Kind = iota
 	Group
@@ -190,7 +191,7 @@ func (c *CIB) readOps(r *Resource, owner *xmldoc.Element) {
 	own := r.Ops
 	for _, e := range c.resolve(owner.Child("operations")).ChildrenNamed("op") {
 		o := Op{Elem: e, Name: e.Get("name"), Params: c.Values(e, "instance_attributes")}
-		o.Interval, _ = Interval(e.Get("interval"))
+		o.Interval, _ = Interval(e.Get("interval")) // One that cannot be read is 0: the action is not repeated.
 		for _, a := range e.Attrs {
 			if !slices.Contains([]string{"id", "name", "interval", "description"}, a.Name) {
 				o.Settings = append(o.Settings, Value{e, a.Name, a.Value})

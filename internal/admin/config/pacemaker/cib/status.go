@@ -71,7 +71,7 @@ func (c *CIB) readStatus() {
 		}
 		n := c.Nodes[i]
 		c.hasStatus = true
-		// Since Pacemaker 2.1.7 these two are the times at which they became true.
+		// in_ccm and crmd are flags, or "online". Since Pacemaker 2.1.7, they are the times at which they became true.
 		since := func(name string) bool { return Bool(e.Get(name), e.Get(name) == "online" || Score(e.Get(name)) > 0) }
 		n.Online = since("in_ccm") && since("crmd") && e.Get("join") == "member"
 		for _, block := range e.Child("transient_attributes").ChildrenNamed("instance_attributes") {
@@ -107,7 +107,7 @@ func (c *CIB) readHistory(r *Resource, n *Node, history *xmldoc.Element) {
 		foundStopped := probe && slices.Contains([]int{ocfNotRunning, ocfNotInstalled, ocfNotConfigured}, result)
 		foundRunning := name == "monitor" && result == 0
 		switch {
-		case op.Get("op-status") == "-1":
+		case op.Get("op-status") == "-1": // The action is pending.
 			if number(op, "interval") == 0 {
 				c.pending = append(c.pending, fmt.Sprintf("%s of %s on %s", name, r.ID, n.Name))
 			}

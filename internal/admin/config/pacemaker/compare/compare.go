@@ -176,7 +176,8 @@ func check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 	return report, cmp.Or(errs...)
 }
 
-// newExaminer lets Pacemaker come to rest, and haobox take over from there.
+// newExaminer lets Pacemaker come to rest, and haobox take over from there. Pacemaker is simulated twice: the first
+// run reaches the state of rest, and the second gives its answer if nothing happens in that state.
 func newExaminer(ctx context.Context, theirs *pacemaker) (*examiner, error) {
 	x := &examiner{theirs: theirs}
 	start, err := theirs.control(theirs.Running, nil).simulate(ctx, event{})
@@ -243,7 +244,10 @@ func (x *examiner) compareAnswers(ctx context.Context, q question) (Answer, erro
 	if err != nil || len(found) == 0 {
 		return a, err
 	}
-	// One point must not make anything run that did not. And equal scores are no reason to move at rest.
+	// If the answers differ only in their nodes, Pacemaker may have chosen among nodes with equal scores. To find out,
+	// ask it again with one extra point for each node that haobox has chosen. That is not tried if the answers run
+	// different things, because the extra point could start something. Nor is it tried if nothing has happened: equal
+	// scores are no reason to move.
 	atRest := q.down == "" && q.standby == "" && len(q.faults) == 0
 	onlyNodesDiffer := !equal(theirs.runs, ours.runs) && maps.EqualFunc(theirs.runs, ours.runs, sameRoles)
 	if !atRest && onlyNodesDiffer {
@@ -268,7 +272,9 @@ func (x *examiner) compareAnswers(ctx context.Context, q question) (Answer, erro
 	return a, nil
 }
 
-// theirAnswer returns what can be compared of Pacemaker's answer.
+// theirAnswer returns Pacemaker's answer without what cannot be compared: the resources that the import has left out,
+// and the restarts that also happen at rest. For an event without faults it drops all restarts, because our answer to
+// such an event has none.
 func (x *examiner) theirAnswer(ctx context.Context, c *controller, e event) (answer, error) {
 	a, err := c.simulate(ctx, e)
 	leftOut := func(id string) bool { return x.ours.members[id].Service == "" }

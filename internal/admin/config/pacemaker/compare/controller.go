@@ -10,6 +10,9 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// This file plays Pacemaker's controller. A transition is the list of actions that Pacemaker's scheduler, here
+// crm_simulate, computes from a CIB. The world is the simulation of the agents, which knows what really runs.
+
 // maxTransitions is how often Pacemaker is asked for one event, besides twice for each node. Ours: it seldom needs a
 // third time unless an action fails, and a role that is lost takes two each time.
 const maxTransitions = 5 + 2*maxLostRoles
@@ -36,8 +39,9 @@ type history struct {
 	last, failure operation
 	// counts are the fail counts, by "ACTION_INTERVAL".
 	counts map[string]int
-	// dead says that a check has found the primitive not running, and it has not been started since. Another failure
-	// can abort its recovery after the demotion, and its death must not count again then.
+	// dead says that a check has found the primitive not running, and that it has not been started since. Such a
+	// primitive is not checked again. Otherwise its failure would count twice if the recovery is aborted, by another
+	// failure, just after the demotion.
 	dead bool
 }
 
@@ -47,7 +51,8 @@ type operation struct {
 	call, got, expected int
 }
 
-// control returns a controller of a cluster without failures.
+// control returns a controller for a cluster without failures, in which the primitives are placed as in runs. favoured
+// may be nil.
 func (p *pacemaker) control(runs, favoured cib.Placement) *controller {
 	c := &controller{
 		pacemaker: p, world: newWorld(runs), histories: map[instance]*history{}, calls: 1, favoured: favoured,
@@ -164,7 +169,7 @@ func (c *controller) monitor() (failed bool) {
 		promoted := h.last.action == "promote"
 		op := operation{action: "monitor", interval: monitorInterval(r, promoted), got: c.world.do("monitor", s)}
 		if promoted {
-			op.expected = checkResult(cib.Promoted, true)
+			op.expected = resource.ExitPromoted
 		}
 		if op.got != op.expected {
 			c.record(s, op)

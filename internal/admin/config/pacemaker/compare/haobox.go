@@ -60,7 +60,7 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 	return h, err
 }
 
-// runs reports whether all of a service is on a node.
+// runs reports whether all primitives of a service are running on a node, and all that it promotes are promoted there.
 func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement) bool {
 	missing := func(clone string, promoted bool) bool {
 		return slices.ContainsFunc(h.primitives[clone], func(id string) bool {
@@ -70,12 +70,14 @@ func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement
 			})
 		})
 	}
-	return !missing(s.BaseName(), false) &&
-		!slices.ContainsFunc(s.Roles, func(role state.Role) bool { return missing(role.Of, true) })
+	const inAnyRole, asPromoted = false, true
+	return !missing(s.BaseName(), inAnyRole) &&
+		!slices.ContainsFunc(s.Roles, func(role state.Role) bool { return missing(role.Of, asPromoted) })
 }
 
-// answer returns where an event ends. The state alone decides what follows from the loss of a node. When an action
-// fails, the node that runs it has a say, too.
+// answer returns what runs where after an event. For the loss or the standby of a node, a forecast from the cluster's
+// shared state is enough. What follows a failed action also depends on the node that runs it, so that needs a
+// simulation of all nodes.
 func (h *haobox) answer(e event) (answer, error) {
 	var words string
 	switch {

@@ -110,6 +110,7 @@ func (p *pacemaker) assume(name, value string) {
 	}
 }
 
+// close removes the temporary folder. It ignores errors: only this user can read what is left.
 func (p *pacemaker) close() {
 	left, _ := p.env.FS.ReadDir(p.folder)
 	for _, f := range left {
@@ -191,7 +192,8 @@ func (p *pacemaker) readGraph(graph *xmldoc.Element) (all []action) {
 	return all
 }
 
-// scene returns the CIB for the next transition.
+// scene returns the CIB for the next transition: the user's configuration, with a status that describes the simulated
+// cluster. Values of the configuration that must not count are disabled by a prefix on their names.
 func (c *controller) scene() []byte {
 	p := c.pacemaker
 	root := xmldoc.NewElement("cib", "validate-with", cmp.Or(p.Doc.Root.Get("validate-with"), "none"),

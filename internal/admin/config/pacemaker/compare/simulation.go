@@ -33,7 +33,8 @@ type simulation struct {
 	cores []*core
 	// todo has the events that the cores have yet to get, the oldest first.
 	todo []delivery
-	// unseen has the instances that were promoted in vain, until haobox acts on that. Only then do checks need time.
+	// unseen has the instances whose promotion did not hold, until haobox demotes or stops them. Only a periodic check
+	// can notice that. So the simulation waits for such checks only while this map has entries.
 	unseen   map[instance]bool
 	requests uint64
 	// log gets the lines of all nodes. It may be nil.
@@ -52,8 +53,8 @@ type delivery struct {
 	event executor.Event
 }
 
-// newSimulation returns a cluster that has adopted what runs at rest, and has left maintenance mode. The caller closes
-// it.
+// newSimulation returns a cluster that has adopted what runs at rest, and has left maintenance mode. The caller must
+// close it, also after an error.
 func (h *haobox) newSimulation() (*simulation, error) {
 	r := &simulation{haobox: h, world: newWorld(h.placement(h.rest)), now: time.Unix(h.now, 0),
 		unseen: map[instance]bool{}}
@@ -65,7 +66,7 @@ func (h *haobox) newSimulation() (*simulation, error) {
 			Self: c.self, Name: n.Name, Settings: []state.Setting{adoption}, Awake: func() bool { return true },
 		})
 		r.cores = append(r.cores, c)
-		set, _ := h.conf.Services(resource.Builtin())
+		set, _ := h.conf.Services(resource.Builtin()) // A service with a fault does not run, as the answers show.
 		r.enqueue(c, executor.Config{Config: h.conf, Set: set})
 		joined = append(joined, cluster.Change{Member: c.self, Reason: cluster.Joined})
 	}
@@ -75,7 +76,7 @@ func (h *haobox) newSimulation() (*simulation, error) {
 		r.request(state.SetAttribute{Attribute: a})
 	}
 	for _, name := range h.scene.Standby {
-		r.setStandby(name, true)
+		r.beginStandby(name)
 	}
 	for _, clone := range h.scene.Frozen {
 		for _, record := range h.rest.RecordsOf(clone) {
@@ -106,8 +107,8 @@ func (r *simulation) simulate(e event) (answer, error) {
 			r.remove(c)
 		}
 	}
-	r.setStandby(e.standby, true)
-	r.setStandby(e.resumes, false)
+	r.beginStandby(e.standby)
+	r.endStandby(e.resumes)
 	err := r.wait()
 	return r.world.answer(), err
 }
@@ -218,11 +219,16 @@ func (r *simulation) newRing(view cluster.View) {
 	}
 }
 
-// setStandby does nothing for a name that no node has.
-func (r *simulation) setStandby(name string, on bool) {
-	if n := r.rest.NodeNamed(name); n != nil && on {
+// beginStandby does nothing for a name that no node has, such as "".
+func (r *simulation) beginStandby(name string) {
+	if n := r.rest.NodeNamed(name); n != nil {
 		r.request(state.Standby{Node: n.ID})
-	} else if n != nil {
+	}
+}
+
+// endStandby does nothing for a name that no node has, such as "".
+func (r *simulation) endStandby(name string) {
+	if n := r.rest.NodeNamed(name); n != nil {
 		r.request(state.EndStandby{Node: n.ID})
 	}
 }

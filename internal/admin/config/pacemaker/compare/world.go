@@ -1,4 +1,5 @@
-// This file simulates the agents and their failures, for both cluster managers.
+// This file simulates the agents and their failures, for both cluster managers. A primitive is one resource in
+// Pacemaker's sense. A role is lost if the agent reports a successful promotion, but the instance stays unpromoted.
 
 package compare
 

@@ -14,6 +14,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// This file writes the element of cluster.conf for one primitive, with its agent, parameters and timeouts. An item is
+// a primitive, or the promoted role of a clone.
+//
+// To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
+// works as before, m.differs for what changes, and m.refuse for what cannot be converted.
+
 // defaultTimeout is that of an operation without one (Pacemaker Explained, "Operation Properties").
 const defaultTimeout = 20 * time.Second
 
@@ -23,8 +29,8 @@ const inCibsecret = "lrm://"
 // builtin returns the resource types of haobox.
 var builtin = sync.OnceValue(resource.Builtin)
 
-// supported reports whether a primitive goes into a service. If not, it accounts for it.
-func (m *importer) supported(r *cib.Resource) bool {
+// admit reports whether a primitive can go into a service. If not, it refuses the primitive.
+func (m *importer) admit(r *cib.Resource) bool {
 	switch agent := r.Provider + ":" + r.Type; {
 	case agent == "pacemaker:remote" || r.Meta.Get("remote-node") != "":
 		m.refuse(r.Elem, "haobox has no remote or guest nodes: make the node a member of corosync")
@@ -64,7 +70,8 @@ func (m *importer) writeItem(parent *xmldoc.Element, x *item, whole bool) {
 		m.result.Members[x.res.ID] = Member{x.service.id(), t.Name + ":" + cmp.Or(t.Get("name"), t.Get("address"))}
 	}
 	for _, child := range x.children {
-		m.writeItem(t, child, false)
+		const wholeService = false // Its parent is in the service too.
+		m.writeItem(t, child, wholeService)
 	}
 }
 
@@ -155,7 +162,7 @@ func needsPrefix(name string) bool {
 
 // seconds converts a duration of Pacemaker. It returns "" for none.
 func seconds(text string) string {
-	d, _ := cib.Interval(text)
+	d, _ := cib.Interval(text) // What cannot be read is 0, and so counts as none.
 	return formatSeconds(d)
 }
 
@@ -179,7 +186,7 @@ func (m *importer) timeout(r *cib.Resource, name string) string {
 		ops = []cib.Op{{Settings: m.OpDefaults}}
 	}
 	for _, o := range ops {
-		d, _ := cib.Timeout(o.Settings.Get("timeout"))
+		d, _ := cib.Timeout(o.Settings.Get("timeout")) // What cannot be read is 0, and gets the default.
 		longest = max(longest, cmp.Or(d, defaultTimeout))
 	}
 	return formatSeconds(longest)

@@ -10,10 +10,12 @@ import (
 	"github.com/haobox/haobox/internal/util/lazyregexp"
 )
 
-// This file names the calls of Pacemaker's commands that haobox-crm(8) does not serve.
+// Many OCF agents call Pacemaker's commands. haobox has stand-ins for the common calls; see haobox-crm(8). This file
+// finds the other calls, which would fail, and lists them as differences in the report of the import.
 
-// outsideCalls says, by the beginning of an agent's type, what calls Pacemaker from outside the agent. Such a program
-// does not get our commands in its PATH.
+// outsideCalls lists the products that call Pacemaker from outside their agents, and so do not get our stand-ins in
+// their PATH. Each entry has the beginning of an agent's type, and the warning. The first match counts, so an entry
+// without a warning is an exception to a later one.
 var outsideCalls = [][2]string{
 	{"drbd", `DRBD's handlers crm-fence-peer and crm-unfence-peer need Pacemaker: if "drbdadm dump" shows them, ` +
 		"replace them; see docs/ocf-roles.md"},

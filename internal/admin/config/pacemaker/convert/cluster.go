@@ -1,4 +1,7 @@
 // This file converts the properties of the cluster, its nodes and corosync.conf.
+//
+// To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
+// works as before, m.differs for what changes, and m.refuse for what cannot be converted.
 
 package convert
 
@@ -28,7 +31,8 @@ type fixedOption struct {
 // reportFixed notes in the result whether a value asks for what haobox does anyway.
 func (m *importer) reportFixed(option fixedOption, v cib.Value) {
 	value := strings.ToLower(v.Value)
-	if cib.Bool(value, true) == cib.Bool(value, false) {
+	isBoolean := cib.Bool(value, true) == cib.Bool(value, false) // Only then does the default not matter.
+	if isBoolean {
 		value = strconv.FormatBool(cib.IsTrue(value))
 	}
 	if option.same == "*" || slices.Contains(strings.Fields(option.same), value) {
@@ -270,6 +274,7 @@ func (m *importer) corosync(root *xmldoc.Element) {
 		number := func(key string, otherwise int) int {
 			return cib.Score(cmp.Or(values[key], strconv.Itoa(otherwise)))
 		}
+		// corosync adds the coefficient for each node beyond two. Its default for consensus is 1.2 times the token.
 		token := number("totem.token", corosyncToken) +
 			max(len(m.nodes)-2, 0)*number("totem.token_coefficient", corosyncCoefficient)
 		root.Add("totem", "token", strconv.Itoa(token),

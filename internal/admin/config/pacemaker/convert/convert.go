@@ -1,5 +1,7 @@
 // Package convert turns a Pacemaker configuration into a cluster.conf, and accounts for each of its elements.
 //
+// To account for an element means to put it on one of the three lists of the report: same, differs, or refused.
+//
 // It only computes: the caller reads the files. docs/import.md has the mapping, and docs/rules/pacemaker.md the rules.
 //
 //	convert.go   the steps, and the check of the result

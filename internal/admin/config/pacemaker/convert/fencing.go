@@ -14,6 +14,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// This file converts Pacemaker's fence devices and fencing levels. Each level of a node becomes a <method>.
+//
+// To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
+// works as before, m.differs for what changes, and m.refuse for what cannot be converted. m.overridden is for a
+// setting that may have no effect.
+
 // defaultFenceTimeout is the default of stonith-timeout (Pacemaker Explained, "Cluster Options").
 const defaultFenceTimeout = 60 * time.Second
 
@@ -162,9 +168,9 @@ func duration(text string) time.Duration {
 	return d
 }
 
-// delay returns how long fenced waits before it fences a node. Pacemaker waits before each device, and fenced only
-// before the first method. So the delays of the first level count, or of the one behind fence_kdump, which cannot
-// fence a node that is alive.
+// delay returns how long fenced is to wait before it fences a node, from the values of pcmk_delay_base. Pacemaker
+// waits before each device, but fenced only before the first method. So only the delays of the first level count. If
+// that level has fence_kdump, which cannot fence a node that is alive, those of the next level count too.
 func (m *importer) delay(n *cib.Node, levels [][]*cib.Resource) (sum time.Duration) {
 	counts := true
 	for i, level := range levels {
@@ -223,7 +229,7 @@ func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Re
 	levels := m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level")
 	levels = slices.DeleteFunc(levels, func(e *xmldoc.Element) bool {
 		if pattern, has := e.Attr("target-pattern"); has {
-			matches, _ := regexp.MatchString(pattern, n.Name)
+			matches, _ := regexp.MatchString(pattern, n.Name) // An invalid pattern matches no node.
 			return !matches
 		}
 		if name, has := e.Attr("target-attribute"); has {
@@ -284,8 +290,8 @@ func (m *importer) level(n *cib.Node, parts []*xmldoc.Element, devices []*cib.Re
 	return all
 }
 
-// excludes reports whether a device has a fixed list of nodes that lacks one. An agent for a single machine ignores
-// the port: it would switch off another node, and report success.
+// excludes reports whether a device has a fixed list of nodes that lacks n. Such a device must not be used for n: an
+// agent for a single machine ignores the port, so it would switch off another node and report success.
 func excludes(r *cib.Resource, n *cib.Node) bool {
 	hasList := r.Params.Get("pcmk_host_list", "pcmk_host_map") != ""
 	listIsFixed := hasList && cmp.Or(r.Params.Get("pcmk_host_check"), "static-list") == "static-list"

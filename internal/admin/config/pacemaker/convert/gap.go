@@ -1,4 +1,7 @@
-// This file describes the announced differences in terms that package compare can check.
+// The import lists what will differ from Pacemaker, in sentences for people. Package compare then simulates failures
+// under both cluster managers, and accepts only differences that were listed. This file connects the two: a gap says
+// which failures (Trouble) of which resources can have which results (Effect). An item is a primitive, or the promoted
+// role of a clone.
 
 package convert
 

@@ -26,13 +26,14 @@ func writeInstance(t *xmldoc.Element, r *cib.Resource) {
 	}
 }
 
-// spread keeps the instances of each numbered clone apart: always if a node may run only one, and else if possible.
+// spread keeps the instances of each numbered clone apart, with a negative colocation between each two. That is
+// mandatory if a node may run only one instance, and otherwise a weak preference.
 func (m *importer) spread() {
 	for _, clone := range m.Resources {
 		if !clone.Numbered {
 			continue
 		}
-		all, limit, score := m.named(clone, false, head), instancesPerNode(clone), -1
+		all, limit, score := m.ends(clone, head), instancesPerNode(clone), -1
 		if limit <= 1 {
 			score = -cib.Infinity
 		}

@@ -10,6 +10,11 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// This file turns Pacemaker's resources into items, the units that later steps put into services.
+//
+// To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
+// works as before, m.differs for what changes, and m.refuse for what cannot be converted.
+
 // item is something that runs: a primitive, or the promoted role of a clone.
 type item struct {
 	// res is the primitive, or for a role the clone.
@@ -23,7 +28,8 @@ type item struct {
 	rules []locationRule
 	// stopped says that it is not meant to run, and frozen that Pacemaker leaves it alone.
 	stopped, frozen bool
-	// follows says that it must run with another item of its service, and bound that it needs something outside.
+	// follows says that it must run with another item of its service. bound says that it depends on something outside
+	// its service: a node attribute or another service.
 	follows, bound bool
 	// after are the items of its service that start before it.
 	after []*item
@@ -87,7 +93,7 @@ func refusal(r *cib.Resource) string {
 		return ""
 	case r.Meta.Bool("globally-unique", false):
 		return "only up to 32 instances of OCF agents without roles can be numbered: make a resource of each"
-	case r.Meta.Bool("globally-unique", perNode > 1):
+	case r.Meta.Bool("globally-unique", perNode > 1): // It is not set, and a node may run several instances.
 		return "Pacemaker 2 and 3 disagree on whether its instances are numbered: set globally-unique"
 	}
 	return ""
@@ -117,7 +123,7 @@ func (m *importer) readItem(r *cib.Resource) {
 		}
 		return
 	}
-	if !m.supported(r) {
+	if !m.admit(r) {
 		return
 	}
 	x := m.addItem(&item{res: r, frozen: !r.Meta.Bool("is-managed", true) || r.Meta.Bool("maintenance", false)})
@@ -182,17 +188,24 @@ const (
 	tail end = false // another resource needs the group: that is all of it, up to its last member
 )
 
-// named returns the items that a constraint means. It is empty for a resource that was left out.
+// named returns the items that a constraint on r means. promoted says that the constraint names the promoted role. The
+// result is empty for a resource that was left out.
 func (m *importer) named(r *cib.Resource, promoted bool, which end) []*item {
 	if role := m.roles[r.Top()]; promoted && role != nil {
 		return []*item{role}
 	}
+	return m.ends(r, which)
+}
+
+// ends returns the items of a resource's primitives. Of a group that is a chain, it returns only the first or the
+// last one.
+func (m *importer) ends(r *cib.Resource, which end) []*item {
 	all := m.members(r)
 	switch {
 	case r.Numbered:
 		all = nil
 		for _, instance := range r.Children {
-			all = append(all, m.named(instance, false, which)...)
+			all = append(all, m.ends(instance, which)...)
 		}
 		return all
 	case len(all) < 2 || !isChain(all[0].res.Parent):

@@ -1,4 +1,9 @@
-// This file converts the location constraints into scores of nodes and conditions on their attributes.
+// This file converts the location constraints. An item is a primitive, or the promoted role of a clone. A rule that
+// gives a fixed answer for each node is added to the item's scores, which later become a failover domain. A rule on
+// attributes that may change becomes a condition, which rgmanager evaluates at run time.
+//
+// To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
+// works as before, m.differs for what changes, and m.refuse for what cannot be converted.
 
 package convert
 
@@ -22,11 +27,12 @@ type locationRule struct {
 	elem *xmldoc.Element
 }
 
-// afterScores is how the preference for a node differs in a service with a promoted role.
+// afterScores is the text that says how the preference for a node differs in a service with a promoted role.
 const afterScores = "for the promotion it only decides between equal scores of the agent"
 
-// leftOut accounts for a constraint on a resource that is in no service.
-func (m *importer) leftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
+// skipIfLeftOut reports whether the constraint e names a resource that is in no service. If so, it accounts for the
+// constraint, and the caller must skip it.
+func (m *importer) skipIfLeftOut(e *xmldoc.Element, resources ...*cib.Resource) bool {
 	for _, r := range resources {
 		all := r.Primitives()
 		isFenceDevice := len(all) > 0 && all[0].IsFenceDevice()
@@ -50,7 +56,7 @@ func (m *importer) locations() {
 		}
 	}
 	for _, l := range m.Locations {
-		if m.leftOut(l.Elem, l.Resource) {
+		if m.skipIfLeftOut(l.Elem, l.Resource) {
 			continue
 		}
 		role := m.roles[l.Resource.Top()]
@@ -193,7 +199,8 @@ func (m *importer) bansUnscored(x *item, l cib.Location, rule cib.Rule) bool {
 	return !rule.Holds(withValue(names[0], "0")) && !rule.Holds(withValue(names[0], "1"))
 }
 
-// weighed accounts for a negative score that Pacemaker weighs against a stickiness or a promotion score.
+// weighed lists a difference for a finite negative score, which Pacemaker weighs against a stickiness or a promotion
+// score, and haobox does not.
 func (m *importer) weighed(x *item, l cib.Location) {
 	switch {
 	case l.Score >= 0 || l.Score == -cib.Infinity:
@@ -227,7 +234,8 @@ func isTestable(name string) bool {
 	return validName && !own
 }
 
-// convertSimpleRule gives an item the condition that means what a rule on one attribute means. There may be none.
+// convertSimpleRule gives an item the condition that is equivalent to a rule on one attribute. It reports false if
+// there is no such condition.
 func (m *importer) convertSimpleRule(x *item, l cib.Location, rule cib.Rule, name string) bool {
 	if !isTestable(name) || slices.ContainsFunc(rule.Attributes(), func(other string) bool { return other != name }) {
 		return false
@@ -255,8 +263,12 @@ func (m *importer) convertSimpleRule(x *item, l cib.Location, rule cib.Rule, nam
 	return found
 }
 
-// conditionFor tries the conditions on an attribute with the values that tell them apart. except names a value for
-// which the condition and the rule disagree, because to us an attribute that is 0 is not set.
+// conditionFor searches for a condition that is equivalent to a rule on one attribute. A condition can only ask
+// whether the attribute is set, or has one value, or the opposite. So conditionFor tries each such condition on sample
+// values, and takes the first that agrees with the rule on all of them.
+//
+// To haobox, an attribute that is 0 is not set, and to Pacemaker it is. If no condition fits, the search is repeated
+// without the sample "not set", and then without "0". except names the sample that had to be skipped.
 func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Condition, except string, found bool) {
 	candidates, samples := []string{""}, m.pingValues(name)
 	pinged := samples != nil
@@ -275,7 +287,7 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 			samples = append(samples, v)
 		}
 	}
-	for _, skipped := range []string{"none", "", "0"} {
+	for _, skipped := range []string{"none", "", "0"} { // The first round, "none", skips neither.
 		for _, value := range candidates {
 			for _, not := range []bool{false, true} {
 				condition := resource.Condition{Not: not, Attribute: name, Value: value}

@@ -1,4 +1,9 @@
-// This file converts what follows a failure: on-fail, migration-threshold and failure-timeout.
+// This file converts what follows a failure: on-fail, migration-threshold and failure-timeout. Pacemaker recovers each
+// resource by itself, and haobox a service or a subtree of it. An item is a primitive, or the promoted role of a
+// clone. The items of a service are nested, each inside those that start before it.
+//
+// m.differs lists a difference from Pacemaker in the report. m.announce is m.differs with a gap, which tells the
+// comparison with Pacemaker which differences to expect.
 
 package convert
 
@@ -68,8 +73,9 @@ func (x *item) concernsService() bool {
 	return slices.ContainsFunc(x.children, (*item).concernsService)
 }
 
-// disablesAlone reports whether the first item of a service needs "disable" as its own policy. As that of the service,
-// it would also keep a failed start of the others from trying the next node.
+// disablesAlone reports whether the first item of a service must get "disable" as a policy of its own. If the whole
+// service had that policy, a failed start of one of its other items would disable it too, instead of trying the next
+// node.
 func (x *item) disablesAlone() bool { return x.policy() == "disable" && len(x.children) > 0 && !x.role }
 
 // limited reports whether an item leaves its node after some restarts.
@@ -101,7 +107,8 @@ func (m *importer) recovery(t *xmldoc.Element, s *service, roots []*item) {
 	m.hardRecovery(t, s)
 }
 
-// bans accounts for what Pacemaker does with its fail counts, and haobox with its pauses.
+// bans lists the differences that follow from Pacemaker's fail counts. Pacemaker bans a node on which a resource has
+// failed too often. haobox instead waits for a while, and may then try that node again.
 func (m *importer) bans() {
 	if len(m.items) == 0 {
 		return
@@ -114,7 +121,7 @@ func (m *importer) bans() {
 	m.announce(e, gap{LostRole, func(x *item) bool { return x.threshold() > longestStreak }, anyPlace},
 		"a resource that fails 3 times in a row, each soon after its start, leaves its node or pauses; "+
 			"a higher migration-threshold raises that to at most %d", longestStreak)
-	// Seen with Pacemaker 3.0.0 on booted nodes, in story 158 of the oracle.
+	// This was seen with Pacemaker 3.0.0 on real nodes.
 	if promotable := func(x *item) bool { return x.res.Top().Promotable }; slices.ContainsFunc(m.items, promotable) {
 		m.announce(e, gap{FailedPromotion, promotable, Restarts},
 			"an instance whose promotion fails is demoted and keeps running; Pacemaker restarts it, and may try again")
@@ -193,7 +200,7 @@ const neverExpires = "1y"
 // subtree writes how the failure of one item is recovered. whole says that all of its service is inside it.
 func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 	ignored := x.onFail() == "ignore" || x.onFail() == "block"
-	if ignored { // Two failures within a second would count, and checks are further apart.
+	if ignored { // Only two failures within a second count now. Checks are further apart, so none ever does.
 		t.Set("__max_failures", "2", "__failure_expire_time", "1")
 	}
 	switch {
@@ -202,7 +209,7 @@ func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 	case whole:
 		return
 	case x.onFail() == "stop":
-		t.Set("__independent_subtree", "2")
+		t.Set("__independent_subtree", "2") // 2 means non-critical: the service keeps running without it.
 		m.announce(x.res.Elem, gap{FailedStart | StartsNowhere, x.holds, anyPlace},
 			"if it does not start, the others run without it, and do not try another node")
 		if m.neededOutside(x) {

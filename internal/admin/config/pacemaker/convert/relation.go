@@ -1,4 +1,11 @@
 // This file converts the colocations and orders into the conditions and dependencies of services.
+//
+// An item is a primitive, or the promoted role of a clone. A link relates two items: from runs with to, or starts
+// after it. A service that names another one follows it, which means that the other one, its leader, chooses its node
+// first. Unlike Pacemaker, haobox allows no circle of such relations.
+//
+// Each constraint goes on a list of the report: m.same, m.differs or m.refuse. m.announce is m.differs with a gap,
+// which tells the comparison with Pacemaker which differences to expect.
 
 package convert
 
@@ -52,7 +59,7 @@ func (m *importer) relate() {
 		}
 	}
 	for _, o := range m.Orders {
-		if isUpward(o.FirstAction) != isUpward(o.ThenAction) && !m.leftOut(o.Elem, o.First, o.Then) {
+		if isUpward(o.FirstAction) != isUpward(o.ThenAction) && !m.skipIfLeftOut(o.Elem, o.First, o.Then) {
 			m.handOver(o)
 		}
 	}
@@ -61,7 +68,7 @@ func (m *importer) relate() {
 // promotion lets a role follow its instances. A <promote> names one service, so it may miss members of a group.
 func (m *importer) promotion(role *item) {
 	members := m.members(role.res)
-	role.service.follow(members[0].service)
+	role.service.tryFollow(members[0].service)
 	for _, x := range members {
 		if x.service != members[0].service {
 			m.differs(x.res.Elem, "it is never promoted, because it is not in service %s", members[0].service.name)
@@ -69,8 +76,9 @@ func (m *importer) promotion(role *item) {
 	}
 }
 
-// follow lets a service choose its node after another one. It reports false if that would close a circle.
-func (s *service) follow(leader *service) bool {
+// tryFollow makes a service choose its node after a leader. It changes nothing, and reports false, if that would close
+// a circle.
+func (s *service) tryFollow(leader *service) bool {
 	if reachable(leader, s, func(x *service) []*service { return x.leaders }) {
 		return false
 	}
@@ -142,7 +150,7 @@ func (m *importer) convertMandatoryColocation(t link) {
 		m.same(t.elem, "service %s", from.name)
 	case from.promotes(t.to):
 		m.same(t.elem, "service %s promotes it", from.name)
-	case from.follow(to):
+	case from.tryFollow(to):
 		m.require(t.from, resource.Condition{Service: to.id()}, t.elem)
 		m.leavesInPlace(t, cib.Infinity)
 		if influencesPrimary(t) {
@@ -183,7 +191,7 @@ func (s *service) needs(other *service) bool {
 
 // colocation converts a colocation that mandatoryColocations does not return.
 func (m *importer) colocation(c cib.Colocation) {
-	if m.leftOut(c.Elem, c.Dependent, c.Primary) {
+	if m.skipIfLeftOut(c.Elem, c.Dependent, c.Primary) {
 		return
 	}
 	role := m.roles[c.Primary.Top()]
@@ -223,7 +231,7 @@ func (m *importer) convertScoredColocation(l link, score int) {
 		m.refuse(l.elem, "%s and %s must also run together: remove one of the constraints", l.from, l.to)
 	case from == to || score == 0:
 		m.same(l.elem, "no effect on %s", from.name)
-	case from.follow(to):
+	case from.tryFollow(to):
 		m.addLocationRule(l.from, locationRule{there, score, l.elem})
 		m.leavesInPlace(l, score)
 		if score == -cib.Infinity && len(m.nodes) > 2 {
@@ -235,7 +243,7 @@ func (m *importer) convertScoredColocation(l link, score int) {
 		if !slices.Contains(to.require, apart) {
 			m.differs(l.elem, "%s gives way, not %s, because of their other constraints", to.name, from.name)
 		}
-		to.follow(from)
+		to.tryFollow(from) // It succeeds: the opposite direction has failed because to already follows from.
 		m.require(l.to, apart, l.elem)
 	default:
 		there.Not = score < 0
@@ -258,11 +266,11 @@ func ofRole(action string) bool { return action == "promote" || action == "demot
 func (m *importer) orders() []sequence {
 	var starts, stops []sequence
 	for _, l := range m.groupLinks("ordered") {
-		starts = append(starts, sequence{l, true, true, true})
+		starts = append(starts, sequence{link: l, starts: true, stops: true, mandatory: true})
 	}
 	for _, o := range m.Orders {
 		up, mandatory := isUpward(o.FirstAction), o.Kind == "Mandatory"
-		if up != isUpward(o.ThenAction) || m.leftOut(o.Elem, o.First, o.Then) {
+		if up != isUpward(o.ThenAction) || m.skipIfLeftOut(o.Elem, o.First, o.Then) {
 			continue
 		}
 		if namesMissingRole(o.FirstAction, o.First) || namesMissingRole(o.ThenAction, o.Then) {
@@ -276,12 +284,18 @@ func (m *importer) orders() []sequence {
 		if o.Kind == "Serialize" {
 			m.differs(o.Elem, "it orders starts only, and only in this direction")
 		}
+		// A group starts from its head and stops from its tail. So a start waits for the tail of the first resource,
+		// and delays the head of the second one. For stops it is the other way round.
 		for _, first := range m.named(o.First, ofRole(o.FirstAction), end(!up)) {
 			for _, then := range m.named(o.Then, ofRole(o.ThenAction), end(up)) {
 				if up {
-					starts = append(starts, sequence{link{then, first, o.Elem}, true, o.Symmetrical, mandatory})
+					starts = append(starts, sequence{
+						link: link{then, first, o.Elem}, starts: true, stops: o.Symmetrical, mandatory: mandatory,
+					})
 				} else {
-					stops = append(stops, sequence{link{first, then, o.Elem}, o.Symmetrical, true, mandatory})
+					stops = append(stops, sequence{
+						link: link{first, then, o.Elem}, starts: o.Symmetrical, stops: true, mandatory: mandatory,
+					})
 				}
 			}
 		}
@@ -294,7 +308,7 @@ func namesMissingRole(action string, r *cib.Resource) bool {
 	return ofRole(action) && !r.Top().Promotable
 }
 
-// order converts one of all orders.
+// order converts the order o. all has every order, including o.
 func (m *importer) order(o sequence, all []sequence) {
 	from, to := o.from.service, o.to.service
 	needsSeveral := o.mandatory && o.starts && minimum(o.to) > 1
@@ -315,7 +329,7 @@ func (m *importer) order(o sequence, all []sequence) {
 		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
 	case !o.starts:
 		m.differs(o.elem, "left out: services that do not depend on each other stop in any order")
-	case from.follow(to):
+	case from.tryFollow(to):
 		m.orderBetween(o)
 	case o.mandatory:
 		m.refuseCircle(o.link)
@@ -328,7 +342,8 @@ func (m *importer) order(o sequence, all []sequence) {
 func (m *importer) orderWithin(o sequence, all []sequence) {
 	s := o.from.service
 	s.comesFrom(o.elem)
-	// Standbys replicate through such an address, and the demotion waits for them (docs/ocf-roles.md).
+	// An address that starts after a promotion may have to stay until after the demotion: standbys replicate through
+	// it, and the demotion waits for them (docs/ocf-roles.md). outlives finds the order that says so.
 	outlives := func(x sequence) bool {
 		return !x.starts && x.from == o.to && x.to.res.Top() == o.from.res.Top()
 	}
@@ -433,7 +448,9 @@ func runsEverywhere(l link) bool {
 	return true
 }
 
-// markers returns n services without resources. They all run as long as n instances of a clone do, on any nodes.
+// markers returns n services without resources, and creates those that are missing. Each requires an instance of the
+// clone on its node, and no two share a node. So they all run exactly while n instances do, and a service that depends
+// on them waits for n instances on any nodes.
 func (m *importer) markers(of *service, n int) []*service {
 	for len(of.markers) < n {
 		x := &service{name: m.uniqueName(of.name + "-up"), require: []resource.Condition{{Service: of.id()}}}
@@ -445,8 +462,10 @@ func (m *importer) markers(of *service, n int) []*service {
 	return of.markers[:n]
 }
 
-// handOver converts an order between a start and a stop. Conditions bring one: a service leaves a node before one
-// starts that it excludes, and after one has started that it only avoids.
+// handOver converts an order between a start and a stop. cluster.conf has no such order, but two kinds of condition
+// imply one:
+//   - If service A requires that B is not on its node, A stops before B starts there.
+//   - If A only prefers a node without B, A leaves after B has started there.
 func (m *importer) handOver(o cib.Order) {
 	for _, first := range m.named(o.First, ofRole(o.FirstAction), head) {
 		for _, then := range m.named(o.Then, ofRole(o.ThenAction), head) {
@@ -483,7 +502,7 @@ func (m *importer) stopThenStart(x *item, then *service, o cib.Order) {
 	case then.excludes(first):
 		then.comesFrom(o.Elem)
 		m.same(o.Elem, "require of service %s waits for that stop", then.name)
-	case between >= 0 && first.follow(then):
+	case between >= 0 && first.tryFollow(then):
 		m.require(x, then.absence(), o.Elem)
 		m.differs(o.Elem, "%s never runs with %s, as it never does with %s; so it stops first",
 			first.name, then.name, m.services[between].name)

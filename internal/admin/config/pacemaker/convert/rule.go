@@ -18,8 +18,8 @@ type combination struct {
 	exceptions []string
 }
 
-// convertCombinedRule gives an item the condition that means what a rule on several attributes means. There may be
-// none.
+// convertCombinedRule gives an item the condition that is equivalent to a rule on several attributes. It reports false
+// if there is no such condition.
 func (m *importer) convertCombinedRule(x *item, l cib.Location, rule cib.Rule) bool {
 	c, found := m.combine(rule)
 	if !found {
@@ -64,7 +64,7 @@ func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 	var conditions []resource.Condition
 	for _, part := range parts {
 		switch x, found := m.combine(part); {
-		case !found, x.constant && x.holds == rule.Any:
+		case !found, x.constant && x.holds == rule.Any: // A true part decides an "or", and a false one an "and".
 			return x, found
 		case !x.constant:
 			conditions = append(conditions, x.condition)
@@ -102,11 +102,12 @@ func (m *importer) ofNodes(rule cib.Rule) combination {
 			selected = append(selected, c)
 		}
 	}
+	const anyOf, allOf = false, true
 	switch {
 	case selected == nil || others == nil:
 		return combination{constant: true, holds: selected != nil}
 	case len(selected) <= len(others):
-		return combination{condition: resource.Combine(false, selected)}
+		return combination{condition: resource.Combine(anyOf, selected)}
 	}
-	return combination{condition: resource.Combine(true, others)}
+	return combination{condition: resource.Combine(allOf, others)}
 }

@@ -1,4 +1,8 @@
-// This file decides which primitives and roles share a service, and how they are nested.
+// This file decides which items share a service, and how they are nested. An item is a primitive, or the promoted role
+// of a clone. Pacemaker places each item by itself, and haobox each service as a whole.
+//
+// m.differs lists a difference from Pacemaker in the report. m.announce is m.differs with a gap, which tells the
+// comparison with Pacemaker which differences to expect.
 
 package convert
 
@@ -120,6 +124,7 @@ func (m *importer) formServices() {
 			m.differs(x.res.Elem, `no node may run %s, so its service has autostart="0"`, x)
 		}
 	}
+	// An item that must run with a stopped one is stopped too. Repeat until that has spread along all chains.
 	for again := true; again; {
 		again = false
 		for _, t := range colocations {
@@ -132,6 +137,7 @@ func (m *importer) formServices() {
 			}
 		}
 	}
+	// Merge the services of the items that belong together.
 	for _, t := range colocations {
 		if a, b := t.from.service, t.to.service; a != b && belongTogether(t) {
 			for _, x := range a.items {
@@ -140,6 +146,7 @@ func (m *importer) formServices() {
 			b.items = append(b.items, a.items...)
 		}
 	}
+	// List the services that are left, each with its items in the order of the file.
 	for _, x := range m.items {
 		if !slices.Contains(m.services, x.service) {
 			m.services = append(m.services, x.service)
@@ -171,7 +178,9 @@ func belongTogether(t link) bool {
 	if ofOneClone && t.from.res.Top().Promotable { // a <promote> reaches one service
 		return true
 	}
-	// If the dependent one is banned from the last spare node, the other one fails over without it.
+	// A shared service can use only the nodes that both items may use. own counts the nodes of t.to, and both counts
+	// those that are left. Sharing is fine if no node is lost, or if a spare node remains. Otherwise t.to needs a
+	// service of its own, so that it can fail over without t.from.
 	own, both := 0, 0
 	dependent := t.from.service.scores()
 	for i, score := range t.to.service.scores() {
@@ -254,6 +263,8 @@ func (m *importer) nest(s *service) (roots []*item) {
 		for _, y := range x.after {
 			place(y)
 		}
+		// outer has the items that x starts after, and those around them, in start order. They are linked into one
+		// chain, with x as its innermost item.
 		outer := slices.DeleteFunc(slices.Clone(sorted), func(y *item) bool {
 			return !slices.ContainsFunc(x.after, func(z *item) bool { return z.isIn(y) })
 		})
@@ -372,7 +383,8 @@ func (m *importer) writeUses(t *xmldoc.Element, s *service) {
 	}
 }
 
-// domain returns the failover domain of a service, or "". Services that need the same one share it.
+// domain returns the name of the failover domain of a service, or "" if it needs none. It adds the domain to list,
+// unless an equal one is there already.
 func (m *importer) domain(list *xmldoc.Element, s *service) string {
 	scores := s.scores()
 	ranks := slices.DeleteFunc(slices.Clone(scores), func(score int) bool { return score < 0 })
