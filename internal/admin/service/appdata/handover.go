@@ -160,7 +160,6 @@ func (h *Handover) Place(ctx context.Context) { h.markFirstNodes(ctx, setMark) }
 const setMark, clearMark = true, false
 
 // markFirstNodes sets or clears the node attribute that makes each new service start on the node that had its data.
-
 func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
 	for _, s := range h.services {
 		if s.node == "" || !s.isNew {
