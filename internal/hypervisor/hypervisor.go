@@ -9,7 +9,7 @@
 //   - A fence agent, built on package fencing/agentproto. It exits with 0 for "off" and "reboot" only if the
 //     hypervisor confirms that the guest is off. It accepts the options verify_plug and skip_wait_on. Like every
 //     command, it has a row in applets/table.go.
-//   - A row in the table of config/fenceagent.go, with what the lower floors must know of the agent. "Can lose" and
+//   - A row in the table of config/fenceagent.go, with what the lower layers must know of the agent. "Can lose" and
 //     the checks of cluster.conf follow from it.
 //   - A [driver.Driver], listed in [All]. It reports the end of a guest, tries a password, finds the guest that a
 //     machine is, and gives init its flags, doctor its checks and luci its form. A drill needs only the agent.

@@ -180,20 +180,21 @@ func (r *request) execute(ctx context.Context) (int, error) {
 	var text string
 	var status int
 	var err error
+	const isOff, alreadyDone, notAlreadyDone = false, true, false // These are arguments of agentproto.Result.
 	switch {
 	case r.action == agentproto.Status:
 		var on *partition
 		on, err = r.firstOn(ctx)
-		text, status = agentproto.Result(r.action, on != nil, false)
+		text, status = agentproto.Result(r.action, on != nil, notAlreadyDone)
 	case r.readOnly && r.action == agentproto.On:
 		text = "Success: Nothing to do"
 	case r.readOnly:
 		err = r.proveOff(ctx)
-		text, status = agentproto.Result(agentproto.Off, false, true)
+		text, status = agentproto.Result(agentproto.Off, isOff, alreadyDone)
 	default:
 		var already bool
 		already, err = r.power(ctx)
-		text, status = agentproto.Result(r.action, false, already)
+		text, status = agentproto.Result(r.action, isOff, already)
 	}
 	if err != nil {
 		return 0, err

@@ -38,7 +38,7 @@ func requestOf(env platform.Env, agent string, options []byte) *request {
 func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []guestwatch.Certificate {
 	r := requestOf(env, agent, options)
 	if r == nil || r.checkAddresses() != nil {
-		return nil // The proofs of fencing say what is wrong.
+		return nil // fenced's test of the device reports invalid options.
 	}
 	var all []guestwatch.Certificate
 	for _, c := range r.consoles {
@@ -51,7 +51,7 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options []byte) error {
 	r := requestOf(env, agent, options)
 	if r == nil || r.checkAddresses() != nil {
-		return nil //nolint:nilerr // The proofs of fencing say what is wrong.
+		return nil //nolint:nilerr // fenced's test of the device reports invalid options.
 	}
 	var servers []*transport.Dialer
 	for _, c := range r.consoles {

@@ -1,3 +1,7 @@
+// This file finds a partition on the HMC, and decides what its status proves. A CPC is one IBM Z machine. The HMC may
+// keep showing the last known status of a partition after it has lost contact with the CPC, so a status counts only
+// while the CPC is reachable.
+
 package hmc
 
 import (
@@ -95,7 +99,7 @@ func (s *session) find(ctx context.Context, name plug) (p partition, err error) 
 	case p.state() == unknown:
 		return p, failf(agentproto.StatusUnknown, "%s, which is neither on nor off; check it on the HMC", p)
 	case p.state() == off:
-		// The HMC may have lost the machine since the first question.
+		// The HMC may have lost contact with the machine since the first query, and this "off" would then be stale.
 		_, err = s.findCPC(ctx, name.cpc)
 	}
 	return p, err

@@ -1,3 +1,7 @@
+// This file switches a partition of IBM Z off and on. The HMC runs each operation as an asynchronous job, but only the
+// partition's status counts as proof. A machine (CPC) in classic mode has the operations deactivate, activate and
+// load; one with Dynamic Partition Manager (DPM) has stop and start. A "plug" names one partition.
+
 package hmc
 
 import (
@@ -13,7 +17,7 @@ import (
 )
 
 const (
-	// firstPause is the first pause between two looks. Each is twice the last, up to stonith_status_sleep. Ours.
+	// firstPause is the first pause between two polls. Each is twice the last, up to stonith_status_sleep. Our choice.
 	firstPause = 50 * time.Millisecond
 	// lagLimit is how long the status may lag behind an operation that has failed or got no answer. It is twice the
 	// 5 s that zhmcclient reports.
@@ -129,8 +133,14 @@ type operation struct {
 	detach bool
 }
 
-// change sends an operation when the state allows it, and returns the partition when its status shows the result.
-// What the job says proves nothing: it can succeed before the status changes, and fail because another one was faster.
+// change sends an operation when the state allows it, and polls the partition until its status shows the result. The
+// result of the job proves nothing: a job can succeed before the status changes, and fail because somebody else was
+// faster. After an attempt has failed:
+//
+//   - If the password or the permission was refused, change returns at once.
+//   - If the HMC was busy, change sends the operation again after the next poll.
+//   - Otherwise it polls for lagLimit, because the attempt may have worked. Then it sends the operation again if the
+//     HMC had not answered, and gives up if the HMC had reported an error.
 func (s *session) change(ctx context.Context, p partition, op operation) (partition, error) {
 	name, limit := p.plug(), s.limit("power_timeout")
 	if agentproto.Unlimited(s.env, s.values) {
@@ -157,11 +167,12 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 			return p, failed
 		case due && slices.Contains(op.from, p.state()):
 			if slices.Contains(op.to, off) {
+				// fenced confirms that the node still has to be fenced. That wait does not count toward the limit.
 				asked := clock.Now()
 				if fault := agentproto.AwaitPermit(ctx, s.env); fault != nil {
 					return p, fault
 				}
-				end = end.Add(clock.Now().Sub(asked)) // That wait says nothing about the HMC.
+				end = end.Add(clock.Now().Sub(asked))
 			}
 			began := clock.Now()
 			failed = s.operate(ctx, p, op)
@@ -174,7 +185,7 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 			}
 			patience = clock.Now().Add(lagLimit)
 			switch {
-			case accepted: // The job has a limit of its own.
+			case accepted: // The job had its own limit, so its time does not count toward this one.
 				end, pause = end.Add(clock.Now().Sub(began)), s.pauses()
 			case codeOf(failed) == codeBusy:
 				patience = clock.Now()
@@ -218,8 +229,11 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 	var answer struct {
 		Job string `json:"job-uri"`
 	}
-	end := func(bool) {}
-	if slices.Contains(op.to, off) { // Once it has accepted the operation, the HMC refuses others until the job ends.
+	// An "off" that gets no answer may still be executed, and could hit the partition's next boot. So it stays open in
+	// the ledger, which delays the next "on". An "off" that was accepted needs no such entry, because the HMC refuses
+	// other operations until its job ends.
+	end := func(open bool) {}
+	if slices.Contains(op.to, off) {
 		end = s.ledger.Begin(agentproto.Off, p.plug().String(), s.limit("read_timeout"))
 	}
 	err := s.call(ctx, "POST", p.URI+"/operations/"+op.name, body, &answer)

@@ -81,8 +81,8 @@ type session struct {
 	token string
 }
 
-// ask runs do in a session. If that fails, it tries the next HMC, which may still reach the machine. A refused
-// password ends it: the HMCs may share their users, and count wrong passwords.
+// ask runs do in a session. If that fails, it tries the next HMC, which may still reach the machine. It stops at a
+// refused password: the HMCs may share their users, and disable a user after several wrong passwords.
 func (r *request) ask(ctx context.Context, do func(*session) error) error {
 	errs := make([]error, len(r.consoles))
 	for round := range r.values.Int("connect_retries") + 1 {

@@ -110,14 +110,15 @@ func (h Host) runOver(tcp net.Conn, client *ssh.ClientConfig, script string) err
 // confirmHostKey returns the host's key, if this machine knows it already or the person confirms it.
 func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Request) (ssh.PublicKey, error) {
 	h.knownHosts = cmp.Or(h.knownHosts, r.Options.Get("known_hosts"))
-	isKnown, algorithms, unknown := h.hostKeys(env.FS, "/root/.ssh", &net.TCPAddr{})
-	if unknown != nil && h.knownHosts != "" {
-		return nil, fmt.Errorf("connect to %s: %w", h.URI, unknown)
+	checkKey, algorithms, unknownErr := h.hostKeys(env.FS, "/root/.ssh", &net.TCPAddr{})
+	if unknownErr != nil && h.knownHosts != "" {
+		return nil, fmt.Errorf("connect to %s: %w", h.URI, unknownErr)
 	}
-	if unknown != nil { // This is the order of OpenSSH, so that people see the fingerprint that they know.
+	if unknownErr != nil { // This is the order of OpenSSH, so that people see the fingerprint that they know.
 		algorithms = []string{ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
 			ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
 	}
+	// The callback takes the host's key and aborts the handshake. So err matters only if no key has arrived.
 	var key ssh.PublicKey
 	err := h.handshake(ctx, &ssh.ClientConfig{HostKeyAlgorithms: algorithms,
 		HostKeyCallback: func(_ string, _ net.Addr, shown ssh.PublicKey) error {
@@ -127,14 +128,14 @@ func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Req
 	if key == nil {
 		return nil, fmt.Errorf("%w; check the URI, and that this machine reaches the host's ssh server", err)
 	}
-	if unknown != nil {
+	if unknownErr != nil {
 		return key, r.Trust(driver.Credential{
 			Host: strings.TrimSuffix(h.address, ":22"), Kind: "host key", Fingerprint: ssh.FingerprintSHA256(key),
 			Question:    `Does "ssh-keyscan localhost | ssh-keygen -lf -" show it on the host?`,
 			Alternative: "known_hosts=FILE",
 		})
 	}
-	if err := isKnown(h.address, &net.TCPAddr{}, key); err != nil {
+	if err := checkKey(h.address, &net.TCPAddr{}, key); err != nil {
 		return nil, fmt.Errorf("%s presents the host key %s, which differs from the one in known_hosts: "+
 			`if the host has a new key, remove the old one with "ssh-keygen -R %s"`,
 			h.URI, ssh.FingerprintSHA256(key), knownhosts.Normalize(h.address))

@@ -126,7 +126,8 @@ func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error
 	if err == nil {
 		onCtx, cancel := within(ctx, limit(r.values, "power_timeout"))
 		defer cancel()
-		changed, err = g.switchOn(onCtx, !reboot || !r.values.Bool("skip_wait_on"))
+		wait := !reboot || !r.values.Bool("skip_wait_on")
+		changed, err = g.switchOn(onCtx, wait)
 	}
 	if err != nil && reboot { // It was off, so the reboot has fenced.
 		r.log.NotSwitchedOn(err)
@@ -139,7 +140,7 @@ func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error
 func (r request) list(ctx context.Context, conns []*Conn) (int, error) {
 	lists, err := each(conns, func(c *Conn) ([]rpc.Domain, error) {
 		return Ask(ctx, c, func(l *rpc.Libvirt) ([]rpc.Domain, error) {
-			domains, _, err := l.ConnectListAllDomains(1, 0)
+			domains, _, err := l.ConnectListAllDomains(needResults, 0)
 			return domains, err
 		})
 	})
@@ -167,7 +168,7 @@ func (r request) list(ctx context.Context, conns []*Conn) (int, error) {
 }
 
 func statusWord(v hostReports) string {
-	on, err := v.isOn(false)
+	on, err := v.isOn(missingIsError)
 	switch {
 	case err != nil:
 		return "UNKNOWN"

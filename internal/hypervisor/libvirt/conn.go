@@ -30,6 +30,8 @@ const (
 	maxPacket = 32<<20 + 4
 	// jobLimit bounds the question for a guest's job, which waits behind any other call to a QEMU that hangs. Ours.
 	jobLimit = time.Second
+	// needResults makes ConnectListAllDomains return the guests, and not only their number.
+	needResults = 1
 )
 
 // errNoAnswer means that a wait for libvirt has reached its limit.
@@ -98,7 +100,8 @@ func within(ctx context.Context, limit time.Duration) (context.Context, context.
 	return (&countdown{limit: limit}).start(ctx)
 }
 
-// countdown is a limit that can be stopped and started again. It does not count a pause of this process.
+// countdown is a time limit that can be stopped and started again. Time in which this process is frozen does not
+// count.
 type countdown struct{ limit, used time.Duration }
 
 // start returns a context that ends when the limit is used up, with errNoAnswer as its cause. stop ends it too.
@@ -155,8 +158,9 @@ func hasCode(err error, codes ...rpc.ErrorNumber) bool {
 	return false
 }
 
-// packets passes the daemon's messages on to the library, which trusts their lengths, and takes some errors of a
-// connection for passing. Here, the first fault ends the stream.
+// packets passes the daemon's messages on to the client library, and makes up for two of its weaknesses. The library
+// trusts the length of each message, so packets checks it. The library also treats some connection errors as
+// temporary, so packets turns the first error into io.EOF, and keeps the cause for lost.
 type packets struct {
 	net.Conn
 	in   *bufio.Reader
@@ -321,7 +325,7 @@ func namesLockedDisk(definition string) bool {
 	return false
 }
 
-// isOvertaken reports whether a call has failed because the guest's state has changed since the last look.
+// isOvertaken reports whether a call has failed because the guest's state has changed since the last query.
 func isOvertaken(err error) bool { return hasCode(err, rpc.ErrOperationInvalid, rpc.ErrNoDomain) }
 
 // order calls f, which changes a guest. Only ctx bounds it.

@@ -58,7 +58,7 @@ func (c *Conn) domains(ctx context.Context) (all []domain, err error) {
 	list := func(flags rpc.ConnectListAllDomainsFlags) (found []rpc.Domain) {
 		if err == nil {
 			found, err = Ask(ctx, c, func(l *rpc.Libvirt) ([]rpc.Domain, error) {
-				found, _, err := l.ConnectListAllDomains(1, flags)
+				found, _, err := l.ConnectListAllDomains(needResults, flags)
 				return found, err
 			})
 		}
@@ -102,7 +102,7 @@ func marksOf(files platform.FS) (m marks) {
 		return strings.ToLower(strings.Trim(string(text), " \n\x00"))
 	}
 	m.uuid = machineid.Read(files).UUID
-	cards, _ := files.ReadDir("/sys/class/net")
+	cards, _ := files.ReadDir("/sys/class/net") // Without the list, only the UUID can match.
 	for _, card := range cards {
 		m.macs = append(m.macs, read("/sys/class/net/"+card.Name()+"/address"))
 	}

@@ -19,7 +19,7 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, input
 	if path.Base(agent) != AgentName || err != nil {
 		return nil
 	}
-	hosts, _ := Hosts(v) // The proofs of fencing say what is wrong.
+	hosts, _ := Hosts(v) // fenced's test of the device reports invalid options.
 	var all []guestwatch.Certificate
 	for _, h := range hosts {
 		all = append(all, h.inspect(ctx, env)...)
@@ -27,7 +27,8 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, input
 	return all
 }
 
-// Reach tries nothing. Each node's subscription shows its path, and a connection over ssh would be a login.
+// Reach tests nothing. The watcher's connection already shows whether this node reaches each host, and a further
+// connection over ssh would be a login.
 func (Driver) Reach(context.Context, platform.Env, string, []byte) error { return nil }
 
 // inspect connects to the host. With TLS, it returns the certificate that expires first: the host's, the authority's,

@@ -1,3 +1,11 @@
+// This file switches a KVM guest off and on. The guest may migrate between the hosts that the option uri names, so
+// each step begins by asking all of them; verdict.go sums up the answers as a "condition". The guest counts as off
+// only if a host has seen its QEMU process end, and no host has it active or saved.
+//
+// libvirt also says "shut off" for a guest that it has lost track of, or that has migrated to an unknown host. The
+// agent settles such a case by starting the guest paused and destroying it. Before it switches off an active or saved
+// guest, it needs a "permit": if fenced has started the agent, it confirms that the node still has to be fenced.
+
 package libvirt
 
 import (
@@ -15,13 +23,19 @@ import (
 )
 
 const (
-	// lookPause is the pause between two looks at a guest whose state is about to change. Ours.
+	// lookPause is the pause between two queries for a guest whose state is about to change. Our choice.
 	lookPause = 50 * time.Millisecond
 	// maxQueryRounds is how often the hosts are asked until they say the same twice. Ours.
 	maxQueryRounds = 5
 	// destroyTime is how long the request of an agent that was killed counts as under way. Ours: the default timeout
 	// of a fencing under Pacemaker.
 	destroyTime = time.Minute
+)
+
+// The values for the parameter paused of hypervisor.start.
+const (
+	startPaused  = true
+	startRunning = false
 )
 
 // hypervisor is one host, as far as fencing needs it. [Conn] is the real one.
@@ -60,8 +74,9 @@ type guest struct {
 	home string
 }
 
-// queryHosts asks all hosts. A guest can migrate from a host that is asked later to one that was asked earlier. So if
-// none of several hosts has it, they are asked until they say the same twice.
+// queryHosts asks all hosts about the guest. One round can miss a running guest: host A answers, the guest migrates
+// from B to A, and then B answers. So if none of several hosts has the guest active, they are asked until two rounds
+// give the same answers.
 func (g *guest) queryHosts(ctx context.Context) (hostReports, error) {
 	var before hostReports
 	for range maxQueryRounds {
@@ -86,8 +101,14 @@ func (g *guest) queryHosts(ctx context.Context) (hostReports, error) {
 	return nil, failf(agentproto.StatusUnknown, "the answers of its hosts keep changing; try again")
 }
 
-// markUntraced marks the hosts that the guest has left, unless it went to a host that has seen it end. libvirt does
-// not say when a guest has ended, so an old end could hide a migration to a host that is not in uri.
+// markUntraced guards against an old "ended" that hides a running guest. libvirt does not say when a guest has ended,
+// so these two histories give the same states:
+//
+//   - The guest migrated from host A to host B, and ended there. It is off.
+//   - The guest ended on B long ago. Later it ran on A, and migrated to a host that is not in uri. It is running.
+//
+// Only in the first case do A and B remember the same migration. If no two records match, markUntraced sets untraced
+// in the reports of the hosts that the guest has left.
 func (g *guest) markUntraced(ctx context.Context, v hostReports) error {
 	left := v.where(migrated)
 	if v.condition() != ended || len(left) == 0 {
@@ -149,17 +170,19 @@ func (g *guest) switchOff(parent context.Context, limit time.Duration) (changed 
 			g.destroyed = g.destroyed || err == nil
 		case g.destroyed:
 			return changed, nil
+		// A QEMU may still be running. The paused start tests that. For a guest that may be on another host, the test
+		// works only if that QEMU would hold a lock on one of the disks.
 		case c == unexplained, c == untraced && g.hasLockedDisk(ctx, v):
 			err = g.startAndDestroy(ctx, v)
 		default:
-			_, err = v.isOn(g.missingAsOff)
+			_, err = v.isOn(g.missingAsOff) // The guest is not on, so no error means that it is off.
 			return changed, err
 		}
 		if err == nil {
 			continue
 		}
-		passing := isOvertaken(err) || errors.Is(err, errMigrating)
-		if !passing || g.clock.Sleep(ctx, lookPause) != nil {
+		temporary := isOvertaken(err) || errors.Is(err, errMigrating)
+		if !temporary || g.clock.Sleep(ctx, lookPause) != nil {
 			return changed, err
 		}
 	}
@@ -175,8 +198,9 @@ func (g *guest) hasLockedDisk(ctx context.Context, v hostReports) bool {
 	return locked
 }
 
-// destroy ends the guest wherever it is active. If only one end of a migration is in sight, the guest could survive
-// at the other one, so the migration must end first.
+// destroy ends the guest on each host where it is active. If only one host has it, and it is migrating or starting
+// there, a second QEMU on a host outside uri could survive. destroy then aborts an outgoing migration, and returns
+// errMigrating so that the caller tries again. A nil error proves nothing: the caller asks the hosts again.
 func (g *guest) destroy(ctx context.Context, v hostReports) error {
 	hosts := v.where(active)
 	if len(hosts) == 1 {
@@ -184,7 +208,9 @@ func (g *guest) destroy(ctx context.Context, v hostReports) error {
 		brief, cancel := within(ctx, jobLimit)
 		defer cancel()
 		leaving, err := h.isLeaving(brief, s.domain)
-		if err != nil { // QEMU hangs. A migration that still ends would pause the guest first, so look again.
+		// If QEMU hangs, the query for its job fails, but the guest must still be destroyed. A migration pauses the
+		// guest before it completes, so a fresh state shows whether one is about to.
+		if err != nil {
 			g.log.Debug(err.Error())
 			s, err = h.queryGuest(ctx, g.plug)
 		}
@@ -199,12 +225,14 @@ func (g *guest) destroy(ctx context.Context, v hostReports) error {
 			return failure{agentproto.WaitingOff, errMigrating}
 		}
 	}
+	// The errors are collected as results, because it matters whether any host has succeeded.
 	errs, _ := each(hosts, func(i int) (error, error) { return g.destroyAt(ctx, v, i), nil })
 	g.destroyed = g.destroyed || slices.Contains(errs, nil)
 	return cmp.Or(errs...)
 }
 
-// destroyAt ends the guest on one host. Without an answer, a libvirtd that is slow may still do that later.
+// destroyAt ends the guest on one host. If libvirt does not answer, it may still execute the request later. The
+// request then stays open in the ledger, which keeps the agents from starting the guest in the meantime.
 func (g *guest) destroyAt(ctx context.Context, v hostReports, host int) error {
 	end := g.ledger.Begin(agentproto.Off, g.plug, destroyTime)
 	err := g.hosts[host].destroy(ctx, v[host].domain)
@@ -218,7 +246,7 @@ func (g *guest) destroyAt(ctx context.Context, v hostReports, host int) error {
 // guest's files.
 func (g *guest) startAndDestroy(ctx context.Context, v hostReports) error {
 	for _, i := range v.where(v.condition()) {
-		err := g.hosts[i].start(ctx, v[i].domain, true)
+		err := g.hosts[i].start(ctx, v[i].domain, startPaused)
 		if err != nil {
 			return failf(agentproto.StatusUnknown, "libvirt has not seen it stop, "+
 				"and a paused start does not show that it has: %w; look for its QEMU on that host", err)
@@ -242,7 +270,7 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 	case c == missing && g.destroyed:
 		return false, errors.New("it was transient, so libvirt has forgotten it; start it with virsh create")
 	case c == missing, hasLeft && !g.destroyed:
-		_, err = v.isOn(false)
+		_, err = v.isOn(missingIsError)
 		return false, err
 	}
 	i := slices.IndexFunc(v, func(s hostReport) bool { return s.known && s.host == g.home })
@@ -250,7 +278,7 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 		i = v.decisive()
 	}
 	started := make(chan error, 1)
-	go func() { started <- g.hosts[i].start(ctx, v[i].domain, false) }()
+	go func() { started <- g.hosts[i].start(ctx, v[i].domain, startRunning) }()
 	for !wait && len(started) == 0 {
 		if g.clock.Sleep(ctx, lookPause) != nil {
 			break

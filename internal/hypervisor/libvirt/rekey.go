@@ -109,7 +109,8 @@ func hostsOfKey(devices []config.FenceOptions) (all []Host, err error) {
 	return all, nil
 }
 
-// stageKeys returns the keys of the unfinished replacement, or begins one.
+// stageKeys returns the old and the new key, and creates their files if this is a new replacement. If an interrupted
+// run has already installed the new key on this node, the copy of the old one is left as it is.
 func stageKeys(files platform.FS) (old, next keyFile, err error) {
 	current, err := readKey(files, config.FenceKeyFile)
 	if err == nil {
@@ -127,10 +128,12 @@ func stageKeys(files platform.FS) (old, next keyFile, err error) {
 	return old, next, err
 }
 
+// authorize makes the host accept the new key. It ignores the result of the script, because the account may have no
+// shell. Only a login with the new key decides.
 func (h Host) authorize(ctx context.Context, env platform.Env, old, next keyFile) error {
 	err := h.runWith(ctx, env, next, "")
 	if errors.Is(err, errKeyRefused) {
-		_ = h.runWith(ctx, env, old, fmt.Sprintf(authorizeScript, old.public, next.public)) // It may get no shell.
+		_ = h.runWith(ctx, env, old, fmt.Sprintf(authorizeScript, old.public, next.public))
 		err = h.runWith(ctx, env, next, "")
 	}
 	if errors.Is(err, errKeyRefused) {
@@ -140,8 +143,9 @@ func (h Host) authorize(ctx context.Context, env platform.Env, old, next keyFile
 	return err
 }
 
+// withdraw makes the host refuse the old key. As in authorize, only a login decides, and not the script.
 func (h Host) withdraw(ctx context.Context, env platform.Env, old, next keyFile) error {
-	_ = h.runWith(ctx, env, next, fmt.Sprintf(withdrawScript, old.public)) // It may get no shell.
+	_ = h.runWith(ctx, env, next, fmt.Sprintf(withdrawScript, old.public))
 	err := h.runWith(ctx, env, old, "")
 	if errors.Is(err, errKeyRefused) {
 		return nil

@@ -1,3 +1,7 @@
+// This file turns libvirt's events and answers about one guest into reports ("votes") for fenced: the guest has ended,
+// has panicked, is migrating, or has finished migrating. A report proves nothing; fenced still runs the fence agent.
+// The report of a migration expires after a lease, so it is repeated while the migration lasts.
+
 package libvirt
 
 import (
@@ -72,7 +76,8 @@ func (t *tracker) saw(now time.Time, host int, p presence) []fencing.Vote {
 	return nil
 }
 
-// lost records the end of the connection to a host. That is no arrival: the lease runs out by itself.
+// lost records the end of the connection to a host. It reports nothing, because a migration may still be going on;
+// fenced lets the last report of it expire.
 func (t *tracker) lost(host int) { t.at[host] = absent }
 
 // endings describes the ways in which a guest stops for good. One that migrates or is saved stops too, but lives on.

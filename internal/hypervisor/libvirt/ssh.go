@@ -83,7 +83,8 @@ func runHelper(client *ssh.Client, tcp net.Conn, name string) (net.Conn, error) 
 		stdout.CloseWithError(errors.New(cmp.Or(said, "virt-ssh-helper has exited")))
 	}()
 	go func() {
-		_ = client.Wait() // It only waits for the end.
+		// After the connection has ended, nobody reads the pipe. Drain it, so that session.Wait can return.
+		_ = client.Wait()
 		_, _ = io.Copy(io.Discard, in)
 	}()
 	return tunnel{tcp, in, out}, nil
@@ -159,12 +160,12 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 		fips140.WithoutEnforcement(func() { err = lookUp(name, remote, key) })
 		return err
 	}
-	// The refusal of a key that no host has lists the known ones.
-	nobodys, err := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))
+	// Package knownhosts cannot list the keys of a host, but its error for a wrong key does. So check an all-zero key.
+	wrongKey, err := ssh.NewPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))
 	if err != nil {
 		return nil, nil, err
 	}
-	refusal, is := errors.AsType[*knownhosts.KeyError](check(h.address, remote, nobodys))
+	refusal, is := errors.AsType[*knownhosts.KeyError](check(h.address, remote, wrongKey))
 	if !is || len(refusal.Want) == 0 {
 		remedy := "log in once with ssh, or add it with ssh-keyscan"
 		if files[0] == config.FenceHostsFile { // All nodes need the same file.

@@ -1,3 +1,7 @@
+// This file decides whether a guest is on, off or in doubt, from what the libvirt of each host says about it. "Shut
+// off" alone is no proof: the guest may have migrated to another host, may have been saved and can resume, or libvirt
+// may have lost track of its QEMU. Each answer is mapped to a condition, and the highest condition decides.
+
 package libvirt
 
 import (
@@ -20,7 +24,8 @@ type hostReport struct {
 	reason int32
 	// image says that it is shut off, and has a managed save image.
 	image bool
-	// untraced says that the guest has migrated from here, and that the end which another host has seen may be older.
+	// untraced says that the guest has migrated from here, and that no host which has seen it end remembers its
+	// arrival. That end may be older than the migration, so the guest may be running on a host that was not asked.
 	untraced bool
 }
 
@@ -143,6 +148,9 @@ func (v hostReports) checkIdentity() error {
 	}
 	return nil
 }
+
+// missingIsError is the argument of isOn for callers that never treat an unknown guest as off.
+const missingIsError = false
 
 // isOn is the answer of status. The error says why the guest is neither on nor off.
 func (v hostReports) isOn(missingAsOff bool) (bool, error) {

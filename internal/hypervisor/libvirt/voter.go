@@ -50,8 +50,9 @@ func Follow(ctx context.Context, env platform.Env, undelivered func(error)) erro
 	}
 }
 
-// ParseEvent reads a line of "virsh event". A guest that migrates or is saved also counts
-// as stopped for libvirt, but lives on. One that runs a crash kernel may finish its dump.
+// ParseEvent reads a line of "virsh event". ok is true only for a kernel panic and for the end of a guest. libvirt
+// also calls a guest stopped that has migrated or was saved, but that guest lives on. A guest that runs a crash kernel
+// is not reported either, so that it can finish its dump.
 func ParseEvent(line string) (q api.VoteRequest, ok bool) {
 	_, rest, _ := strings.Cut(line, "event 'lifecycle' for domain ")
 	name, what, _ := strings.Cut(rest, ": ")

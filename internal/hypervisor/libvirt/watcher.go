@@ -1,3 +1,7 @@
+// This file lets fenced learn of a guest's end or kernel panic before the token timeout. A listener for each libvirt
+// host keeps a connection, receives the events, and also polls the guests (a "look"). The tracker of each guest turns
+// the results into reports for fenced ("votes"). A vote proves nothing; fenced still runs the fence agent.
+
 package libvirt
 
 import (
@@ -31,6 +35,12 @@ const (
 	// The pause before the next connection doubles from reconnectFirst to reconnectMax.
 	reconnectFirst = 500 * time.Millisecond
 	reconnectMax   = 30 * time.Second
+)
+
+// The values for the parameter askJob of listener.lookAt.
+const (
+	stateAndJob = true
+	stateOnly   = false
 )
 
 // Driver is the [guestwatch.Driver] of libvirt.
@@ -244,7 +254,7 @@ func (l *listener) setConn(c *Conn, err error) {
 	}
 	recovered := wasBroken && err == nil
 	if worked || recovered {
-		l.fenced.ProveAgain()
+		l.fenced.ProveAgain() // The device has broken or recovered, so fenced tests it again.
 	}
 }
 
@@ -260,7 +270,7 @@ func (l *listener) follow(ctx context.Context) error {
 	defer cancel()
 	events, err := subscribe(ctx, c)
 	if err == nil {
-		err = l.lookAtAll(ctx, c, true)
+		err = l.lookAtAll(ctx, c, stateAndJob)
 	}
 	if err != nil {
 		return err
@@ -272,8 +282,8 @@ func (l *listener) follow(ctx context.Context) error {
 		case e := <-events:
 			err = l.handleEvent(ctx, c, e)
 		case <-due:
-			l.pause = 0
-			err = l.lookAtAll(ctx, c, false)
+			l.pause = 0 // The connection has lasted, so the next reconnect starts with the shortest pause.
+			err = l.lookAtAll(ctx, c, stateOnly)
 			if err == nil && env.Clock.Now().Sub(l.watchedAt) >= heartbeatEvery {
 				l.renewWatch()
 			}
@@ -359,12 +369,13 @@ func (l *listener) handleEvent(ctx context.Context, c *Conn, event any) error {
 		case *rpc.DomainEventCallbackLifecycleMsg:
 			if t.matches(e.Msg.Dom) {
 				l.lifecycle(ctx, t, e.Msg)
-				err = l.lookAt(ctx, c, t, false)
+				err = l.lookAt(ctx, c, t, stateOnly)
 			}
 		case *rpc.DomainEventCallbackMigrationIterationMsg:
-			// A save has passes too. During a migration, the next look is soon enough.
+			// libvirt sends this event for each pass over the memory, also during a save. Only the job tells which
+			// it is. A migration that is already known is polled anyway.
 			if t.matches(e.Dom) && !l.isMoving(t) {
-				err = l.lookAt(ctx, c, t, true)
+				err = l.lookAt(ctx, c, t, stateAndJob)
 			}
 		}
 		if err != nil {
@@ -374,6 +385,8 @@ func (l *listener) handleEvent(ctx context.Context, c *Conn, event any) error {
 	return nil
 }
 
+// lifecycle reports a change of a guest's state. fenced reacts to a crash by switching the guest off, so a crash is
+// passed on only if the fence device could prove that "off" afterwards.
 func (l *listener) lifecycle(ctx context.Context, t *tracker, e rpc.DomainEventLifecycleMsg) {
 	if rpc.DomainEventType(e.Event) == rpc.DomainEventCrashed && !l.CanProveOff(ctx, t.node, voterName) {
 		return
@@ -390,8 +403,9 @@ func (l *listener) lookAtAll(ctx context.Context, c *Conn, askJob bool) error {
 	return nil
 }
 
-// lookAt asks the host about a guest. The question for its job can wait behind a QEMU that hangs, so it is asked only
-// with askJob, or during a migration.
+// lookAt asks the host for the state of a guest, and reports what follows from it. A guest that is migrating away
+// still shows as running, and only its job reveals the migration. The query for the job blocks if QEMU hangs, so it is
+// sent only with askJob, or during a known migration.
 func (l *listener) lookAt(ctx context.Context, c *Conn, t *tracker, askJob bool) error {
 	s, err := c.queryGuest(ctx, t.plug)
 	if err != nil {

@@ -1,3 +1,10 @@
+// This file has the last stage of Core: it logs the guest on, for the actions on and reboot. A "member" is one of the
+// z/VM systems that the fence device names. An "excused" member does not answer, and is left out.
+//
+// The logon also completes the proof of a reboot. If z/VM accepts Image_Activate, the guest exists and was off on all
+// systems. If z/VM answers "already active", the guest may have kept running on a system that nobody asked. The reboot
+// must fail then, because the cluster would take over the services of a node that is still running.
+
 package zvm
 
 import (
@@ -10,17 +17,17 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// elsewhereAfter is how long a guest that is active already, as
-// Image_Activate says, may take to show on one of the members asked.
+// elsewhereAfter is how long the core looks for a guest on the members after Image_Activate has answered "already
+// active". If no member has the guest by then, it is running on another system.
 const elsewhereAfter = 2 * time.Second
 
-// advanceOn drives the guest to "on": on the member where it was last seen,
-// else on the first that answers. One member that says on is enough.
+// advanceOn sends the next calls that switch the guest on. It prefers the member on which the guest was last seen. The
+// guest is on as soon as one member says so.
 func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	if c.concludeOn(now) {
 		return
 	}
-	held := c.holdOn(now)
+	held := c.holdBackLogon(now)
 	if c.done != nil {
 		return
 	}
@@ -96,9 +103,9 @@ func (m *member) awaitsLogon(now time.Time) bool {
 	return m.changedAt.IsZero() || now.Sub(m.changedAt) >= resendAfter
 }
 
-// answerActivate takes in an Image_Activate that was accepted, or refused
-// because the guest is active already. The first proves that it exists and was
-// off everywhere; the second takes back an "off" that was only assumed.
+// answerActivate records an Image_Activate that was accepted, or refused because the guest is active already.
+// Acceptance proves that the guest exists and was off everywhere. After a refusal, concludeOn decides whether the
+// guest was ever off.
 func (c *Core) answerActivate(now time.Time, i int, res result) {
 	if res.ret == 0 {
 		c.activated, c.verification.assumption = true, ""
@@ -108,6 +115,8 @@ func (c *Core) answerActivate(now time.Time, i int, res result) {
 		}
 		return
 	}
+	// A refusal is harmless if this core's own earlier Image_Activate explains it. It is also harmless if the guest
+	// was forced off and no excused member may be running: somebody else has then logged the guest on.
 	firstSign := !c.activated && c.verification.alreadyActiveAt.IsZero()
 	mayHaveSurvived := c.excusedMayRun || !c.members[c.home].forced
 	if firstSign && mayHaveSurvived {
@@ -120,8 +129,8 @@ func (c *Core) answerActivate(now time.Time, i int, res result) {
 	}
 }
 
-// activationTarget returns the member to activate on, or -1 while it is not known:
-// every member is asked once before a guest is started anywhere.
+// activationTarget returns the member on which to log the guest on, or -1 if that is not decided yet. Each member is
+// asked once before the guest is started anywhere. A member that already has a power request stays the target.
 func (c *Core) activationTarget(now time.Time) int {
 	best := -1
 	for i := range c.members {
@@ -143,8 +152,8 @@ func (c *Core) activationTarget(now time.Time) int {
 	return best
 }
 
-// retryOn begins a further attempt or gives up. A reboot succeeds all the
-// same: the guest was off, and that is what fencing is for.
+// retryOn begins another attempt to switch the guest on, or gives up. A reboot that gives up still succeeds, because
+// fencing only needs the guest to have been off. It fails if that "off" was only assumed.
 func (c *Core) retryOn(now time.Time, acts *Actions) {
 	fault := c.onFault(now)
 	c.onAttemptsLeft--

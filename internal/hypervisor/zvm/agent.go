@@ -15,8 +15,9 @@
 //	smapi/       the protocol
 //	zvmsetup/    the files that prepare z/VM for a cluster
 //
-// Sources: the manual chapters 5.3 to 5.6 and 8; IBM's "Systems Management
-// Application Programming" for the functions and codes. docs/rules/hypervisors.md says when a guest counts as off.
+// Sources: chapters 5.3 to 5.6 and 8 of the manual of the High Availability Option ("the manual"); IBM's "Systems
+// Management Application Programming" for the functions and codes. "The Python agent" is fence_zvmip of the project
+// fence-agents. docs/rules/hypervisors.md says when a guest counts as off.
 package zvm
 
 import (
@@ -86,8 +87,8 @@ func (a *Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comm
 	})
 }
 
-// Clients are for those who ask z/VM something else with the options of a fence
-// device: a client for each address, and the guests that the options name.
+// Clients returns a SMAPI client for each address in the options of a fence device, and the guests that the options
+// name. stdin has the options as the agent reads them.
 func (a *Agent) Clients(
 	ctx context.Context, env platform.Env, stdin []byte,
 ) (clients []*smapi.Client, guests []string, err error) {
@@ -123,8 +124,8 @@ func (a *Agent) request(env platform.Env, stdin []byte) (*request, error) {
 	return &request{agent: a, action: agentproto.Status, values: v, warn: func(string) {}}, defaults(env, options, v)
 }
 
-// defaults reads the defaults file into the options that were not given. What
-// decides whom to fence is not taken from there.
+// defaults fills the options that were not given from DefaultsFile. That file cannot set the action, the guest, the
+// password or missing_as_off.
 func defaults(env platform.Env, options []agentproto.Option, v *agentproto.Values) error {
 	text, err := env.FS.ReadFile(DefaultsFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -353,7 +354,7 @@ func (r *request) switchesOff() bool {
 	return r.action == agentproto.Off || r.action == agentproto.Reboot
 }
 
-// plan is the plan for a guest still to be named.
+// plan returns the Plan that the options describe. The caller sets its Guest.
 func (r *request) plan(login, shell, power time.Duration) Plan {
 	v := r.values
 	p := Plan{
@@ -446,7 +447,7 @@ func (r *request) conclude(log *agentproto.Log, err error) int {
 	if len(r.plugs) > 0 && !strings.Contains(detail, r.plugs[0]) {
 		detail = r.action + " of " + strings.Join(r.plugs, ",") + ": " + detail
 	}
-	if api.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) { // It would be the next error.
+	if api.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) { // That may be the user's next error.
 		detail += "; " + LikelyAdvice
 	}
 	log.Fail(fault.Fault.String(), detail)

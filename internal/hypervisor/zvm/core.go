@@ -1,3 +1,13 @@
+// This file decides how a z/VM guest is switched off, and when that is proven. Core is a state machine without I/O.
+// Its "shell" (device.fence) sends the SMAPI calls that Core asks for, and passes the answers back. An operation has
+// up to three stages: switch the guest off (this file), verify that "not active" is a proof (verify.go), and switch
+// the guest on (activate.go).
+//
+// A "member" is one z/VM system that the fence device names. Several members form an SSI cluster, in which a running
+// guest can move from one to another. An "order" is a call that logs the guest off: Image_Deactivate, or
+// Image_Recycle, which also logs it on again. A member that does not answer is "silent". It blocks the proof unless it
+// is "excused": z/VM reports it as down, the guest was forced off elsewhere, or the administrator ignores it.
+
 package zvm
 
 import (
@@ -12,11 +22,9 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// Pacing of the calls. SMAPI gives no event when a guest goes off, so the
-// core asks: at first quickly, because most guests are gone within a fraction
-// of a second, then less and less often up to Plan.PollInterval. A pause is an
-// eighth longer than the one before it, so that it is about an eighth of the
-// time waited so far: that is how much later than z/VM the agent knows.
+// The core polls the status until the guest is off. It starts quickly, because most guests are gone within a fraction
+// of a second. Each pause is an eighth longer than the one before, up to Plan.PollInterval. So the polling adds about
+// an eighth to the time that the logoff takes.
 const (
 	firstPause  = 20 * time.Millisecond
 	pauseGrowth = 8
@@ -87,7 +95,7 @@ type Plan struct {
 	PowerWait time.Duration
 	// PollInterval is the longest pause between two status calls.
 	PollInterval time.Duration
-	// OnAttempts is how often the way to "on" is tried, at least 1.
+	// OnAttempts is the number of attempts to switch the guest on, at least 1.
 	OnAttempts int
 	// SkipWaitOn ends a reboot when Image_Activate is accepted.
 	SkipWaitOn bool
@@ -215,14 +223,15 @@ const (
 	stageOn
 )
 
-// Core decides how one guest is fenced. It is driven by Step and has no
-// clock, no randomness and no connection. Not safe for concurrent use.
+// Core decides how one guest is fenced. It is driven by Step and has no clock, no randomness and no connection. It is
+// not safe for concurrent use.
 //
-// Its promise: Done without an error for off and reboot means that every
-// member said "not active" after the last sign of the guest being on, or
-// that the plan excused the member, or that a Recycle is proven. The guest was
-// forced off, or exists and can be logged on nowhere else. It never logs a
-// guest on while the ledger has an open request to log it off.
+// For off and reboot, an Outcome without an error promises two things:
+//
+//  1. Each member has said "not active" after the guest was last seen on, or is excused, or has proven a Recycle.
+//  2. The guest was forced off. Or else it exists, and no other system can run it.
+//
+// The core never logs a guest on while the ledger has an open request to log it off.
 type Core struct {
 	plan    Plan
 	ledger  Ledger
@@ -338,7 +347,7 @@ func memberPrefix(members []string, i int) string {
 
 func (c *Core) prefix(i int) string { return memberPrefix(c.plan.Members, i) }
 
-// answer takes in the answer to a call.
+// answer records the answer to a call. It ignores the answer to a call that the core no longer waits for.
 func (c *Core) answer(now time.Time, a *Answer) {
 	if c.query.ID == a.ID && a.ID != 0 {
 		q := c.query
@@ -357,7 +366,8 @@ func (c *Core) answer(now time.Time, a *Answer) {
 	for i := range c.members {
 		m := &c.members[i]
 		if m.overdue.ID == a.ID && a.ID != 0 {
-			m.pending, m.overdue = m.overdue, Call{} // A status that is under way may be older than its effect.
+			// This drops a status query that is in flight: z/VM may have answered it before the request took effect.
+			m.pending, m.overdue = m.overdue, Call{}
 		}
 		if m.pending.ID == a.ID && a.ID != 0 {
 			call := m.pending
@@ -389,7 +399,7 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		m.fault = transportFault(c.plan.Members[i], a.Err)
 		m.permanentFault = permanent(a.Err)
 		if !m.permanentFault && call.Function != smapi.ImageStatusQuery {
-			// What was asked for may have been done anyway: look first.
+			// z/VM may have executed the request although its answer was lost, so ask for the status first.
 			m.power = guestUnknown
 			if call.Function == smapi.ImageActivate && !errors.Is(a.Err, smapi.ErrConnect) {
 				c.activated = true
@@ -399,11 +409,11 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 	}
 	firstAnswer := !slices.ContainsFunc(c.members, func(m member) bool { return m.answered })
 	if firstAnswer && c.plan.Action != agentproto.Status {
-		// The time for the change begins with the first word from z/VM.
+		// The time for the change begins with the first answer from z/VM.
 		c.deadline = earlier(c.deadline, now.Add(c.plan.PowerTimeout))
 	}
 	if !m.answered {
-		c.allOffAt = time.Time{} // It takes part from now on.
+		c.allOffAt = time.Time{} // A second round that has begun without this member must begin again.
 	}
 	m.answered = true
 	res := result{call.Function, a.Return, a.Reason}
@@ -430,28 +440,29 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 	m := &c.members[i]
 	m.fault, m.missing, m.activationCompared = nil, false, false
 	switch {
-	case res.is(0, 12) && contains(names, c.plan.Guest):
-		m.power = guestUnknown // It contradicts itself: ask again.
+	case res.is(codeStatusInactive) && contains(names, c.plan.Guest):
+		m.power = guestUnknown // The answer says "not active" but lists the guest as active, so ask again.
 		m.fault = res.fault(c.prefix(i))
 		return
-	case res.is(0, 12), res.is(200, 12):
+	case res.is(codeStatusInactive), res.is(codeNotActive):
 		m.power, m.askedAt = guestOff, m.sentAt
 		return
-	case res.is(200, 4):
+	case res.is(codeNoSuchGuest):
 		m.power, m.askedAt, m.missing = guestOff, m.sentAt, true
 		return
-	case res.is(0, 0):
+	case res.is(codeOK):
 		m.power = guestOn
 		if m.changedAt.IsZero() && m.overdue.ID == 0 {
 			m.nextCallAt = now // The next call is not a poll, so it need not wait.
 		}
-	case res.is(200, 16):
+	case res.is(codeLogoffPending):
 		m.power = guestGoingOff
 	default:
 		m.power = guestUnknown
 		c.takeRefusal(i, res)
 		return
 	}
+	// The guest is on. If this member was excused, the core has wrongly assumed that the guest does not run there.
 	if m.excused && !c.activated {
 		c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
 			Detail: c.prefix(i) + "reported late that guest " + c.plan.Guest + " is logged on there; try again"})
@@ -480,9 +491,9 @@ func (c *Core) takeRefusal(i int, res result) {
 func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 	m := &c.members[i]
 	m.fault, m.power = nil, guestUnknown
-	accepted := res.ret == 0 || res.is(200, 16)
+	accepted := res.ret == 0 || res.is(codeLogoffPending)
 	if function == smapi.ImageActivate {
-		accepted = res.ret == 0 || res.is(200, 8)
+		accepted = res.ret == 0 || res.is(codeAlreadyActive)
 	}
 	mustExist := c.plan.Action == agentproto.Reboot && !c.seenOn && !c.plan.MissingAsOff
 	switch {
@@ -496,21 +507,21 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 		m.pause = firstPause
 		m.nextCallAt = now.Add(c.plan.PowerWait)
 		m.recycleAccepted = m.recycleAccepted || function == smapi.ImageRecycle
-	case res.is(200, 12), res.is(200, 4) && function != smapi.ImageActivate:
+	case res.is(codeNotActive), res.is(codeNoSuchGuest) && function != smapi.ImageActivate:
 		return // The guest is not active on the system that was asked to log it off.
-	case res.is(200, 4) && mustExist:
+	case res.is(codeNoSuchGuest) && mustExist:
 		c.failMissing()
 	case function == smapi.ImageRecycle && res.permanent():
 		m.skipRecycle = true
 		c.warnf("%s; forcing the guest off and on instead", res.fault(c.prefix(i)).Detail)
 	default:
 		c.takeRefusal(i, res)
-		m.permanentFault = m.permanentFault || res.is(200, 4)
+		m.permanentFault = m.permanentFault || res.is(codeNoSuchGuest)
 	}
 }
 
-// answerActivationTime takes in an activation time: the one before a Recycle, or the
-// one after, which proves it if it differs.
+// answerActivationTime records when the guest was logged on. A Recycle can be so fast that no status query sees the
+// guest off. So the core asks for this time before and after the Recycle: a different time proves a new logon.
 func (c *Core) answerActivationTime(now time.Time, i int, res result, names []string) {
 	m := &c.members[i]
 	stamp := ""
@@ -569,7 +580,7 @@ func (c *Core) nextWake(now time.Time) time.Time {
 		if polled {
 			wakeAt(m.nextCallAt)
 		}
-		if due := m.sentAt.Add(resendAfter); m.pending.power() != "" && due.Before(at) {
+		if due := m.sentAt.Add(resendAfter); m.pending.powerAction() != "" && due.Before(at) {
 			at = due
 		}
 		if !m.answered {
@@ -611,9 +622,8 @@ func (c *Core) newCall(now time.Time, i int, function, target, param string) Cal
 	}
 }
 
-// reportsOff reports whether a member's last word is "off", and was asked for
-// after the last sign of life. A guest may move between the members of an SSI
-// cluster, so an older "off" proves nothing.
+// reportsOff reports whether the last answer of a member is "off", and was asked for after the guest was last seen on.
+// An older "off" proves nothing, because the guest may have moved to that member since.
 func (c *Core) reportsOff(i int) bool {
 	m := &c.members[i]
 	if m.power != guestOff {
@@ -628,9 +638,12 @@ func (c *Core) accountedFor(i int) bool {
 	return c.reportsOff(i) || m.excused || m.recycleProven
 }
 
-// settled reports whether nothing more is to be found out about a member. Of
-// several members, each has to say "off" once more after all have said it: a
-// guest that moves between two questions is seen on neither side.
+// settled reports whether the core needs no further answer from a member. If there are several members, each must say
+// "off" again after all have said it once. A single round could miss a running guest:
+//
+//  1. The guest runs on member B. Member A answers "not active".
+//  2. The guest moves from B to A.
+//  3. Member B answers "not active".
 func (c *Core) settled(i int) bool {
 	m := &c.members[i]
 	switch {
@@ -646,8 +659,8 @@ func (c *Core) settled(i int) bool {
 	return !c.allOffAt.IsZero() && !m.askedAt.Before(c.allOffAt)
 }
 
-// secondRound begins when all members have said "off" for the first time.
-func (c *Core) secondRound(now time.Time) {
+// beginSecondRound has all members asked again at once, if each has now said "off" or is given up. settled says why.
+func (c *Core) beginSecondRound(now time.Time) {
 	if len(c.members) == 1 || !c.allOffAt.IsZero() {
 		return
 	}
@@ -662,8 +675,8 @@ func (c *Core) secondRound(now time.Time) {
 	}
 }
 
-// givenUp reports whether a member has stopped answering for good: a refusal that
-// stays, or silence for FirstAnswerLimit since the start.
+// givenUp reports whether the core has stopped calling a member. That happens after a permanent fault, or if the
+// member has not answered once within FirstAnswerLimit. Unless the member is excused later, the proof of "off" fails.
 func (c *Core) givenUp(now time.Time, i int) bool {
 	m := &c.members[i]
 	switch {
@@ -675,9 +688,9 @@ func (c *Core) givenUp(now time.Time, i int) bool {
 	return m.fault != nil || c.needsNoOthers()
 }
 
-// forcedOff reports whether the guest is gone from the member that forced it off. Other members
-// do not matter then: an SSI cluster has a guest on one member at a time. A guest that was
-// given time to shut down may have been moved in that time.
+// forcedOff reports whether the guest is gone from the member that forced it off. The other members do not matter
+// then, because an SSI cluster runs a guest on one member at a time. Only an immediate logoff counts: a guest that got
+// time to shut down may have moved in that time.
 func (c *Core) forcedOff() bool {
 	h := &c.members[c.home]
 	if h.recycleProven {
@@ -689,15 +702,16 @@ func (c *Core) forcedOff() bool {
 // needsNoOthers reports whether the plan lets a guest that was forced off excuse the silent members.
 func (c *Core) needsNoOthers() bool { return c.plan.Unreachable == UnreachableDown && c.forcedOff() }
 
-// advanceOff drives every member to "off", or only looks for status.
+// advanceOff sends the next calls that switch the guest off or, for the action status, only ask for its state. When no
+// member is left to ask, it begins the verification, or decides on the members that gave no proof.
 func (c *Core) advanceOff(now time.Time, acts *Actions) {
 	awaitsSSI := c.ssiAsked && c.query.ID != 0
 	if awaitsSSI && !now.Before(c.deadline) {
 		c.answer(now, &Answer{ID: c.query.ID, Err: smapi.ErrTimeout})
 	}
-	c.holdOff(now)
-	c.secondRound(now)
-	open, lost := 0, 0
+	c.extendForOpenLogon(now)
+	c.beginSecondRound(now)
+	open, lost := 0, 0 // They count the unsettled members that are still asked, and those that no longer are.
 	for i := range c.members {
 		m := &c.members[i]
 		if c.settled(i) {
@@ -737,8 +751,8 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 	}
 }
 
-// waitsForOthers reports whether it is too early to ask a member again that said off
-// before the guest was seen on elsewhere: first the others have to be off.
+// waitsForOthers reports whether a member has said "off" while another one still has the guest. Asking it again is
+// useless until the guest is off there too, because only a later "off" counts.
 func (c *Core) waitsForOthers(i int) bool {
 	return c.members[i].power == guestOff && c.anyOn()
 }
@@ -770,7 +784,8 @@ func (c *Core) nextFunction(m *member, since time.Duration) (function, param str
 	if !mayOrder {
 		return smapi.ImageStatusQuery, ""
 	}
-	// The logon of a Recycle cannot be held back.
+	// A Recycle logs the guest on by itself. So it is not used while an earlier request may still log the guest off:
+	// that request would hit the new boot.
 	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.skipRecycle && c.openLogoff() == 0
 	comparisonDue := m.recycleAccepted && m.activationTime != "" && !m.activationCompared
 	resendDue := since >= resendAfter && c.plan.ForceTime == smapi.Immediate
@@ -786,8 +801,8 @@ func (c *Core) nextFunction(m *member, since time.Duration) (function, param str
 	return smapi.ImageStatusQuery, ""
 }
 
-// excuse decides on members that do not answer while the others say off. It
-// returns true if the operation goes on.
+// excuse applies the option ssi_unreachable if some members are silent and all others say "off". It excuses the silent
+// ones, or sends the SSI_Query that decides on them. It returns false if the operation has to fail.
 func (c *Core) excuse(now time.Time, acts *Actions) bool {
 	if !c.onlySilent(now) {
 		return false // This includes a member that does not repeat its "off".
@@ -837,7 +852,8 @@ func (c *Core) onlySilent(now time.Time) bool {
 	return silent > 0 && off > 0
 }
 
-// askSSI asks a member that answers which ones are down.
+// askSSI asks a member that has answered which members are down. The callers have checked onlySilent, so there is such
+// a member.
 func (c *Core) askSSI(now time.Time, acts *Actions) {
 	first := slices.IndexFunc(c.members, func(m member) bool { return m.power == guestOff || m.recycleProven })
 	c.query = c.newCall(now, first, smapi.SSIQuery, "ALL", "")
@@ -853,8 +869,8 @@ func (m *member) silent() bool {
 	return !m.answered || m.fault != nil
 }
 
-// answerSSI excuses the silent members if z/VM says that they are down. When they have had
-// their time, it also excuses them if the guest was forced off on another member.
+// answerSSI excuses the silent members if z/VM says that they are down. After the silent members were given up
+// (ssiAsked), it also excuses them if the guest was forced off on another member.
 func (c *Core) answerSSI(now time.Time, a *Answer) {
 	var silent []int
 	for i := range c.members {
@@ -885,8 +901,7 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 	c.allOffAt, c.deadline = time.Time{}, now.Add(c.plan.CallLimit)
 }
 
-// offFault says why off is not proven: the guest is on, or the worst member
-// is not known.
+// offFault says why "off" is not proven: the guest is still on, or a member gives no usable answer.
 func (c *Core) offFault() *agentproto.FaultError {
 	var fault *agentproto.FaultError
 	for i := range c.members {
@@ -920,7 +935,7 @@ func (c *Core) offFault() *agentproto.FaultError {
 	return &agentproto.FaultError{Fault: fault.Fault, Detail: fault.Detail + notDown(c.ssi)}
 }
 
-// startOn begins the way to on, or begins it again.
+// startOn begins an attempt to switch the guest on.
 func (c *Core) startOn(now time.Time) {
 	c.stage = stageOn
 	c.deadline = now.Add(c.plan.PowerTimeout)
@@ -933,7 +948,7 @@ func (c *Core) startOn(now time.Time) {
 		m.changedAt = time.Time{}
 		m.pause, m.nextCallAt = firstPause, now
 		if m.recycleProven {
-			m.power, m.recycleProven = guestUnknown, false // It logs on by itself: look first.
+			m.power, m.recycleProven = guestUnknown, false // The Recycle logs the guest on, so poll first.
 		}
 	}
 }

@@ -1,3 +1,7 @@
+// This file does the I/O of the z/VM fence agents: it runs Core against the SMAPI servers, logs in, and lists guests.
+// A "member" is one of the z/VM systems that the fence device names. An "order" is a call that logs the guest off.
+// Each order needs a "permit": if fenced has started the agent, it confirms that the node still has to be fenced.
+
 package zvm
 
 import (
@@ -47,9 +51,10 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	answers := make(chan Answer)
 	core := NewCore(p, d.ledger)
 	var answer *Answer
-	var waited time.Duration // The time spent waiting for permits does not count toward the core's limits.
-	ordered := false
-	watch := platform.StartStopwatch(d.clock, resendAfter) // Neither does a pause of this process.
+	// Neither the wait for a permit nor a pause of this process counts toward the limits of the core.
+	var waited time.Duration
+	ordered := false // An order has been sent.
+	watch := platform.StartStopwatch(d.clock, resendAfter)
 	defer watch.Stop()
 	now := func() time.Time { return watch.Now().Add(-waited) }
 	for {
@@ -67,6 +72,8 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 		if slices.ContainsFunc(acts.Calls, Call.IsOrder) {
 			asked := watch.Now()
 			withheld = d.awaitPermit(ctx)
+			// Without a permit for the first order, nothing has happened to the guest, and the run ends. If only a
+			// later permit is refused, the earlier order may still work, so the core goes on polling.
 			if withheld != nil && !ordered {
 				return Outcome{Err: withheld}
 			}
@@ -75,7 +82,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 		}
 		for _, call := range acts.Calls {
 			calls.Go(func() {
-				a := Answer{ID: call.ID, Err: withheld} // The core goes on watching what the earlier order does.
+				a := Answer{ID: call.ID, Err: withheld} // An order without a permit fails without being sent.
 				if withheld == nil || !call.IsOrder() {
 					a = d.send(ctx, call)
 				}
@@ -104,7 +111,8 @@ func (d *device) send(ctx context.Context, call Call) Answer {
 	ctx, cancel := context.WithTimeout(ctx, call.Limit)
 	defer cancel()
 	client := *d.clients[call.Member]
-	if call.power() != "" { // Only its answer shows that it will not be executed later.
+	// A power request gets more time, because only its answer shows that z/VM will not execute it later.
+	if call.powerAction() != "" {
 		client.ExchangeLimit = max(client.ExchangeLimit, min(call.Limit, unlimitedExchange))
 	}
 	ended := call.Record(d.ledger, min(call.Limit, client.ExchangeLimit))
@@ -172,13 +180,14 @@ func (d *device) doWith(ctx context.Context, client *smapi.Client, id, member in
 	return a
 }
 
-// login asks one member whether the credentials are good.
+// login asks one member whether the credentials are good. If Check_Authentication is not available, it tries a
+// harmless query instead.
 func (d *device) login(ctx context.Context, i int) (Answer, error) {
 	a := d.do(ctx, 0, i, smapi.Request{Function: smapi.CheckAuthentication})
 	switch r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); {
-	case r.is(900, 12), a.Return == 24: // A server that does not know it, or not without a user id.
+	case r.is(codeUnknownFunction), a.Return == returnSyntaxError: // The server lacks it, or wants a user id.
 		a = d.do(ctx, 0, i, smapi.Request{Function: smapi.QueryAPIFunctionalLevel, Target: d.self})
-	case r.is(100, 16): // The manual grants only IMAGE_OPERATIONS (4.4.3).
+	case r.is(codeNotInAuthlist): // The user may have been granted only IMAGE_OPERATIONS.
 		a = d.do(ctx, 0, i, smapi.Request{Function: smapi.ImageStatusQuery, Target: d.self})
 	}
 	switch {
@@ -200,7 +209,7 @@ const (
 // list returns all guests of the directory and those that are active, each with
 // on, off or unknown. A member that does not answer fully is an error unless it is
 // excused: a list with holes looks like guests that do not exist.
-func (d *device) list(ctx context.Context, states bool) (map[string]string, error) {
+func (d *device) list(ctx context.Context, withStates bool) (map[string]string, error) {
 	active := map[string]bool{}
 	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (a Answer, err error) {
 		for _, req := range []smapi.Request{
@@ -231,7 +240,7 @@ func (d *device) list(ctx context.Context, states bool) (map[string]string, erro
 			guests[n] = "off"
 		}
 	}
-	return guests, d.report(c, states)
+	return guests, d.report(c, withStates)
 }
 
 // callWhileBusy makes a list call, again while the answer is that the work goes on.

@@ -1,3 +1,10 @@
+// This file limits the requests to z/VM's directory manager, which may sleep for minutes before it answers. SMAPI has
+// only a few workers, and a request occupies one until the directory manager answers, even if the client has given up.
+// Repeated requests could occupy all workers, and then no guest could be fenced.
+//
+// So the agents of a machine take turns for each server. A symbolic link is the lock, and its target is the time at
+// which the request was sent. An agent that gives up leaves the link behind until it expires.
+
 package zvm
 
 import (
@@ -11,12 +18,8 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// SMAPI has only a few worker servers, and a request keeps its worker until the directory manager has answered, even
-// if the client has given up. So the agents of a machine have at most one request for the directory at each server.
-// A symbolic link stands for it, and its target is the time at which the request was sent.
-
 const (
-	// directoryLink begins the name of that link. The address follows.
+	// directoryLink begins the name of the link. The address follows.
 	directoryLink = "/run/haobox/smapi-directory-"
 	// monitorLink takes its place for the action monitor, which must not use up the turn of a fencing.
 	monitorLink = directoryLink + "monitor-"
@@ -61,8 +64,8 @@ func (d *device) awaitDirectory(ctx context.Context, link string, limit time.Dur
 		if !errors.Is(err, fs.ErrExist) {
 			return nil
 		}
-		text, _ := d.fs.Readlink(link)
-		sent, _ := time.Parse(time.RFC3339Nano, text) // The zero time is long ago.
+		text, _ := d.fs.Readlink(link) // A link that is gone or damaged counts as expired.
+		sent, _ := time.Parse(time.RFC3339Nano, text)
 		switch age := now.Sub(sent).Abs(); {
 		case age >= directorySleep:
 			err = d.fs.Remove(link)

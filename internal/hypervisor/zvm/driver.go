@@ -47,7 +47,7 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 	}
 	r, err := (&Agent{Name: IP, Dial: Dial}).request(env, options)
 	if err != nil || r.checkAddress() != nil {
-		return nil // The proofs of fencing say what is wrong.
+		return nil // fenced's test of the device reports invalid options.
 	}
 	found := make([][]guestwatch.Certificate, len(r.dialers))
 	parallel.Run(len(found), func(i int) error {
@@ -68,7 +68,7 @@ func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options
 	var servers []*transport.Dialer
 	r, err := (&Agent{Name: name, Dial: Dial}).request(env, options)
 	if err != nil || r.checkAddress() != nil {
-		return nil //nolint:nilerr // The proofs of fencing say what is wrong.
+		return nil //nolint:nilerr // fenced's test of the device reports invalid options.
 	}
 	for _, d := range r.dialers {
 		if d, is := d.(machineDialer); is {

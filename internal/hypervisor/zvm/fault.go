@@ -15,14 +15,34 @@ type result struct {
 	ret, reason int
 }
 
-func (r result) is(ret, reason int) bool { return r.ret == ret && r.reason == reason }
+// code is a return code with its reason code.
+type code struct{ ret, reason int }
+
+// The codes that the agents act on. Package smapi has the complete table.
+var (
+	codeOK              = code{0, 0}
+	codeStatusInactive  = code{0, 12} // Image_Status_Query has succeeded, and the guest is not active.
+	codeNotSSIMember    = code{4, 3008}
+	codeNotInAuthlist   = code{100, 16}
+	codeNoSuchGuest     = code{200, 4}
+	codeAlreadyActive   = code{200, 8}
+	codeNotActive       = code{200, 12}
+	codeLogoffPending   = code{200, 16}
+	codeNotInDirectory  = code{400, 4}
+	codeUnknownFunction = code{900, 12}
+)
+
+// returnSyntaxError is the return code for a wrong parameter. Its reason code says which one.
+const returnSyntaxError = 24
+
+func (r result) is(c code) bool { return r.ret == c.ret && r.reason == c.reason }
 
 // inactive reports whether an answer to Image_Status_Query says that the guest is not active.
-func (r result) inactive() bool { return r.is(0, 12) || r.is(200, 12) }
+func (r result) inactive() bool { return r.is(codeStatusInactive) || r.is(codeNotActive) }
 
 // standalone reports whether an answer to SSI_Query says that the system is not in an SSI cluster.
 // A z/VM that does not know the function has no such clusters.
-func (r result) standalone() bool { return r.is(4, 3008) || r.is(900, 12) }
+func (r result) standalone() bool { return r.is(codeNotSSIMember) || r.is(codeUnknownFunction) }
 
 // permanent reports whether the same request will be refused again, so that
 // asking on until the deadline is a waste of the caller's time.
@@ -34,7 +54,7 @@ func (r result) permanent() bool {
 	return false
 }
 
-// fault is what a caller of the agent is told about the codes.
+// fault describes the result for the caller of the agent. where begins the message, and may name a member.
 func (r result) fault(where string) *agentproto.FaultError {
 	name, meaning := smapi.Describe(r.function, r.ret, r.reason)
 	f := agentproto.StatusUnknown

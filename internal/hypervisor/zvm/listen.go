@@ -1,3 +1,11 @@
+// This file keeps a subscription to the events of one z/VM system, so that fenced learns of a logoff or a kernel panic
+// before the token timeout. z/VM neither confirms a subscription nor always reports its end. So the listener tests a
+// silent subscription with a "heartbeat": it adds an event of its own, and expects to receive it.
+//
+// The listener counts two kinds of failure. A "loss" is a subscription that ended early, perhaps because another node
+// with the same SMAPI user has subscribed; after several, this node leaves the events to the other one. A "dud" is one
+// that never delivered, perhaps because an old subscription blocks it; after several, the listener unsubscribes.
+
 package zvm
 
 import (
@@ -147,8 +155,8 @@ func (l *Listener) Listen(ctx context.Context) {
 	}
 }
 
-// countEnd counts a subscription that has ended as a loss or as a dud. Anything else ends both rows: a server that
-// restarts has no other subscriber.
+// countEnd counts a subscription that has ended as a loss or as a dud. Any other end resets both counts, because it
+// does not point to a competing subscriber: the server may just have restarted.
 func (l *Listener) countEnd(err error) {
 	refusal, refused := errors.AsType[*smapi.ResultError](err)
 	refused = refused && refusal.Function == smapi.EventSubscribe && !needsAdministrator(err)
@@ -167,9 +175,10 @@ func (l *Listener) countEnd(err error) {
 	l.aliveSince = time.Time{}
 }
 
-// clearWay ends the user's subscriptions if they may block a new one: z/VM may keep that of a node that has failed.
-// IBM's client does so each time. We do it seldom, because it also ends those of the other nodes.
-func (l *Listener) clearWay(ctx context.Context, client *smapi.Client) {
+// unsubscribeIfBlocked ends all subscriptions of the SMAPI user after maxDuds duds, because z/VM may still keep that
+// of a failed node. IBM's client does so before each subscription. We do it rarely, because it also ends those of the
+// other nodes.
+func (l *Listener) unsubscribeIfBlocked(ctx context.Context, client *smapi.Client) {
 	now := l.Env.Clock.Now()
 	if l.duds >= maxDuds && now.Sub(l.unsubscribedAt) >= yieldPause {
 		l.unsubscribedAt = now
@@ -197,8 +206,8 @@ func needsAdministrator(err error) bool {
 	return WrongPassword(err) || Forbidden(err)
 }
 
-// reach connects without a request. A server that is away must not keep other logins
-// waiting in Guard each time.
+// reach tests whether the server accepts a connection, and sends nothing. Callers use it before Guard, so that a
+// server that is down does not keep other logins waiting there.
 func reach(ctx context.Context, c *smapi.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, c.ConnectLimit)
 	defer cancel()
@@ -236,7 +245,7 @@ func (l *Listener) subscribe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	l.clearWay(ctx, client)
+	l.unsubscribeIfBlocked(ctx, client)
 	ctx, cancel := context.WithCancelCause(ctx)
 	heard := make(chan struct{}, 1)
 	var heartbeat sync.WaitGroup
@@ -249,7 +258,9 @@ func (l *Listener) subscribe(ctx context.Context) error {
 		}
 		return nil
 	})
-	if WrongPassword(err) { // A subscription cannot hold the turn, so its refusal is counted afterwards.
+	// Subscribe runs outside Guard, because it lasts indefinitely and would block all other logins. So Guard is told
+	// of a refused password afterwards. Its result adds nothing to err.
+	if WrongPassword(err) {
 		_ = l.Guard(ctx, client, api.UrgeReport, func() error { return err })
 	}
 	cancel(err)
@@ -283,7 +294,7 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 		err := l.Guard(ctx, c, api.UrgeReport, func() error {
 			resp, err := c.Do(ctx, smapi.Request{Function: smapi.ImageStatusQuery, Target: guest})
 			r := result{smapi.ImageStatusQuery, resp.Return, resp.Reason}
-			active = r.is(0, 0) || r.is(200, 16)
+			active = r.is(codeOK) || r.is(codeLogoffPending)
 			conclusive := active || r.inactive()
 			if err == nil && !conclusive {
 				return &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
@@ -297,9 +308,10 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 	return err == nil, err
 }
 
-// checkMembers refuses a device that names only some running members of an SSI cluster. It can fence a guest that
-// runs, but not one that was forced off after an event: "not active" proves nothing while the guest could be on a
-// member that was not asked. The same holds for a device that may not call SSI_Query, and lacks all_systems.
+// checkMembers refuses a device that does not name all running members of its SSI cluster. After an event, fenced may
+// force the guest off, and the fencing that follows must prove that a guest is off which it never saw on. Such a
+// device cannot do that, because the guest could be on a member that was not asked. The same holds for a device that
+// may not call SSI_Query and lacks the option all_systems.
 func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
 	ssi, alone, err := querySSI(ctx, client)
 	if Forbidden(err) {

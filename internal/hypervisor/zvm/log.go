@@ -8,9 +8,15 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
+// The verbosity from which the log has a line for each exchange, and from which it also has the bytes.
+const (
+	debugVerbosity = 1
+	traceVerbosity = 2
+)
+
 // logExchange records one request and what became of it.
 func logExchange(l *agentproto.Log, member string, req smapi.Request, a Answer, took time.Duration) {
-	if !l.Records(1) {
+	if !l.Records(debugVerbosity) {
 		return
 	}
 	what := fmt.Sprintf("%s: %s %s", member, req.Function, req.Target)
@@ -26,7 +32,7 @@ func logExchange(l *agentproto.Log, member string, req smapi.Request, a Answer, 
 // traceTo returns what records the bytes of a message; the client has masked the password.
 func traceTo(l *agentproto.Log) func(direction byte, data []byte) {
 	return func(direction byte, data []byte) {
-		if l.Records(2) {
+		if l.Records(traceVerbosity) {
 			l.Trace(fmt.Sprintf("%c %x", direction, data))
 		}
 	}

@@ -7,14 +7,17 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// Members returns the SSI cluster as one of the device's addresses sees it. It has no members if that
-// system stands alone. It begins with the address Server, and sets Server to the one that answers, so
-// it is not for a Listener that listens. A refusal ends the search: a wrong password is sent once.
+// Members asks the device's addresses in turn for the SSI cluster, and returns the first answer. The result has no
+// members if that system stands alone. A refusal ends the search, so that a wrong password is sent only once.
+//
+// It starts at l.Server, and changes l.Server to the address that answers. So do not call it on a Listener that is
+// running Listen.
 func (l *Listener) Members(ctx context.Context) (ssi smapi.SSI, err error) {
 	all, _, err := l.Agent.Clients(ctx, l.Env, l.Options)
 	for range all {
 		c := all[l.Server%len(all)]
-		connect, cancel := context.WithTimeout(ctx, heartbeatLimit) // A system that is down does not refuse.
+		// A connection to a system that is down hangs instead of being refused, so it gets a short limit.
+		connect, cancel := context.WithTimeout(ctx, heartbeatLimit)
 		err = reach(connect, c)
 		cancel()
 		if err == nil {

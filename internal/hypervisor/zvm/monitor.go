@@ -1,3 +1,7 @@
+// This file has the action monitor, which tests whether a device could fence, without switching any guest off. A
+// "member" is one of the z/VM systems that the device names. The AUTHLIST is z/VM's list of who may call which SMAPI
+// function. The directory manager is the z/VM service that knows which guests exist.
+
 package zvm
 
 import (
@@ -35,7 +39,8 @@ func (d *device) monitor(ctx context.Context, p Plan) error {
 		return a, err
 	})
 	if err == nil {
-		err = d.report(c, false)
+		const warnOfGaps = false // A gap is an error here: see gapAdvice below.
+		err = d.report(c, warnOfGaps)
 	}
 	if err != nil {
 		return err
@@ -73,6 +78,7 @@ func (d *device) statusAdvice(ctx context.Context, member int, guest string) str
 // findsGuests reports whether a member tells a guest that is off from a misspelt name. A directory manager that is
 // only slow counts: Pacemaker gives up a device whose monitor fails.
 func (d *device) findsGuests(ctx context.Context, member int) bool {
+	// Agents take turns at the directory manager. The monitor has its own turn, so that it never delays a fencing.
 	d.directoryLink = monitorLink
 	brief, cancel := platform.WithLimit(ctx, monitorDirectoryLimit)
 	defer cancel()
@@ -85,13 +91,15 @@ func (d *device) findsGuests(ctx context.Context, member int) bool {
 	case a.Return == 0:
 		return true
 	}
+	// The directory query was refused. Image_Recycle also recognises an unknown name, so try it on one. First make
+	// sure that no guest of that name is logged on, because the call would reboot it.
 	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: nobody})
 	status := result{smapi.ImageStatusQuery, a.Return, a.Reason}
-	if !status.inactive() && !status.is(200, 4) {
+	if !status.inactive() && !status.is(codeNoSuchGuest) {
 		return false
 	}
 	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageRecycle, Target: nobody})
-	return result{smapi.ImageRecycle, a.Return, a.Reason}.is(200, 4)
+	return result{smapi.ImageRecycle, a.Return, a.Reason}.is(codeNoSuchGuest)
 }
 
 // gapAdvice says which systems a device may lack and what to do about that, or returns "".

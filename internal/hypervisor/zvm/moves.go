@@ -1,3 +1,7 @@
+// This file follows live relocations of guests between the members (the z/VM systems) of an SSI cluster. fenced is
+// told while a guest moves; each report expires, so it is repeated until the move ends. The watcher also asks whether
+// a guest has moved recently. A logoff event may then only mean that the old member has removed its copy of the guest.
+
 package zvm
 
 import (
@@ -9,10 +13,11 @@ import (
 )
 
 const (
-	// moveLimit is how long a relocation counts without a word of its end. Ours: z/VM sets no limit by default,
-	// and copies the memory of a large guest in minutes.
+	// moveLimit is how long a relocation counts if no event reports its end. Our choice: z/VM sets no limit by
+	// default, and copies the memory of a large guest in minutes.
 	moveLimit = 15 * time.Minute
-	// moveEcho is how long after a relocation a logoff may still be the end of the guest's old place. Ours.
+	// moveEcho is how long after the end of a relocation further events may still belong to it: the other member's
+	// report of the end, or a logoff on the old member. Our choice.
 	moveEcho = 30 * time.Second
 	// moveRenewal is the least time between two reports of one relocation. The subscription shows that it works at
 	// least every HeartbeatEvery, so the report comes within fencing.WatchLease.

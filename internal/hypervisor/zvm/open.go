@@ -1,3 +1,11 @@
+// This file keeps a delayed power request from undoing a later one. A request that z/VM has received cannot be
+// cancelled, and a busy SMAPI worker may execute it after the agent has exited. A late logoff would then hit the
+// guest's next boot, and a late logon would revive a guest that was reported as off.
+//
+// So each power request is recorded in a ledger before it is sent. It is "open" until its answer shows that z/VM is
+// done with it, or until it expires. The core does not log a guest on while a logoff is open, and the action off does
+// not succeed while a logon is open. An "order" is a request that logs the guest off.
+
 package zvm
 
 import (
@@ -10,19 +18,14 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// A request that z/VM has received cannot be taken back, and a busy worker may execute it after the agent has gone.
-// The core waits for the answer to a power request. Without one, it waits until the request has expired before it
-// does what that request would undo. Otherwise a late logoff could hit the guest's next boot, and a late logon could
-// revive a guest that was reported as off.
-
 // Ledger tells the core which power requests are open: its own, which the shell records with [Call.Record], and
 // those of other agents. [agentproto.Ledger] implements it.
 type Ledger interface {
 	Remaining(action, guest string) time.Duration
 }
 
-// power returns agentproto.Off or On for a power request, and "" for a question.
-func (c Call) power() string {
+// powerAction returns agentproto.Off or On for a power request, and "" for a question.
+func (c Call) powerAction() string {
 	switch {
 	case c.IsOrder():
 		return agentproto.Off
@@ -35,10 +38,10 @@ func (c Call) power() string {
 // Record enters a power request into a ledger before it is sent. limit is how long the shell will wait. Give the
 // answer to ended before the core gets it.
 func (c Call) Record(ledger *agentproto.Ledger, limit time.Duration) (ended func(Answer)) {
-	if c.power() == "" {
+	if c.powerAction() == "" {
 		return func(Answer) {}
 	}
-	end := ledger.Begin(c.power(), c.Target, limit)
+	end := ledger.Begin(c.powerAction(), c.Target, limit)
 	return func(a Answer) { end(c.staysOpen(a)) }
 }
 
@@ -47,17 +50,19 @@ func (c Call) staysOpen(a Answer) bool {
 	if a.Err != nil {
 		return !errors.Is(a.Err, smapi.ErrConnect) && !errors.Is(a.Err, smapi.ErrRequest)
 	}
-	// z/VM refuses an order for a guest that is logging off. So if it accepts two, a logoff uses up only one.
+	// z/VM refuses an order for a guest that is already logging off. If it accepts a repeated order, it has not yet
+	// executed the first one. One of the two logs the guest off, and the other may hit the next boot.
 	if a.Return == 0 && c.Repeats {
 		return true
 	}
 	return smapi.Classify(c.Function, a.Return, a.Reason) == smapi.Started
 }
 
-// setAsideOverdue frees the members whose power request is slow, so that they can be asked for its effect.
+// setAsideOverdue moves each power request that has had no answer for resendAfter from pending to overdue. A member
+// has only one pending call, so this lets the core poll the guest's status while it keeps waiting for the answer.
 func (c *Core) setAsideOverdue(now time.Time) {
 	for i := range c.members {
-		if m := &c.members[i]; m.pending.power() != "" && now.Sub(m.sentAt) >= resendAfter {
+		if m := &c.members[i]; m.pending.powerAction() != "" && now.Sub(m.sentAt) >= resendAfter {
 			c.activated = c.activated || m.pending.Function == smapi.ImageActivate
 			m.overdue, m.pending = m.pending, Call{}
 			m.power = guestUnknown
@@ -65,8 +70,8 @@ func (c *Core) setAsideOverdue(now time.Time) {
 	}
 }
 
-// awaitsAnswer reports whether the end of the logoff waits for the answer to an order. With DeferOn, services are
-// waiting, and the ledger protects the logon.
+// awaitsAnswer reports whether the core stays in stageOff to wait for the answer to an overdue order. With DeferOn it
+// does not: services are waiting for the result, and the ledger holds back the later logon.
 func (c *Core) awaitsAnswer(now time.Time) bool {
 	if c.plan.DeferOn || !now.Before(c.deadline) {
 		return false
@@ -85,17 +90,19 @@ func (c *Core) openLogon() time.Duration {
 	return c.ledger.Remaining(agentproto.On, c.plan.Guest)
 }
 
-// holdOff gives the action "off" the time to watch the guest until an open logon has expired.
-func (c *Core) holdOff(now time.Time) {
+// extendForOpenLogon extends the deadline of the action off while a logon is open, so that the core keeps watching the
+// guest.
+func (c *Core) extendForOpenLogon(now time.Time) {
 	if remaining := c.openLogon(); remaining > 0 {
 		c.hold(now, "watching guest "+c.plan.Guest+" for up to "+phrase.Duration(remaining.Round(time.Second))+
 			", because an earlier request may still log it on")
 	}
 }
 
-// holdOn reports whether the logon has to wait. It ends a reboot whose caller will log the guest on, unless only
-// that logon can prove that the guest was off.
-func (c *Core) holdOn(now time.Time) bool {
+// holdBackLogon reports whether the logon must wait for an open logoff, and extends the deadline for that wait. With
+// DeferOn it finishes the reboot instead, and leaves the logon to the caller. It cannot do so if "off" is only
+// assumed, because the logon is then the proof.
+func (c *Core) holdBackLogon(now time.Time) bool {
 	switch remaining := c.openLogoff(); {
 	case remaining == 0:
 		return false

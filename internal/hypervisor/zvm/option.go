@@ -64,8 +64,8 @@ var (
 	iucvOnly = []string{"zvmsys"}
 )
 
-// portOrUser tells the two meanings of -u apart: the port of the Python
-// agents, the user id of the manual's table 7.
+// portOrUser returns the option that -u sets. It is the port in the Python agents, but the user id in table 7 of the
+// manual of the High Availability Option. So a value that is not a port number is taken as the user id.
 func portOrUser(spelling, value string) string {
 	n, err := strconv.Atoi(value)
 	isPort := err == nil && n >= 1 && n <= 65535

@@ -1,3 +1,8 @@
+// This file checks whether a fence device reaches all z/VM systems that can run a guest. In an SSI cluster, a guest
+// can move between the systems (the "members"), and each member calls a guest "not active" that runs on another one.
+// So a device can prove that a guest is off only if it has no "gap": a member that may be running, and that has no
+// address in the device or is "silent" (does not answer). A silent member that may be left out is "excused".
+
 package zvm
 
 import (
@@ -46,8 +51,9 @@ func (u Unreachable) hosts(ssi smapi.SSI) []smapi.SSIMember {
 	return ssi.Members
 }
 
-// restIsDown reports whether the addresses that answer are all members that can run a guest,
-// and the silent ones can be members that are down. It counts, because SSI_Query has no addresses.
+// restIsDown reports whether all silent addresses belong to members that z/VM reports as down. SSI_Query returns no
+// addresses, so it compares numbers: as many addresses must answer as members can run a guest, and the cluster must
+// have enough other members for the silent ones.
 func restIsDown(ssi smapi.SSI, answering, silent int) bool {
 	return len(ssi.Hosts()) == answering && answering+silent <= len(ssi.Members)
 }
@@ -77,6 +83,7 @@ type Topology struct {
 	// Gap says why the device cannot prove now that a guest is off; it is nil if it can.
 	Gap error
 
+	// silent has the fault of each address that did not answer.
 	silent []*agentproto.FaultError
 }
 
@@ -112,7 +119,8 @@ func (d *device) limitConnect(limit time.Duration) {
 	}
 }
 
-// queryTopology has ask talk to one address after the other, and ends at the first refusal.
+// queryTopology calls ask for each address in turn, and then sends SSI_Query to the first one that has answered. It
+// returns at the first refusal, so that a wrong password is sent only once.
 func (d *device) queryTopology(
 	ctx context.Context, ask func(ctx context.Context, member int) (Answer, error),
 ) (Topology, error) {
@@ -154,9 +162,9 @@ func (d *device) queryTopology(
 	return c, nil
 }
 
-// report returns the fault of a silent member that is not excused, and warns of the others. It also warns of members
-// that are down and have no address. With gaps, it warns of systems that the device may lack.
-func (d *device) report(c Topology, gaps bool) error {
+// report returns the fault of a silent member that is not excused. Otherwise it logs warnings: for each excused
+// member, for members that are down and have no address, and with warnOfGaps for systems that the device may lack.
+func (d *device) report(c Topology, warnOfGaps bool) error {
 	advice := gapAdvice(c)
 	if c.Gap != nil && advice == "" {
 		return c.Gap
@@ -165,7 +173,7 @@ func (d *device) report(c Topology, gaps bool) error {
 		d.log.Warn(f.Detail)
 	}
 	switch {
-	case gaps && advice != "":
+	case warnOfGaps && advice != "":
 		d.log.Warn(`"not active" does not prove that a guest is off, because ` + advice)
 	case advice == "" && len(c.SSI.Members) > c.Addresses:
 		d.log.Warn(unnamedMembers(c.SSI) + "; the device works only while the others stay down")

@@ -1,3 +1,12 @@
+// This file has the second stage of Core. All members (the z/VM systems that the fence device names) have called the
+// guest "not active", but z/VM gives the same answer in two cases in which the node is still running:
+//
+//  1. The guest runs on a system of the SSI cluster that the device does not name. SSI_Query rules that out.
+//  2. The guest's name is misspelt. Image_Recycle or a query of the user directory rules that out.
+//
+// The core asks these questions one at a time. A reboot may go on with an "assumption" instead of an answer, because a
+// logon that z/VM accepts rules out both cases. An "excused" member does not answer, and is left out.
+
 package zvm
 
 import (
@@ -12,9 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// verification rules out the two reasons why a guest can be running although every member that was asked calls it
-// off. It may run on a member that was not asked, or its name may be misspelt. z/VM answers "not active" in both
-// cases. A guest that was seen on and forced off needs no verification.
+// verification is the state of this stage. A guest that was seen on and forced off needs no questions.
 type verification struct {
 	// systemQuestions are the calls that are left to find out which systems can run the guest.
 	systemQuestions []question
@@ -28,7 +35,7 @@ type verification struct {
 	systems []smapi.SSIMember
 	// standalone is how many addresses belong to a system without a cluster.
 	standalone int
-	// assumption says what is only assumed, or is "". Image_Activate can prove it or take it back.
+	// assumption describes what is not proven yet, or is "". The reboot succeeds only if Image_Activate proves it.
 	assumption string
 	// alreadyActiveAt is when Image_Activate first said that the guest is active already, with no earlier call of
 	// this core that can have caused it. It is zero otherwise.
@@ -55,8 +62,9 @@ const (
 	verifyPause = 500 * time.Millisecond
 )
 
-// askAhead sends SSI_Query beside the first questions of a status that services wait for, so that "off" takes one
-// round trip. Other runs ask it only if they need it: each call repeats a wrong password.
+// askAhead sends SSI_Query together with the first status queries if services are waiting for the result, so that
+// "off" takes one round trip. Other runs send it only when they need it: if the password is wrong, each extra call
+// counts toward locking the user out.
 func (c *Core) askAhead(now time.Time, acts *Actions) {
 	servicesWait := c.plan.Verify == VerifyAlways || c.plan.Verify == VerifyNever
 	if c.plan.Action == agentproto.Status && servicesWait {
@@ -67,8 +75,10 @@ func (c *Core) askAhead(now time.Time, acts *Actions) {
 
 // takeAhead lets the call of askAhead be the first question of the verification.
 func (c *Core) takeAhead(now time.Time) {
+	// If a member is excused, the early answer is too old. The member may have come back and taken the guest, so z/VM
+	// must report it as down again after the others have said "off".
 	if c.ahead == nil || slices.ContainsFunc(c.members, func(m member) bool { return m.excused }) {
-		return // That a member is down has to be said again, after the others have said "off".
+		return
 	}
 	if c.ahead.answer == nil {
 		c.query = c.ahead.call
@@ -77,7 +87,8 @@ func (c *Core) takeAhead(now time.Time) {
 	c.answerVerification(now, c.ahead.call, c.ahead.answer)
 }
 
-// statusOn ends the status of a guest that is on. The test of a device first asks the guest's system for the others.
+// statusOn ends the action status for a guest that is on. With VerifyDevice, it first checks that the device names all
+// systems that can run the guest.
 func (c *Core) statusOn(now time.Time) {
 	if c.plan.Verify != VerifyDevice {
 		c.finish(Outcome{On: true})
@@ -126,14 +137,14 @@ func (c *Core) listExistenceQuestions(first int) {
 		return
 	}
 	if c.plan.Action != agentproto.Status {
-		// It does nothing to a guest that is off. One that was logged on this
-		// moment goes off and on, and the next attempt finds it.
+		// Image_Recycle does nothing to a guest that is off, and answers differently for an unknown name. If somebody
+		// has just logged the guest on, it recycles the guest; this run then fails, and the next one fences it.
 		d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageRecycle, c.plan.Guest, first})
 	}
 	if c.plan.Action == agentproto.Reboot && c.openLogoff() == 0 {
-		return // Image_Activate will tell at once, and it does not wait for the directory manager.
+		return // Image_Activate shows whether the guest exists, and does not wait for the directory manager.
 	}
-	// The list comes before the entry, which holds the guest's password.
+	// Ask for the list of names first, because the guest's own directory entry contains its password.
 	d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageNameQueryDM, "", first},
 		question{smapi.ImageQueryDM, c.plan.Guest, first})
 }
@@ -191,7 +202,7 @@ func (c *Core) verified(now time.Time) {
 func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 	res := result{q.Function, a.Return, a.Reason}
 	if a.Err != nil {
-		res.ret = -1
+		res.ret = -1 // Without an answer, the codes are 0/0, which would read as success.
 	}
 	if q.Function == smapi.SSIQuery {
 		c.answerSystems(now, q, a, res)
@@ -204,13 +215,13 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 	case smapi.ImageRecycle:
 		switch {
 		case a.Err != nil:
-			// If it was logged on this moment, it may be on its way back.
+			// z/VM may have executed the Recycle. A guest that was just logged on would then be booting again.
 			c.fail(transportFault(c.plan.Members[q.Member], a.Err))
-		case res.is(200, 12):
+		case res.is(codeNotActive):
 			d.existenceQuestions = nil
-		case res.is(200, 4):
+		case res.is(codeNoSuchGuest):
 			c.failMissing()
-		case res.ret == 0, res.is(200, 16), res.is(200, 8):
+		case res.ret == 0, res.is(codeLogoffPending), res.is(codeAlreadyActive):
 			c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: "guest " + c.plan.Guest + " was " +
 				"logged on while it was being fenced, and is now being recycled; fence it again"})
 		case len(d.existenceQuestions) == 0:
@@ -218,9 +229,9 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 		}
 	case smapi.ImageNameQueryDM:
 		switch {
-		case res.is(0, 0) && listed:
+		case res.is(codeOK) && listed:
 			d.existenceQuestions = nil
-		case res.is(0, 0) && len(a.Names) > 0:
+		case res.is(codeOK) && len(a.Names) > 0:
 			c.failMissing()
 		case errors.Is(a.Err, smapi.ErrTimeout): // The next question would wait as well, and take another worker.
 			d.existenceQuestions = nil
@@ -228,7 +239,7 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 		}
 	case smapi.ImageQueryDM:
 		switch {
-		case res.is(400, 4), res.is(200, 4):
+		case res.is(codeNotInDirectory), res.is(codeNoSuchGuest):
 			c.failMissing()
 		case res.ret != 0:
 			c.existenceUnproven()
@@ -236,7 +247,8 @@ func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 	}
 }
 
-// existenceUnproven decides what to make of a guest that is off, if it exists.
+// existenceUnproven handles a guest that is not active, when z/VM does not say whether it exists. A plain status only
+// warns, a reboot leaves the proof to its logon, and everything else fails.
 func (c *Core) existenceUnproven() {
 	const hint = "check the name and the directory manager, and let the SMAPI user call Image_Recycle or " +
 		"Image_Name_Query_DM (VSMWORK1 AUTHLIST)"
@@ -253,10 +265,11 @@ func (c *Core) existenceUnproven() {
 	}
 }
 
-// answerSystems takes in the answer of one member to SSI_Query.
+// answerSystems records the answer of one member to SSI_Query. It fails the operation if more systems can run the
+// guest than the device has addresses for. It can only count them, because SSI_Query returns names and no addresses.
 func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 	d := &c.verification
-	down := 0 // addresses that were excused by SSI_Query, which has to say so again
+	down := 0 // These members were excused, so their addresses cover no system that can run the guest.
 	for _, m := range c.members {
 		if m.excused && c.plan.Unreachable == UnreachableDown {
 			down++
@@ -266,8 +279,10 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 	switch {
 	case res.standalone():
 		d.standalone++
+	// The early answer is too old: an absent member may have come back and taken the guest before the others said
+	// "off". The question stays in the list, and is asked again.
 	case askedAhead && len(a.SSI.Away()) > 0:
-		return // The member may have come back, and taken the guest, before the others said "off".
+		return
 	case res.ret == 0 && len(a.SSI.Members) > 0:
 		for _, m := range c.plan.Unreachable.hosts(a.SSI) {
 			if !slices.ContainsFunc(d.systems, func(have smapi.SSIMember) bool { return have.System == m.System }) {
@@ -295,8 +310,9 @@ func (c *Core) answerSystems(now time.Time, q Call, a *Answer, res result) {
 		c.doubt("but"), smapi.SystemNames(d.systems), advice)})
 }
 
-// systemsUnknown takes in an SSI_Query that says nothing. Then "not active" is no proof, unless the administrator has
-// declared the systems. A declaration cannot say that a member is down.
+// systemsUnknown handles an SSI_Query that has failed: it has the question repeated, or gives up. Without an answer,
+// "not active" is a proof only if the administrator has set all_systems. That option does not help if a member was
+// excused (someDown), because only z/VM can confirm that the member is down.
 func (c *Core) systemsUnknown(now time.Time, q Call, a *Answer, res result, someDown bool) {
 	d := &c.verification
 	forbidden := !someDown && smapi.Classify(res.function, res.ret, res.reason) == smapi.Privilege

@@ -1,3 +1,10 @@
+// This file turns z/VM's events about guests into "votes" for fenced. A vote is a report that a node's guest has
+// logged off, has stopped running, or is moving, or a promise to report such things (api.VoteWatch). A vote proves
+// nothing: it only makes fenced run the fence agent without waiting for the token timeout.
+//
+// Each address of a fence device has its own Listener. If an event is unreadable or ambiguous, the watcher asks z/VM
+// for the status of the guests instead. It also records which subscriptions fail, for fenced's self-check.
+
 package zvm
 
 import (
@@ -23,8 +30,8 @@ import (
 // voterName is the name under which z/VM's reports appear in the log and in the history.
 const voterName = "z/VM"
 
-// lookPause is the least time between two looks at the guests of a device. Ours: it bounds the logins and the lines
-// in the log if z/VM keeps sending events that we cannot read.
+// lookPause is the least time between two status checks of a device's guests. Our choice: it bounds the logins and the
+// lines in the log if z/VM keeps sending events that we cannot read.
 const lookPause = 10 * time.Second
 
 // watcher is the [guestwatch.Watcher] of the z/VM fence devices of one configuration.
@@ -57,9 +64,9 @@ type watchedDevice struct {
 	listener atomic.Pointer[Listener]
 	// subscriptionChanged wakes pollMembers when a subscription has begun or ended.
 	subscriptionChanged chan struct{}
-	// doubts holds the reason for the next look at the guests, if one is due.
-	doubts chan error
-	moves  moves
+	// checkRequests holds a request for a status check of the guests, with the reason for the log or nil.
+	checkRequests chan error
+	moves         moves
 }
 
 // Watch subscribes to the events of every SMAPI server in conf, and follows the members of SSI clusters.
@@ -95,7 +102,7 @@ func newWatcher(host guestwatch.Host) *watcher {
 func (w *watcher) newDevice(name string, agent *Agent, options []byte, addresses []string) *watchedDevice {
 	dev := &watchedDevice{
 		name: name, agent: agent, options: options, addresses: addresses, nodes: map[string]cluster.NodeID{},
-		subscriptionChanged: make(chan struct{}, 1), doubts: make(chan error, 1),
+		subscriptionChanged: make(chan struct{}, 1), checkRequests: make(chan error, 1),
 	}
 	dev.moves.report = func(verb api.VoteVerb, guest, event string) { w.vote(dev, verb, guest, event) }
 	w.devices = append(w.devices, dev)
@@ -110,7 +117,7 @@ func (w *watcher) start(ctx context.Context, dev *watchedDevice, subscribe bool)
 	if !subscribe {
 		return
 	}
-	go w.settleDoubts(ctx, dev)
+	go w.checkOnRequest(ctx, dev)
 	for i := range dev.addresses {
 		go w.listen(ctx, dev, i)
 	}
@@ -148,6 +155,8 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 	if len(dev.addresses) > 1 {
 		label += " at " + id.address
 	}
+	// These hold the previous state of the subscription. Only a change is logged, and makes fenced test the fence
+	// devices again (ProveAgain). Listen never runs OnAlive and OnBroken at the same time.
 	works, wasUnreachable, lastAdvice := false, false, ""
 	l := w.newListener(dev, server)
 	l.OnAlive = func() {
@@ -181,7 +190,7 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 		works, wasUnreachable, lastAdvice = false, unreachable, advice
 	}
 	l.OnEvent = func(e smapi.GuestEvent) { w.takeEvent(ctx, dev, e) }
-	l.OnUnreadable = dev.doubt
+	l.OnUnreadable = dev.requestCheck
 	dev.listener.Store(l)
 	w.host.AwaitSecrets(ctx)
 	l.Listen(ctx)
@@ -198,9 +207,11 @@ func (w *watcher) takeEvent(ctx context.Context, dev *watchedDevice, e smapi.Gue
 	case movesGuest(e.Kind):
 		dev.moves.record(now, e)
 	case e.Kind == smapi.GuestLogoff && dev.moves.recent(now, e.Guest):
-		dev.doubt(nil) // It may be logged on at another member.
+		dev.requestCheck(nil) // The guest has just moved, and may be running on another member.
 	case e.Kind == smapi.GuestLogoff:
 		w.vote(dev, api.VoteOff, e.Guest, "logoff of guest "+e.Guest)
+	// The remaining kind is smapi.GuestFailure. fenced reacts by switching the guest off, so the event is passed on
+	// only if the device could prove that "off" afterwards.
 	case w.deviceCanProveOff(ctx, dev, node, voterName):
 		w.vote(dev, api.VoteFailed, e.Guest, "guest "+e.Guest+" has stopped running, as after a kernel panic")
 	}
@@ -213,22 +224,23 @@ func (w *watcher) vote(dev *watchedDevice, verb api.VoteVerb, guest, event strin
 	})
 }
 
-// doubt makes settleDoubts look at the guests. why is for the log, and may be nil. It does not wait.
-func (dev *watchedDevice) doubt(why error) {
+// requestCheck makes checkOnRequest ask for the status of the guests. why is for the log, and may be nil. It does not
+// wait.
+func (dev *watchedDevice) requestCheck(why error) {
 	select {
-	case dev.doubts <- why:
+	case dev.checkRequests <- why:
 	default:
 	}
 }
 
-// settleDoubts asks for the status of a device's guests whenever the events leave it open, and reports those that
-// are inactive.
-func (w *watcher) settleDoubts(ctx context.Context, dev *watchedDevice) {
+// checkOnRequest asks for the status of a device's guests after each call of requestCheck, and reports those that are
+// inactive. Only a running listener causes such a call, so dev.listener is set by then.
+func (w *watcher) checkOnRequest(ctx context.Context, dev *watchedDevice) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case why := <-dev.doubts:
+		case why := <-dev.checkRequests:
 			if why != nil {
 				w.host.Warnf("cannot read a z/VM event from fence device %s, so asking for the status of its "+
 					"guests: %v", dev.name, why)
@@ -240,7 +252,9 @@ func (w *watcher) settleDoubts(ctx context.Context, dev *watchedDevice) {
 				w.host.Warnf("ask fence device %s for the status of guest %s: %v", dev.name, guest, err)
 				break
 			}
-			if inactive { // The vote names no guest: a misspelt one is inactive too.
+			// Unlike an event, this answer does not show that the guest exists: a misspelt name is inactive too. So
+			// the vote leaves Guest empty.
+			if inactive {
 				event := "guest " + guest + " is not active"
 				w.host.Vote(fencing.Vote{Verb: api.VoteOff, Node: dev.nodes[guest], Voter: voterName, Event: event})
 			}
@@ -253,7 +267,8 @@ func (w *watcher) newListener(dev *watchedDevice, server int) *Listener {
 	return &Listener{Agent: dev.agent, Env: w.host.Env(), Options: dev.options, Server: server, Guard: w.guardLogin}
 }
 
-// guardLogin is [Listener.Guard]: it sends a password only when the cluster's budget allows it.
+// guardLogin is [Listener.Guard]. It sends a password only if fenced allows that: z/VM revokes a user after a few
+// wrong passwords, so fenced limits the attempts of the whole cluster.
 func (w *watcher) guardLogin(ctx context.Context, c *smapi.Client, urge api.LoginUrge, login func() error) error {
 	if c.Password == "" { // IUCV needs none.
 		return login()
@@ -339,8 +354,8 @@ func (dev *watchedDevice) wakePoll() {
 	}
 }
 
-// setBroken records why a subscription has ended. A nil error says that it works. An authority that the site has not
-// granted is no problem, and the proofs of fencing report a missing declaration.
+// setBroken records why a subscription has ended. A nil error says that it works. Two errors are not recorded: a
+// missing authority, because events are optional, and ErrUndeclared, because fenced's test of the device reports it.
 func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

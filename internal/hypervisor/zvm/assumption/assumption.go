@@ -133,7 +133,7 @@ func (r *run) ask(ctx context.Context, req smapi.Request, findings ...string) (a
 		r.slowest = max(r.slowest, a.took)
 		r.report.addEvidence(wire, a.ResponseID == a.RequestID, "the ids of %s were %d and %d",
 			req.Function, a.RequestID, a.ResponseID)
-		granted = r.admitted(a)
+		granted = r.recordAdmission(a)
 		if a.class() == smapi.Privilege {
 			r.report.addEvidence(refusal, len(a.Data) == 0, "%v came with %d bytes", a, len(a.Data))
 		}
@@ -145,8 +145,9 @@ func (r *run) ask(ctx context.Context, req smapi.Request, findings ...string) (a
 	return a, granted
 }
 
-// admitted notes an answer that refuses the password or the function, and reports whether it is another one.
-func (r *run) admitted(a answer) bool {
+// recordAdmission reports whether z/VM has accepted the password and allowed the function. A refused password ends the
+// run, and a refused function is added to r.refused.
+func (r *run) recordAdmission(a answer) bool {
 	switch a.class() {
 	case smapi.Credentials:
 		r.err = &smapi.ResultError{Function: a.function, Return: a.Return, Reason: a.Reason}

@@ -1,3 +1,7 @@
+// This file tests the assumptions about z/VM's events. z/VM does not confirm a subscription, so the test adds an event
+// of its own, a "beat", and checks that the subscription delivers it. It then listens while a person logs guests off
+// or relocates them, and records what it sees as evidence for or against each assumption (a "finding").
+
 package assumption
 
 import (
@@ -100,7 +104,7 @@ func (r *run) subscribe(ctx context.Context) *subscription {
 	from := r.Clock.Now()
 	r.readers.Go(func() {
 		err := r.Client.Subscribe(own, "", func(e smapi.Event) error { return deliver(e, nil) })
-		_ = deliver(smapi.Event{}, err)
+		_ = deliver(smapi.Event{}, err) // It fails only if the subscription is no longer wanted.
 	})
 	r.receive(ctx, 2*r.slowest+margin, func() bool { return s.ended != nil })
 	call := Call{At: r.elapsed(from), Function: smapi.EventSubscribe, Answer: "not refused in that time"}
@@ -166,7 +170,7 @@ func (r *run) recordDelivery(d delivery) {
 		refused, is := errors.AsType[*smapi.ResultError](d.err)
 		if is {
 			codes := smapi.Response{Return: refused.Return, Reason: refused.Reason}
-			r.admitted(answer{Response: codes, function: refused.Function})
+			r.recordAdmission(answer{Response: codes, function: refused.Function})
 		}
 		return
 	}

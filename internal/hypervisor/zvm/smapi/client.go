@@ -62,9 +62,8 @@ func (e *TransportError) Unwrap() []error { return []error{e.Kind, e.Err} }
 // own. Fenced of RHEL 6 sets none on an agent, so there must be one here.
 const DefaultExchangeLimit = 60 * time.Second
 
-// Client calls functions of one SMAPI server. Every call is a connection of
-// its own. The fields are not changed by it; a Client whose fields stand still
-// is safe for concurrent use; Trace is then called from several goroutines.
+// Client calls functions of one SMAPI server. Each call has its own connection. A Client is safe for concurrent use as
+// long as nobody changes its fields; Trace is then called from several goroutines.
 type Client struct {
 	Dialer Dialer
 	// User is folded to upper case. With User and Password empty the server
@@ -105,7 +104,8 @@ func (c *Client) Do(ctx context.Context, req Request) (Response, error) {
 	if c.FirstLogin == nil {
 		return x.do()
 	}
-	// The turn comes after the connection, so a system that is down holds nobody up.
+	// The call connects before it waits for its turn, so that a system that is down does not delay the other calls.
+	// The wait does not count toward the limit of the exchange.
 	x.removeLimit()
 	leave, refusal, err := c.FirstLogin.enter(ctx)
 	switch {
@@ -173,7 +173,7 @@ type exchange struct {
 	caller, ctx context.Context
 	limit       time.Duration
 	cancel      context.CancelFunc
-	// unguard takes back that ctx ends the connection's reads and writes.
+	// unguard undoes guard: the end of ctx then no longer interrupts the connection.
 	unguard func() bool
 }
 
@@ -233,7 +233,7 @@ func (x *exchange) connect() error {
 	return nil
 }
 
-// guard makes the end of ctx end what waits on the connection.
+// guard interrupts all reads and writes on the connection when ctx ends, by setting a deadline in the past.
 func (x *exchange) guard(ctx context.Context) {
 	x.unguard = context.AfterFunc(ctx, func() { x.conn.SetDeadline(time.Unix(1, 0)) })
 }

@@ -206,8 +206,8 @@ func readRequestID(r io.Reader) (uint32, error) {
 // readResponse reads the second part of a reply to the request with that id.
 func readResponse(r io.Reader, id uint32, maxOutput int) (Response, error) {
 	resp := Response{RequestID: id}
-	// What tells another protocol from a reply: the first four bytes can be
-	// any number, so only a reply that then goes wrong is looked at again.
+	// The request id can be any number, so it cannot show that the server speaks another protocol. The first bytes are
+	// kept, and are compared with TLS and HTTP only if the rest of the reply is invalid.
 	var seen [8]byte
 	binary.BigEndian.PutUint32(seen[:], id)
 	n, err := io.ReadFull(r, seen[4:])
@@ -267,9 +267,8 @@ func explainForeign(head []byte, err error) error {
 	return err
 }
 
-// looksLikeAlert recognises the start of a TLS alert record: type 0x15,
-// version 3.x, length 2. It fits a request id too, but one that 352 million
-// requests went before.
+// looksLikeAlert recognises the start of a TLS alert record: type 0x15, version 3.x, and a length below 256. A request
+// id could have the same bytes, but only after 352 million requests.
 func looksLikeAlert(b []byte) bool {
 	return len(b) >= 4 && startsTLSRecord(b, 0x15) && b[3] == 0
 }

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// dumpWidth is the number of bytes in a row, as in the manual's RECYCLE EXEC.
+// dumpWidth is the number of bytes in a row, as in the log of RECYCLE EXEC, a sample program in section 9.3 of the
+// manual of the High Availability Option.
 const dumpWidth = 32
 
-// AppendDump appends a message as the log of the manual's RECYCLE EXEC (9.3)
+// AppendDump appends a message as the log of RECYCLE EXEC
 // has it: a line with date, time, direction ('>' sent, '<' received) and the
 // return code of the socket, then rows of 32 bytes with their decimal offset,
 // in hexadecimal and as characters, where a dot stands for what is not

@@ -269,7 +269,7 @@ func (c *Client) Subscribe(ctx context.Context, key string, f func(Event) error)
 	}
 }
 
-// readFrame reads a length of at least 4 and as many bytes.
+// readFrame reads a four-byte length, which must be at least 4, and then that many bytes.
 func readFrame(r io.Reader, limit int) ([]byte, error) {
 	n, err := readRequestID(r)
 	switch {

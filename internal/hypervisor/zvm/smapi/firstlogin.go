@@ -5,8 +5,10 @@ import (
 	"sync/atomic"
 )
 
-// FirstLogin keeps the calls of some clients from sending their password side by side before it is known to be right:
-// RACF counts each wrong one. It is safe for concurrent use.
+// FirstLogin keeps parallel calls from sending a wrong password several times. RACF, z/VM's security manager, counts
+// each one, and revokes the user after a few. So the calls take turns until one gets a response. If that response
+// refuses the password, later calls get the same refusal without sending anything. Otherwise they run in parallel. It
+// is safe for concurrent use.
 type FirstLogin struct {
 	// turn holds a value while a call is sending the password.
 	turn chan struct{}
@@ -17,8 +19,8 @@ type FirstLogin struct {
 // NewFirstLogin returns a FirstLogin that knows nothing of the password.
 func NewFirstLogin() *FirstLogin { return &FirstLogin{turn: make(chan struct{}, 1)} }
 
-// enter waits until a call may send its request, and returns the function that takes its response, or nil if there was
-// none. If the password was refused, it returns that refusal instead.
+// enter waits until a call may send its request. The caller must then call leave with the response, or with nil if
+// none came. If the password was refused before, enter returns that refusal instead, and the caller sends nothing.
 func (f *FirstLogin) enter(ctx context.Context) (leave func(*Response), refusal *Response, err error) {
 	select {
 	case f.turn <- struct{}{}:

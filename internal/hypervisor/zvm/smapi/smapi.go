@@ -1,7 +1,7 @@
 // Package smapi speaks the wire protocol of the z/VM Systems Management API:
 // the codec for both sides, a client, and the meaning of the return and reason
 // codes. It follows IBM's "Systems Management Application Programming" and the
-// exchange that the manual's RECYCLE EXEC makes (the manual 9.3).
+// exchange that RECYCLE EXEC makes, a sample program in section 9.3 of the manual of the High Availability Option.
 //
 // One request is one connection: connect, send the request, read the request
 // id, read the response, close. All integers are four bytes, most significant

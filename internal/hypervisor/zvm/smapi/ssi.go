@@ -24,9 +24,9 @@ func (s SSI) Away() []SSIMember {
 	return slices.DeleteFunc(slices.Clone(s.Members), func(m SSIMember) bool { return m.is("Joined") })
 }
 
-// Hosts returns the members on which a guest may be running. A member that is Down is left
-// out only if the cluster agrees on that: its mode is Stable, and all others are joined.
-// Any other word, also one that we do not know, proves nothing: a member that is cut off still runs its guests.
+// Hosts returns the members on which a guest may be running. A member that is Down is left out only if the cluster
+// agrees on that: its mode is Stable, and all others are joined. Any other state, even an unknown one, proves nothing:
+// a member that is cut off still runs its guests.
 func (s SSI) Hosts() []SSIMember {
 	hosts := slices.DeleteFunc(slices.Clone(s.Members), func(m SSIMember) bool { return m.is("Down") })
 	agreed := strings.EqualFold(s.Mode, "Stable") && len(hosts) > 0 && len(SSI{Members: hosts}.Away()) == 0
