@@ -68,9 +68,9 @@ const agentMetadata = `<?xml version="1.0"?>
 </resource-agent>
 `
 
-// Agent runs the action that is the only one of words. A manager that uses the agent starts
-// the resource once and waits for it, so it needs no startup monitor; the
-// status is the long-running monitor's.
+// Agent runs KSYS as an OCF resource agent. words are its arguments, and must be exactly one action. A resource
+// manager starts a resource once and waits for it, so the startup monitor is not needed. The actions status and
+// monitor run the long-running monitor, which then leaves all restarts to the manager.
 func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int {
 	if len(words) > 1 {
 		fmt.Fprintf(env.Stderr, "ksys.sh: unexpected argument %q after %s; parameters come in OCF_RESKEY_ variables\n",

@@ -80,8 +80,7 @@ func (c Commands) start(
 ) (Output, error) {
 	stdout, stderr := &platform.Head{Limit: maxOutput}, &platform.Head{Limit: maxOutput}
 	// Nothing is inherited: what root runs does not depend on who called it.
-	// RSCT needs the management scope of the peer domain, the paper's first
-	// limitation.
+	// CT_MANAGEMENT_SCOPE=2 makes RSCT's commands act on the peer domain, and not only on this node.
 	env := []string{"LC_ALL=C", "LANG=C", "HOME=/", "ODMDIR=/etc/objrepos", "CT_MANAGEMENT_SCOPE=2",
 		"PATH=" + strings.Join(c.Dirs, ":")}
 	res, err := c.Runner.Run(ctx, platform.Cmd{

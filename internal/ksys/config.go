@@ -20,7 +20,8 @@ const ConfigFile = "/etc/haobox/ksys.conf"
 type Policy string
 
 const (
-	// PolicyPaper counts any fresh flag file as a success, as the paper does.
+	// PolicyPaper counts any fresh flag file as a success, as IBM's paper "Achieving KSYS high availability through
+	// IBM PowerHA" does.
 	PolicyPaper Policy = "paper"
 	// PolicyStrict counts only a flag file that a successful start script has marked.
 	PolicyStrict Policy = "strict"
@@ -54,8 +55,8 @@ type Config struct {
 	// AssumeLocal goes on as the leader when the leader is unknown. It gives
 	// up the protection against two leaders.
 	AssumeLocal bool
-	// LeaderConfirm is the time between the two looks that the start script
-	// needs for "not the leader"; 0 is the paper's single look.
+	// LeaderConfirm is how long the start script waits before it asks again whether another node is really the leader.
+	// With 0, it asks only once.
 	LeaderConfirm time.Duration
 	// UnknownTolerance is how many consecutive unknown results the
 	// long-running monitor forgives.

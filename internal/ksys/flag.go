@@ -1,3 +1,7 @@
+// This file has the formats of two state files. The flag file tells the startup monitor that it has already made
+// PowerHA run the start script on this node. A leftover flag file would make PowerHA skip that script, so the file
+// records its node, boot and time. The counter file is what the long-running monitor remembers between two calls.
+
 package ksys
 
 import (
@@ -27,8 +31,7 @@ const flagMagic = "haobox-ksys 1"
 // more than any clock correction that is not a jump.
 const futureTolerance = time.Minute
 
-// Flag is the content of the paper's temporary file: it tells the startup
-// monitor that the start script was asked for on this node.
+// Flag is the content of the flag file.
 type Flag struct {
 	Node    string
 	State   FlagState

@@ -1,3 +1,6 @@
+// This file collects the facts for ksysstatus by running the commands of PowerHA, RSCT and KSYS. clcmd runs a command
+// on all nodes. A command that fails leaves its facts unknown, and Judge reports them as such.
+
 package ksys
 
 import (
@@ -42,7 +45,7 @@ func viewOf(o *Observation, node string) *NodeView {
 	return &o.Nodes[len(o.Nodes)-1]
 }
 
-// Report gathers and judges. installed says that PowerHA is there at all.
+// Report collects the facts, and passes them to [Judge] with preconfig. installed says whether PowerHA is installed.
 func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, installed bool) {
 	now := g.Env.Clock.Now()
 	g.deadline = now.Add(g.Limit)
@@ -77,13 +80,13 @@ func (g *Gatherer) askDaemon(ctx context.Context, v *NodeView) {
 	}
 	limit := min(g.queryLimit(), lookupLimit)
 	err := g.Commands.DaemonAnswers(ctx, limit, host)
-	v.Silent = errors.Is(err, errSilent) && limit == lookupLimit
+	v.Silent = errors.Is(err, errSilent) && limit == lookupLimit // A shortened limit proves nothing.
 	if err != nil {
 		v.ProbeWhy = err.Error()
 	}
 }
 
-// askCluster asks PowerHA and KSYS about the cluster.
+// askCluster asks PowerHA and KSYS about the cluster, and reports whether PowerHA is installed.
 func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
 	installed := false
 	if out, err := g.ask(ctx, "clmgr", "query", "cluster"); !errors.Is(err, fs.ErrNotExist) {

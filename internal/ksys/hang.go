@@ -1,5 +1,8 @@
-// This file tells a daemon that hangs from one that is busy. It counts calls of the monitor instead of adding up
-// time, so a clock that jumps gains or loses at most one check.
+// This file tells a KSYS daemon that hangs from one that is busy. Each call of the long-running monitor (a "check")
+// sends the daemon a status request. If there is no answer, it compares the daemon's processor time and child
+// processes with those of the last check. An idle daemon counts as hung after a few unanswered checks, and a working
+// one only after many. The monitor counts checks instead of adding up time, so a clock that jumps gains or loses at
+// most one check.
 
 package ksys
 
@@ -73,6 +76,8 @@ func (q *Silence) add(now time.Time, activity uint32, slow bool) {
 // hung reports whether the silence has lasted too long.
 func (q *Silence) hung(c Config) bool {
 	idle, checks := q.Idle, q.Checks
+	// From promptRestarts restarts on, each one makes the checks count backoffFactor times less. Before that, the
+	// range is empty.
 	for range q.EarlierHangs - promptRestarts + 1 {
 		idle, checks = idle/backoffFactor, checks/backoffFactor
 	}

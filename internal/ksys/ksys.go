@@ -10,6 +10,10 @@
 // platform.Env and Machine alone, so that the simulator in phasim runs the
 // same code on simulated nodes.
 //
+// Terms: RSCT is IBM's cluster infrastructure. Its nodes form a peer domain and elect one group leader, and KSYS is in
+// charge only on that node. SRC is AIX's service manager (lssrc, startsrc, stopsrc). RMC is the part of RSCT that
+// starts daemons such as KSYS on demand. PowerHA runs the scripts for one resource group, "the group".
+//
 // Facts that the paper does not print are assumptions about AIX; they are
 // configuration keys, so that a real system can correct them.
 package ksys
@@ -53,6 +57,7 @@ const (
 	RequestLimit = 15 * time.Second // startsrc and stopsrc; ours
 	BootLimit    = 2 * time.Second  // who -b; ours
 
+	// A budget is the time for one whole call of a script.
 	StartBudget   = 110 * time.Second
 	StopBudget    = 90 * time.Second
 	LongrunBudget = 45 * time.Second

@@ -1,3 +1,10 @@
+// This file has longrunmonksys, which PowerHA calls about once a minute on the node that has the resource group of
+// KSYS. It checks that this node is RSCT's group leader, and that the KSYS daemon is active. PowerHA answers a failure
+// with a restart or, if it has no restarts left, by moving the group. Only the leader accepts the group, so a move
+// without a new leader leaves it in the state ERROR, where nothing restarts KSYS. The monitor avoids that.
+//
+// Each call is a new process, which keeps its state in CounterFile. The methods end a call by returning an *exitError.
+
 package ksys
 
 import (
@@ -33,10 +40,9 @@ type monitor struct {
 	state, saved Counter
 }
 
-// Longrun is longrunmonksys, the long-running monitor. The paper's rule is: it
-// deletes the temporary file, and fails when this node is not the group leader
-// or the daemon is not active. hang.go adds a daemon that does not answer, and
-// restart.go one that fails repeatedly.
+// Longrun is longrunmonksys, the long-running monitor. It deletes the flag file of the start, and fails when this node
+// is not the group leader or the daemon is not active. hang.go handles a daemon that does not answer, and restart.go
+// one that fails repeatedly.
 func (s *Script) Longrun(ctx context.Context) int { return s.run(ctx, (&monitor{Script: s}).check) }
 
 func (m *monitor) check(ctx context.Context) error {
@@ -47,8 +53,10 @@ func (m *monitor) check(ctx context.Context) error {
 	}
 	m.saved = m.counter()
 	m.state = m.saved
+	// A flag file without an earlier verdict means that the group has just come online. PowerHA has then used none of
+	// its restarts, just as after a long run of good checks.
 	if _, _, err := m.Store.Read(FlagFile); err == nil && m.saved.Verdict == "" {
-		m.state.Good = stableChecks // The group has just come online, so PowerHA has counted no restart.
+		m.state.Good = stableChecks
 	}
 	m.remove(FlagFile)
 
@@ -81,8 +89,9 @@ func (m *monitor) check(ctx context.Context) error {
 	}
 }
 
-// finishUnknown ends a call that proved nothing: the first ones in a row are
-// forgiven, and so are those whose report would only put the group in ERROR.
+// finishUnknown ends a call that could not find out the leader or the daemon's state. The first
+// Config.UnknownTolerance such calls in a row pass. Later ones fail, unless that would only put the group in ERROR: no
+// other node would accept it, and PowerHA would not restart it here.
 func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 	if m.state.Unknown <= m.Config.UnknownTolerance {
 		m.warn("the state is unknown; tolerating that for now")
@@ -96,7 +105,7 @@ func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 		return m.finish(LongrunUnknown, "FAIL", "")
 	}
 	// The stop script fails if the daemon's state is unknown, so PowerHA could not restart it then.
-	if d.State == DaemonUnknown || !m.powerHARestarts(ctx) {
+	if d.State == DaemonUnknown || !m.claimPowerHARestart(ctx) {
 		return m.finish(ExitOK, "WARN", "other-leader=none")
 	}
 	return m.finish(LongrunUnknown, "FAIL", "")

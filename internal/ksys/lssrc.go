@@ -1,3 +1,6 @@
+// This file parses the output of lssrc and lsrpdomain. AIX's service manager numbers its messages: 0513-004 and
+// 0513-036 mean that a subsystem is not running or cannot be reached, and 0513-085 that it is not defined.
+
 package ksys
 
 import (
@@ -37,7 +40,7 @@ func ParseDaemon(text string) Daemon {
 	return found
 }
 
-// ParseLeader reads the group leader as the paper's pipeline does (grep -w
+// ParseLeader reads the group leader as IBM's sample scripts do (grep -w
 // GroupLeader, first line, cut at the first comma, then what follows the
 // first colon), and the RSCT node id behind it, 0 if it was not printed:
 //
@@ -48,7 +51,7 @@ func ParseLeader(text string) (name string, id uint64, err error) {
 			continue
 		}
 		fields := strings.Split(line, ",")
-		// The pipeline cuts at the second colon too.
+		// Their pipeline cuts at the second colon too.
 		if parts := strings.Split(fields[0], ":"); len(parts) > 1 {
 			name = strings.TrimSpace(parts[1])
 		}

@@ -1,5 +1,8 @@
-// This file decides who restarts a failed daemon. When PowerHA has used up its restarts, it moves the group. But only
-// the group leader accepts the group, so it would end in ERROR, where nothing monitors or starts KSYS again.
+// This file decides who restarts a failed KSYS daemon: PowerHA or the long-running monitor itself. PowerHA restarts it
+// only a few times, and then moves the resource group. But only RSCT's group leader accepts the group, so the group
+// would end in the state ERROR, where nothing monitors or starts KSYS again. So while the group is online, the monitor
+// reports a failure only if PowerHA is known to have a restart left, or if another node may take the group. Otherwise
+// it passes, and restarts the daemon through SRC, AIX's service manager.
 
 package ksys
 
@@ -16,14 +19,13 @@ import (
 // counter. Our choice: an hour, where the paper's restart interval is 198 s.
 const stableChecks = 60
 
-// daemonFailed ends a call that found the daemon dead or hung. It reports code once the process is gone, because a
-// stop script that cannot end it would put the group in ERROR too. If PowerHA might then move the group, the monitor
-// starts the daemon instead.
+// daemonFailed ends a call that found the daemon dead or hung. code is the exit status for a failure. A process that
+// still exists is ended first, because a stop script that cannot end it would also put the group in ERROR.
 //
 // Each call takes one step and does not wait for the result: PowerHA kills a monitor that exceeds its interval.
 func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 	if m.state.Silence.Cancelled {
-		code = LongrunProbe
+		code = LongrunProbe // An earlier call has ended the daemon because it hung.
 	}
 	if m.reportOnly {
 		return m.finish(code, "FAIL", "")
@@ -33,7 +35,7 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 		return m.finish(code, "FAIL", "")
 	}
 	gone := d.State == DaemonDown || d.State == DaemonAbsent
-	if gone && m.powerHARestarts(ctx) {
+	if gone && m.claimPowerHARestart(ctx) {
 		return m.finish(code, "FAIL", "")
 	}
 
@@ -74,8 +76,11 @@ func (m *monitor) requestStart(ctx context.Context) error {
 	return m.finish(ExitOK, "WARN", "restart=starting")
 }
 
-// powerHARestarts records a failure, and reports whether PowerHA is known to answer it with a restart on this node.
-func (m *monitor) powerHARestarts(ctx context.Context) bool {
+// claimPowerHARestart records a failure, and reports whether PowerHA is known to answer it with a restart on this
+// node. That holds if the monitor is configured with restarts, and the good checks before this failure have lasted
+// longer than RESTARTINTERVAL, after which PowerHA resets its count. If the failure cannot be saved, the result is
+// false: the next call would count on the same restart again.
+func (m *monitor) claimPowerHARestart(ctx context.Context) bool {
 	stable := m.state.Good >= stableChecks
 	m.state.Good = 0
 	if !stable || m.save() != nil {
@@ -84,7 +89,7 @@ func (m *monitor) powerHARestarts(ctx context.Context) bool {
 	o, err := m.Commands.Run(ctx, m.limit(lookupLimit), "clmgr", "query", "application_monitor", LongrunMonitor)
 	number := func(key string) int {
 		value, _ := Attr(ParseAttributes(o.Stdout), key)
-		n, _ := strconv.Atoi(value)
+		n, _ := strconv.Atoi(value) // A missing attribute counts as 0.
 		return n
 	}
 	return err == nil && number("RESTARTCOUNT") > 0 &&
@@ -119,7 +124,7 @@ func (m *monitor) noOtherLeader(ctx context.Context) bool {
 	return m.leader.Where == LeaderLocal || !slices.ContainsFunc(states, mayLead)
 }
 
-// groupStates asks PowerHA for the state of the group on each node. If no group has the paper's name, all groups
+// groupStates asks PowerHA for the state of the group on each node. If no group is named ResourceGroup, all groups
 // count. Where PowerHA is stopped or not installed, it is known that there are none.
 func (s *Script) groupStates(ctx context.Context) (states []GroupState, known bool) {
 	o, err := s.Commands.Run(ctx, s.limit(lookupLimit), "clRGinfo", "-c")

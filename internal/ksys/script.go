@@ -1,3 +1,7 @@
+// This file has what the four KSYS scripts share: their inputs, their log, their time limit (the "budget"), and how
+// they end. A script ends by returning an *exitError, even on success. Script.run prints its one line of output,
+// updates the flag file, and returns the exit status to PowerHA.
+
 package ksys
 
 import (
@@ -53,7 +57,7 @@ type Script struct {
 
 	startedAt time.Time
 	budget    time.Duration
-	leader    Leader // the last look
+	leader    Leader // the result of the last query
 	release   func() // drops the lock
 	// linePrefix begins the script's line.
 	linePrefix func() string
@@ -88,7 +92,8 @@ func NewScript(env platform.Env, m Machine, name string, settings ...string) *Sc
 	s.Self = Identity{Names: NodeNames(config.Node, host), ID: nodeID(env.FS)}
 	s.Store, err = m.OpenStore(env.FS.Path(config.StateDir))
 	if err != nil {
-		// The script goes on as far as it can without.
+		// The script goes on as far as it can without a state directory. Only the text of the error is kept, so that
+		// later calls do not take it for a missing or unsafe flag file.
 		s.Store = unusableStore{errors.New(err.Error())}
 		s.fault(err.Error())
 		switch {
@@ -211,7 +216,7 @@ func (s *Script) run(ctx context.Context, script func(ctx context.Context) error
 	case ctx.Err() != nil:
 		return signalStatus(ctx)
 	case !errors.As(err, &end):
-		return exitKilled // the clock of a simulated node stops with it
+		return exitKilled // Only the simulator gets here: Sleep fails when the simulated node goes down.
 	}
 	if end.flag != "" {
 		s.markFlag(ctx, end.flag)

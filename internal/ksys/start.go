@@ -1,3 +1,9 @@
+// This file has startksys, which PowerHA runs when it brings the resource group of KSYS to a node. KSYS must be in
+// charge on the group leader, the node that RSCT (IBM's cluster infrastructure) has elected. So the script fails on
+// other nodes, and PowerHA tries the next one. If it fails on the leader too, the group ends in the state ERROR.
+//
+// SRC is AIX's service manager. RMC is the part of RSCT that may start the daemon by itself at any time.
+
 package ksys
 
 import (
@@ -11,22 +17,27 @@ import (
 // The start script's own limits. StartBudget bounds their sum, and is below the
 // stabilization interval of 120 s. Our choice.
 const (
+	// startLockWait is how long to wait for another start or stop script.
 	startLockWait = 5 * time.Second
+	// The query for the leader is repeated every leaderRetry, for up to leaderTimeout.
 	leaderRetry   = 2 * time.Second
 	leaderTimeout = 15 * time.Second
-	activeWait    = 33 * time.Second
-	activeStable  = 3 * time.Second
-	activeGrace   = 3 * time.Second
-	standbyWait   = 20 * time.Second
-	maxStarts     = 2
-	// recheckTimeout is for the last look at the leader.
+	// The daemon has activeWait to become active, and must then stay active for activeStable. For activeGrace after a
+	// start, "inoperative" does not count as a failure.
+	activeWait   = 33 * time.Second
+	activeStable = 3 * time.Second
+	activeGrace  = 3 * time.Second
+	// standbyWait is how long a standby node waits for a daemon that is stopping.
+	standbyWait = 20 * time.Second
+	// maxStarts is how often the script starts the daemon.
+	maxStarts = 2
+	// recheckTimeout bounds the check of the leader after the restart.
 	recheckTimeout = 8 * time.Second
 )
 
-// Start is startksys, the start script. On the group leader it restarts the
-// daemon, also when it is already active, because the restart loads what was
-// configured on the other node. Elsewhere it sees that the daemon runs and
-// fails, so that PowerHA moves the group on.
+// Start is startksys, the start script. On the group leader it restarts the daemon even if it is active, because only
+// a restart loads what was configured on the other node. On other nodes it makes sure that the daemon is running, and
+// then fails, so that PowerHA moves the group on.
 func (s *Script) Start(ctx context.Context) int { return s.run(ctx, s.start) }
 
 func (s *Script) start(ctx context.Context) error {
@@ -58,7 +69,8 @@ func (s *Script) start(ctx context.Context) error {
 	}
 	after := before
 	if before.State == DaemonActive || before.State == DaemonStopping {
-		after, err = s.stopDaemon(ctx, before, 0)
+		const respawns = 0 // If RMC starts a new process, that is the restart we want.
+		after, err = s.stopDaemon(ctx, before, respawns)
 		switch {
 		case errors.Is(err, errNoStopsrc):
 			return s.exitFailed(ExitMissing, err.Error())
@@ -99,8 +111,8 @@ func (s *Script) startInterrupted() error {
 	return nil
 }
 
-// confirmLeader ends the start. The restart took time, and a half of a split domain
-// that has lost its quorum since must not report success.
+// confirmLeader ends the start, successfully only if this node is still the leader. The cluster may have split during
+// the restart, and a node in the half without quorum must not report success.
 func (s *Script) confirmLeader(ctx context.Context, verdict, text string) error {
 	for began := s.now(); ; {
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
@@ -121,10 +133,9 @@ func (s *Script) confirmLeader(ctx context.Context, verdict, text string) error 
 	}
 }
 
-// findLeader looks for the group leader until it is known, or for 15 s. That
-// it is another node must be seen twice: PowerHA may start acquiring before
-// RSCT has dropped a dead leader, and "not the leader" on the only node left
-// would leave the group in ERROR.
+// findLeader sets s.leader. It asks until the leader is known, or for leaderTimeout. If the leader is another node, it
+// asks again after Config.LeaderConfirm. PowerHA may start this script before RSCT has replaced a dead leader, and
+// "not the leader" on the only remaining node would leave the group in ERROR.
 func (s *Script) findLeader(ctx context.Context) error {
 	var remote time.Time // when another node was seen first
 	for began := s.now(); ; {
@@ -152,8 +163,7 @@ func (s *Script) findLeader(ctx context.Context) error {
 	}
 }
 
-// standBy sees that the daemon runs on a node that does not lead, and ends the
-// script.
+// standBy starts the daemon on a node that is not the leader, unless it is running, and ends the script with e.
 func (s *Script) standBy(ctx context.Context, e exitError) error {
 	for began := s.now(); ; {
 		d := s.Commands.Daemon(ctx, s.limit(QueryLimit))
@@ -175,9 +185,9 @@ func (s *Script) standBy(ctx context.Context, e exitError) error {
 	}
 }
 
-// startDaemon starts the daemon, unless RMC has done so, and returns its
-// process id when it has been active for 3 s. One that falls back is started
-// once more.
+// startDaemon starts the daemon, unless RMC has done so, and returns its process id when it has been active for
+// activeStable. If the daemon exits again, it is started once more. Any error ends the script, possibly with success:
+// see leaveToMonitor.
 func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error) {
 	began := s.now()
 	asked := began       // when a start was asked for

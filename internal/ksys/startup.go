@@ -1,3 +1,8 @@
+// This file has startupmonksys. PowerHA calls this monitor before the start script, and skips that script if the
+// monitor passes. The KSYS daemon runs on standby nodes too, but must be restarted when the resource group arrives. So
+// the monitor ignores the daemon and uses a flag file: its first call creates the file and fails, which makes PowerHA
+// run the start script. Later calls find the file and pass. The long-running monitor and the stop script remove it.
+
 package ksys
 
 import (
@@ -11,10 +16,8 @@ import (
 // and read again. Our choice.
 const flagRounds = 3
 
-// Startup is startupmonksys, the startup monitor: 0 tells PowerHA that the
-// application is up (before the start script: that it need not run), anything
-// else that the start script has to run. The paper's rule is: it passes when
-// the temporary file is there, else it creates the file and fails.
+// Startup is startupmonksys, the startup monitor. It returns 0 if there is a fresh flag file. With PolicyStrict, the
+// start script must also have marked that file as started.
 func (s *Script) Startup(ctx context.Context) int { return s.run(ctx, s.startup) }
 
 func (s *Script) startup(ctx context.Context) error {

@@ -1,3 +1,10 @@
+// This file has the files through which the KSYS scripts of one node coordinate:
+//
+//   - FlagFile tells the startup monitor that a start was requested, and how it ended.
+//   - LockFile is locked by a start or stop script while it runs, and by the monitor while it restarts the daemon.
+//   - CancelFile is locked by a stop script that wants a running start script to give up.
+//   - CounterFile is what the long-running monitor remembers between two calls.
+
 package ksys
 
 import (
@@ -10,8 +17,8 @@ import (
 	"time"
 )
 
-// Store is the state folder; platform/statedir has it. Errors may have the
-// methods Unsafe and Locked. A lock goes with its process.
+// Store is the state directory; platform/statedir implements it. Errors may have the methods Unsafe and Locked. A lock
+// is released when its process ends.
 type Store interface {
 	Read(name string) (data []byte, changed time.Time, err error)
 	Create(name string, data []byte) error
@@ -158,8 +165,8 @@ func (s *Script) stateDirUnusable(err error) error {
 	return errStateDir
 }
 
-// restarting returns the name of a start or stop script that is at work. One
-// that is older than its budget hangs and does not excuse the daemon's state.
+// restarting returns the name of the script that holds LockFile. busy is false if there is none, or if it has run for
+// longer than its budget: a script that hangs must not suspend the monitoring.
 func (s *Script) restarting() (by string, busy bool) {
 	text, held, err := s.Store.Holder(LockFile)
 	s.logError(err)
@@ -184,11 +191,9 @@ func (s *Script) restarting() (by string, busy bool) {
 	return by, age < budget && age > -futureTolerance
 }
 
-// cancelStart asks a running start script to give up until withdraw is called.
-// The request is a record lock and not the file: a process number can be used
-// again, and a dead process whose parent does not wait for it keeps its own,
-// but a lock goes with its process. Another stop script's request serves as
-// well.
+// cancelStart asks a running start script to give up until withdraw is called. The request is the lock on CancelFile,
+// and not the file itself, so it ends if this process dies. A process id in the file would not do: ids are reused, and
+// a zombie keeps its id. If another stop script holds the lock, its request has the same effect.
 func (s *Script) cancelStart() (withdraw func()) {
 	release, err := s.Store.Lock(CancelFile, fmt.Sprintf("pid=%d\n", s.PID))
 	if !isLocked(err) {

@@ -1,3 +1,7 @@
+// This file turns an Observation into the report of ksysstatus. It does no I/O. In a healthy cluster, all nodes agree
+// on one group leader (the node that RSCT has elected), PowerHA's resource group is online on that node (its "owner"),
+// and the KSYS daemon is active everywhere.
+
 package ksys
 
 import (

@@ -1,3 +1,7 @@
+// This file has stopksys, which PowerHA runs when it takes the resource group of KSYS off a node. It stops the KSYS
+// daemon through SRC, AIX's service manager, with increasing force. RMC, a part of IBM's cluster infrastructure RSCT,
+// may start the daemon again at any time. That is acceptable: the old process is gone, and the new one is on standby.
+
 package ksys
 
 import (
@@ -11,9 +15,8 @@ const (
 	// stopLockWait is how long the stop script waits for a start script to give
 	// up; a start script looks for the request at least every 12 s. Our choice.
 	stopLockWait = 30 * time.Second
-	// maxRespawns is how many times a daemon that RMC starts again during the
-	// stop is stopped once more. Our choice: a resource manager that is in demand
-	// comes back forever, and then the standby state of the paper is reached.
+	// maxRespawns is how many times a daemon that RMC starts again during the stop is stopped once more. Our choice:
+	// RMC may keep restarting it forever.
 	maxRespawns = 1
 )
 
@@ -30,12 +33,12 @@ func (s *Script) stop(ctx context.Context) error {
 		}
 		return nil
 	}
-	// A start script that still runs gives up at its next look.
+	// A running start script holds the lock. It checks for this request after each wait, and then gives up.
 	withdraw := s.cancelStart()
 	err := s.lock(ctx, stopLockWait)
 	withdraw()
 	if errors.Is(err, errStateDir) {
-		s.fault("stopping without the lock") // the daemon has to go
+		s.fault("stopping without the lock") // The daemon must stop even without a state directory.
 	} else if err != nil {
 		return err
 	}
@@ -97,9 +100,8 @@ var (
 	errStuck     = errors.New("the daemon does not stop")
 )
 
-// stopDaemon stops the daemon that was seen and returns what is there then:
-// none, or another process, because RMC starts resource managers on demand. Up
-// to respawns of these are stopped as well.
+// stopDaemon stops the daemon d, and returns the state after that. The result is active if RMC has started a new
+// process. Up to respawns new processes are stopped as well. The error is errStuck if a process does not end.
 func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon, error) {
 	began, pid := s.now(), d.PID
 	var cancelled time.Time
@@ -163,7 +165,7 @@ func (s *Script) knownDaemon(ctx context.Context) (Daemon, error) {
 		case tries == stateRetries && d.Missing:
 			return d, s.exitFailed(ExitMissing, "lssrc is missing")
 		case tries == stateRetries:
-			// StartNotActive is the same status.
+			// The start script gets here too. Its StartNotActive has the same value as StopUnknown.
 			return d, s.exitFailed(StopUnknown, "vmr=unknown")
 		}
 		s.warn("state of " + DaemonName + " unknown: " + d.Why)

@@ -1,3 +1,7 @@
+// This file reads and edits ksysmgr.xml, from which KSYS takes its cluster's name, state and type. The schema is not
+// public, so the file is never decoded and encoded again. Instead, locate finds the byte positions of the three
+// values, as attributes or as child elements of the cluster element, and an edit replaces only those bytes.
+
 package ksys
 
 import (
@@ -91,6 +95,7 @@ func EditConfigXML(data []byte, name, typ string) ([]byte, error) {
 		text string
 	}
 	changes := []change{{v.name, name}, {v.typ, typ}}
+	// Replace from the end of the file, so that the earlier position stays valid.
 	slices.SortFunc(changes, func(a, b change) int { return b.from - a.from })
 	out := slices.Clone(data)
 	for _, c := range changes {

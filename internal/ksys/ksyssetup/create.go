@@ -1,3 +1,10 @@
+// This file builds the PowerHA cluster for KSYS: it asks for the nodes and disks, validates them, and runs the
+// numbered steps. A step skips what already exists, so a failed run can be repeated. "The paper" is IBM's "Achieving
+// KSYS high availability through IBM PowerHA", whose script this follows.
+//
+// A cluster of the type "ha" has one site, and one of the type "dr" (a linked cluster) has two. clmgr is PowerHA's
+// command line, clcomd carries its commands between the nodes, and a fileset is an AIX package.
+
 package ksyssetup
 
 import (
@@ -278,7 +285,7 @@ func (r *creator) checkFilesets(where string, prefix ...string) bool {
 	return good
 }
 
-// older compares levels number by number.
+// older compares levels number by number. A part that is missing or is not a number counts as 0.
 func older(a, b string) bool {
 	as, bs := strings.Split(a, "."), strings.Split(b, ".")
 	for i := range bs {
@@ -412,8 +419,8 @@ func (r *creator) lacksSecondSite() bool {
 	return r.o.Type == "dr" && !r.query(clmgr, "query", "site", r.o.Site2.Name).OK()
 }
 
-// checkExisting finds out what exists, and whether this run may change it. It returns
-// clmgr's answer about the cluster.
+// checkExisting finds out what exists, and whether this run may change it. It sets r.exists, and returns clmgr's
+// answer about the cluster and an exit status.
 func (r *creator) checkExisting() (CommandResult, int) {
 	if !r.o.mayQuery() {
 		return r.query(clmgr, "query", "cluster"), ExitOK
@@ -581,8 +588,9 @@ func (r *creator) restartClcomd() (string, error) {
 	for _, part := range []struct{ verb, want string }{{"stopsrc", "inoperative"}, {"startsrc", "active"}} {
 		argv := []string{part.verb, "-s", "clcomd"}
 		ran := r.change(srcLimit, argv...)
-		down := strings.Contains(ran.Text(), "0513-004") || strings.Contains(ran.Text(), "0513-029")
-		if !ran.OK() && !down {
+		// These messages say that the daemon is already stopped, or already running.
+		alreadyDone := strings.Contains(ran.Text(), "0513-004") || strings.Contains(ran.Text(), "0513-029")
+		if !ran.OK() && !alreadyDone {
 			return "", r.failure(ran, argv...)
 		}
 		if !r.until(srcWait, pollPause, func() bool {
@@ -608,7 +616,7 @@ func stateOf(text, name string) string {
 }
 
 // checkRemoteNodes checks peer domains, filesets and disks of the other nodes through
-// clcomd, which works from step 3 on. Without cl_rsh clmgr has the last word.
+// clcomd, which works from step 3 on. Without cl_rsh, it leaves these checks to clmgr.
 func (r *creator) checkRemoteNodes() int {
 	o := &r.o
 	if !o.HaveRemote || !o.mayQuery() {

@@ -1,8 +1,7 @@
 // Package ksyssetup builds the PowerHA cluster for the KSYS nodes and takes it
-// down again, as the paper's phaksyssetup does: the same questions, the same
-// PowerHA resources in the same order. It differs where the paper's script
-// stops at the first fault: everything is checked first, every finished step
-// is recognised and not done twice, and a run that failed can go on.
+// down again. It follows the script phaksyssetup in IBM's paper "Achieving KSYS high availability through IBM PowerHA"
+// ("the paper"): it asks the same questions, and creates the same PowerHA resources in the same order. Unlike that
+// script, it checks everything first, skips the steps that are already done, and can resume a run that has failed.
 package ksyssetup
 
 import (
@@ -249,7 +248,7 @@ func (h *Host) read(name string) (text string, exists bool, err error) {
 	return string(data), err == nil, err
 }
 
-// save replaces a file, keeping its mode and a copy if it exists.
+// save replaces a file, keeping its mode and a copy if it exists. It ignores DryRun, so the caller must check that.
 func (s *sequence) save(name, text string, mode fs.FileMode) error {
 	if err := s.ctx.Err(); err != nil {
 		return err
@@ -283,8 +282,8 @@ func (s *sequence) remove(name string) {
 	}
 }
 
-// installScript installs one of the programs that PowerHA calls. One that is there
-// is kept.
+// installScript installs one of the programs that PowerHA calls, unless it is there. It ignores DryRun, so the caller
+// must check that.
 func (h *Host) installScript(name, layout string) error {
 	p := scriptPath(name)
 	if st, err := h.Env.FS.Stat(p); err == nil && isProgram(st.Mode()) {

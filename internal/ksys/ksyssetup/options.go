@@ -32,14 +32,14 @@ type Options struct {
 	NoOnline    bool
 	Wait        time.Duration
 	DryRun      bool
-	Probe       bool
+	Probe       bool // A dry run may query the system.
 	Resume      bool
-	Rollback    bool
-	PaperOutput bool
-	Yes         bool
-	ForceXML    bool
+	Rollback    bool // After a failed step, undo what this run has added.
+	PaperOutput bool // Print what IBM's original script prints.
+	Yes         bool // Ask no questions.
+	ForceXML    bool // Replace a ksysmgr.xml that cannot be edited.
 
-	// What the shell knows of the machine.
+	// These describe the machine. The caller fills them in.
 	LocalNode  string
 	StateDir   string // of the scripts
 	Root       bool   // effective user 0, and not by setuid
@@ -131,7 +131,7 @@ func badNode(n string) string {
 	return ""
 }
 
-// checkNodes returns the faults of a list of nodes, low to high of them.
+// checkNodes returns the faults of a list of nodes, which must have from low to maxNodes entries.
 func checkNodes(nodes []string, low int) []string {
 	var faults []string
 	seen := map[string]bool{}

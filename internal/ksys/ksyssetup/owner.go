@@ -20,7 +20,7 @@ func (s *sequence) askClmgr(argv ...string) (ksys.Output, error) {
 	return ran.Output, ran.Err
 }
 
-// undecided reports a question without an answer. Unknown is not ours.
+// undecided prints that a query has failed, and returns ExitUndecided. A cluster of unknown origin is never changed.
 func (s *sequence) undecided(what string, ran CommandResult, argv ...string) int {
 	s.printStderr(fmt.Sprintf("cannot determine %s: %s: %s", what, shell.Join(argv), explainBriefly(ran)))
 	return ExitUndecided

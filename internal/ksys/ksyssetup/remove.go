@@ -18,9 +18,8 @@ const domainWait = 120 * time.Second
 // removeSteps is the number of steps of the removal.
 const removeSteps = 6
 
-// Remove is the paper's "Deleting a KSYS and PowerHA cluster". A host group
-// that cannot be deleted stops it before the cluster goes, because without the
-// cluster nobody could delete it later.
+// Remove deletes the KSYS host groups and the PowerHA cluster. If a host group cannot be deleted, it stops before it
+// deletes the cluster, because without the cluster nobody could delete that group later.
 func (h *Host) Remove(ctx context.Context, o Options) int {
 	r := &remover{sequence: h.sequence(ctx, o, removeSteps)}
 	r.why = explainBriefly
@@ -200,7 +199,7 @@ func (r *remover) deleteFiles() (string, error) {
 	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
 		r.remove(r.o.StateDir + "/" + f)
 	}
-	if _, err := r.Env.FS.Stat(scriptPath("phaksyssetup")); err == nil {
+	if _, err := r.Env.FS.Stat(scriptPath("phaksyssetup")); err == nil { // Only the package installs this one.
 		return "ok", nil
 	}
 	for _, s := range scripts {
@@ -214,9 +213,9 @@ func (r *remover) deleteFiles() (string, error) {
 // environmentFile is where AIX keeps every process's environment.
 const environmentFile = "/etc/environment"
 
-// FixType is for the paper's two limitations: the management scope of the peer
-// domain in the environment, and HA as the cluster type, which is DR by default.
-// The second is accepted on the group leader only.
+// FixType corrects two defaults that do not suit KSYS under PowerHA. It sets RSCT's management scope to the peer
+// domain in /etc/environment, and changes the cluster type of KSYS from DR to HA. Only the group leader accepts the
+// second change.
 func (h *Host) FixType(ctx context.Context, o Options) int {
 	s := h.sequence(ctx, o, 0)
 	return s.done(s.fixType())
