@@ -28,7 +28,7 @@ func NoAnswer(err error) error {
 // or memory ran out, or no answer came (NoAnswer). The caller should ask again, and
 // treat it as neither success nor failure.
 func Unknown(err error) bool {
-	// A server that takes no more connections on its socket is an answer.
+	// EAGAIN from connect means that the server's queue is full. That is an answer, and not a shortage here.
 	var call *os.SyscallError
 	backlogFull := errors.As(err, &call) && call.Syscall == "connect" && call.Err == error(syscall.EAGAIN)
 	if backlogFull {

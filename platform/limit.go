@@ -19,6 +19,8 @@ const (
 // Stopwatch measures the time in which this process runs. It stands still while the hypervisor pauses the guest, while
 // the process is stopped or swapped out, and while it gets no processor. What is awaited has usually not run in that
 // time either. Never use it for a lease, which must expire during a pause. It is safe for concurrent use.
+//
+// A timer reads the clock at short intervals. A gap of more than two intervals shows a pause, and counts as only two.
 type Stopwatch struct {
 	clock Clock
 	began time.Time
@@ -51,6 +53,7 @@ func startStopwatch(clock Clock, limit time.Duration, expire func()) *Stopwatch 
 		if expire != nil {
 			next = min(next, limit-elapsed)
 		}
+		// Without expire, next is s.every and so is positive.
 		if next <= 0 {
 			expire()
 			return

@@ -19,13 +19,13 @@ type Link struct {
 	Name  string
 	// HW is the link-layer address, empty if there is none.
 	HW []byte
-	// Up is the administrator's state; Carrier is the kernel's word on the
-	// link below. A driver that cannot tell always has Carrier.
+	// Up is the administrator's state; Carrier says whether the kernel sees a
+	// link. A driver that cannot tell always has Carrier.
 	Up, Carrier bool
 	// Loopback and NoARP interfaces have no neighbours to ask. OSA cards and HiperSockets in layer 3 mode are
 	// NoARP.
 	Loopback, NoARP bool
-	// Kind is the kernel's word, "bond", "bridge", "vlan", "veth", or "".
+	// Kind is the kernel's name for the type: "bond", "bridge", "vlan", "veth", or "".
 	Kind string
 	// Parent is the index of the interface below a VLAN and the like, 0 if
 	// there is none in this network namespace.

@@ -94,12 +94,11 @@ type Cmd struct {
 	// process: what it starts, mounts and configures is gone when it ends.
 	// Linux only, and it needs CAP_SYS_ADMIN.
 	Private bool
-	// Group is Contained, and names the control group below this process's own
-	// that gets what the program leaves behind, so that this can be told later,
-	// whatever it does to its environment. "" means this process's own group.
-	// It is also Unprotected.
+	// Group implies Contained and Unprotected. It names a control group below that of this process, which gets the
+	// processes that the program leaves running. They can then be found later, even if they overwrite their
+	// environment. With "", they stay in the group of this process.
 	Group string
-	// Unprotected takes a daemon's protection from the OOM killer from the program.
+	// Unprotected keeps the program from inheriting a daemon's protection from the OOM killer.
 	Unprotected bool
 	// StartInGroup starts the program in the named Group itself: it is a server that
 	// goes on when this process ends.

@@ -35,8 +35,9 @@ func (a ServiceAddr) Candidates(n *Network) (out []CandidateLink) {
 		if !preferred || !a.FitsPrefix(bits) {
 			continue
 		}
+		// The longest prefix wins. The factor leaves room for one point, by which loopback loses a tie.
 		rank := 2 * bits
-		if !l.Loopback { // lo loses a tie
+		if !l.Loopback {
 			rank++
 		}
 		if rank > best {

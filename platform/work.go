@@ -23,6 +23,7 @@ type Work map[int]int64
 // Add adds a process with its children that have ended. It gets the texts of proc_pid_stat(5) and proc_pid_io(5).
 func (w Work) Add(pid int, stat, io string) {
 	number := func(s string) int64 { n, _ := strconv.ParseInt(strings.TrimSpace(s), 10, 64); return n }
+	// The four fields are utime, stime, cutime and cstime.
 	if f := StatFields(stat); len(f) > 14 {
 		w[pid] = number(f[11]) + number(f[12]) + number(f[13]) + number(f[14])
 	}

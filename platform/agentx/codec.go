@@ -93,7 +93,7 @@ func (e *encoder) oid(o OID) {
 func (e *encoder) text(s string) {
 	e.u32(uint32(len(s)))
 	*e = append(*e, s...)
-	e.bytes(make([]byte, -len(s)&3)...)
+	e.bytes(make([]byte, -len(s)&3)...) // This pads it to a multiple of four bytes.
 }
 
 func (e *encoder) name(kind uint16, o OID) {
@@ -163,6 +163,7 @@ func (d *decoder) u32() uint32 { return d.order.Uint32(d.take(4)) }
 
 // oid also returns the field "include" (RFC 2741, 5.1).
 func (d *decoder) oid() (o OID, include bool) {
+	// The bytes are: the count of numbers, x for the prefix 1.3.6.1.x or else 0, include, and a reserved one.
 	head := d.take(4)
 	if head[1] != 0 {
 		o = OID{1, 3, 6, 1, uint32(head[1])}
@@ -179,7 +180,7 @@ func (d *decoder) oid() (o OID, include bool) {
 
 // receive reads one message. The error is io.EOF if the master has closed the connection before it.
 func receive(r io.Reader) (header, *decoder, error) {
-	var head [headerSize]byte
+	var head [headerSize]byte // It begins with the version, the type and the flags.
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return header{}, nil, err
 	}

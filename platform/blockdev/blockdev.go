@@ -56,8 +56,7 @@ type Device struct {
 
 // Open opens a device. Other systems and other processes may have it open.
 func Open(path string, o Options) (*Device, error) {
-	// To open something else may wait forever (a FIFO), or do something (a tape,
-	// a watchdog).
+	// Check the type first. Opening another kind of file may block (a FIFO) or have an effect (a tape, a watchdog).
 	st, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, errors.Unwrap(err))
@@ -214,10 +213,9 @@ type Storage interface {
 	WriteAt(b []byte, offset int64) error
 }
 
-// Limited puts a limit on each call of a device. The kernel cannot be made to
-// give up: a call that runs into the limit stays behind in a goroutine of its
-// own with a buffer of its own, and until it ends all others fail at once with
-// ErrStuck. Safe for concurrent use; calls take turns.
+// Limited puts a time limit on each call of a device. The kernel cannot cancel disk I/O, so a call that times out
+// keeps running in its own goroutine, with its own buffer. Until it ends, all further calls fail at once with
+// ErrStuck. It is safe for concurrent use; calls take turns.
 type Limited struct {
 	d         Storage
 	limit     time.Duration

@@ -114,6 +114,7 @@ const (
 // signature looks for what LVM and md leave on a member.
 func signature(d *Device) (string, error) {
 	const head = 8192
+	// read returns the bytes from the offset at on. It reads whole sectors, and less than n at the end of the device.
 	read := func(at int64, n int) ([]byte, error) {
 		unit := int64(d.sector)
 		from := at / unit * unit

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file is the client of corosync's service cfg. Its messages are the C structures of ipc_cfg.h. The bare numbers
+// below are their sizes and the offsets of their fields, in bytes.
+
 package corosync
 
 import (

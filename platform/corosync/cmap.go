@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file is the client of corosync's service cmap. Its messages are the C structures of ipc_cmap.h. The bare
+// numbers below are their sizes and the offsets of their fields, in bytes.
+
 package corosync
 
 import (

@@ -1,5 +1,12 @@
 //go:build linux
 
+// This file has the connection that all five corosync services use. It begins with a handshake on a unix socket, in
+// which the daemon names three channels: for requests, answers and events. shm.go and socket.go implement them.
+//
+// Answers carry no request id, and come in the order of the requests. So only one call is under way at a time, and the
+// late answer to a call that has timed out is read and dropped before the next request. While the daemon's flow
+// control is closed, as during a change of the membership, a call waits and tries again.
+
 package corosync
 
 import (
@@ -49,11 +56,11 @@ const (
 	// notReadyPause is the pause before connecting again to a daemon that is
 	// still starting.
 	notReadyPause = 50 * time.Millisecond
-	// spins is how often a caller looks for its answer, which takes some
-	// microseconds, before it sleeps: 20 µs at most. With 64 a third of the
-	// callers slept, which made calls four times as long.
+	// spins is how often a caller polls for its answer before it sleeps. That takes 20 µs at most, and an answer takes
+	// a few. With 64, a third of the callers slept, which made calls four times as slow.
 	spins = 256
 
+	// These are sizes in bytes: of the two messages of the handshake, and of a channel's name in the reply.
 	handshakeRequest = 24
 	handshakeReply   = 12328
 	channelName      = 4096
@@ -80,7 +87,7 @@ func Address(service string) string {
 		_, err := os.Stat(file)
 		return err == nil
 	}
-	// /run comes first. qdiskd connects when the disks are silent, and a look into /etc would wait for them.
+	// /run comes first. qdiskd connects when the disks are silent, and a stat in /etc would then hang.
 	if exists("/run/"+service) && exists("/etc/libqb/force-filesystem-sockets") {
 		return "/run/" + service
 	}
@@ -469,8 +476,8 @@ func (c *Conn) next(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// do sends one request and waits for its answer. The answer's error is in err
-// as type Error; the answer is returned with it.
+// do sends one request and waits for its answer. If the daemon reports an error, do returns both the answer and that
+// error, as an Error.
 func (c *Conn) do(ctx context.Context, parts ...[]byte) (reply, error) {
 	var r reply
 	err := c.exchange(ctx, parts, func(deadline time.Time, stop func() bool) error {
@@ -496,8 +503,8 @@ func (c *Conn) post(ctx context.Context, parts ...[]byte) error {
 	return c.exchange(ctx, parts, nil)
 }
 
-// exchange sends a request, again and again while the daemon cannot take it,
-// and has answer wait for what comes back.
+// exchange sends a request, and repeats it while the daemon cannot take it. It then calls answer to receive the
+// answer, unless answer is nil. answer gets a deadline, and a function that reports whether to stop waiting.
 func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Time, func() bool) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -531,8 +538,8 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 	return c.outcome(ctx, recoverFault(func() error { return c.attempt(deadline, parts, answer, stop) }))
 }
 
-// lazyLimit is the limit of a call, which starts when the call first has to wait. Most calls are answered before that.
-// A timer of Go would wake the process later, even though it was stopped.
+// lazyLimit is the time limit of a call. It starts only when the call first has to wait, and most calls are answered
+// before that. This avoids a Go timer, which would wake the process later even if it was stopped.
 type lazyLimit struct {
 	ctx    context.Context
 	limit  time.Duration
@@ -567,7 +574,7 @@ func (c *Conn) outcome(ctx context.Context, err error) error {
 	if cause := c.Err(); cause != nil {
 		return fmt.Errorf("service %s: %w", c.service, cause)
 	}
-	if errors.Is(err, errCallTimedOut) { // that is the end of this call alone
+	if errors.Is(err, errCallTimedOut) { // Only this call fails; the connection stays usable.
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()
 		}
@@ -629,22 +636,21 @@ func (c *Conn) round(
 		if c.service == "cpg" && multicast {
 			return ErrTryAgain
 		}
-		// It would take the request, and look at it again and again until it can
-		// answer. With its real-time priority that leaves no processor time to
-		// those that it waits for. The votes of a device it answers at once.
+		// The membership is changing. The daemon would accept the request, and then poll it in a busy loop until it
+		// can answer. It runs with real-time priority, so that would starve the processes that it is waiting for. Only
+		// votequorum answers at once in this state.
 		if c.service != "votequorum" {
 			return errLater
 		}
 	}
 	if answer != nil && c.answerPending {
-		// Answers come in the order of their requests: the first one is that of
-		// the caller that gave up. Until it is there nothing more is asked, so
-		// that a silent daemon finds one old request and not hundreds.
+		// The next answer belongs to an earlier call that has timed out. Read and drop it before sending anything, so
+		// that a daemon that hangs later finds one old request and not hundreds.
 		if err := c.await(func() error { _, err := c.ch.recv(deadline, stop); return err }); err != nil {
 			return err
 		}
 	}
-	sendBy := time.Now().Add(min(time.Until(deadline), c.limit)) // A full socket does not look at stop.
+	sendBy := time.Now().Add(min(time.Until(deadline), c.limit)) // A blocked send cannot check stop.
 	if err := c.ch.send(sendBy, parts); err != nil {
 		return err
 	}

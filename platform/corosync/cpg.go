@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file is the client of corosync's service cpg. Its messages are the C structures of ipc_cpg.h. The bare numbers
+// below are their sizes and the offsets of their fields, in bytes.
+
 package corosync
 
 import (
@@ -182,8 +185,8 @@ func (c *CPG) Multicast(ctx context.Context, payload []byte) error {
 	return wrap(c.post(ctx, req, payload), fmt.Sprintf("multicast %d bytes", len(payload)))
 }
 
-// fragments sends a big message; a change of the membership in between makes
-// the daemon ask for a new start.
+// fragments sends a big message in parts. If the membership changes in between, the daemon answers ErrInterrupt, and
+// the message is sent again from its beginning.
 func (c *CPG) fragments(ctx context.Context, payload []byte) error {
 	// One at a time: fragments of two messages of one sender must not mix.
 	select {
@@ -355,5 +358,5 @@ func (c *CPG) assemble(from Process, total, kind uint32, frag []byte) []byte {
 		}
 		return nil
 	}
-	return nil // the first part was before our time
+	return nil // The first fragment was sent before this process joined.
 }

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file is the client of corosync's service quorum. Its messages are the C structures of ipc_quorum.h. The bare
+// numbers below are their sizes and the offsets of their fields, in bytes.
+
 package corosync
 
 import (
@@ -61,8 +64,8 @@ func DialQuorum(ctx context.Context, cfg Config) (*Quorum, error) {
 	return &Quorum{c}, nil
 }
 
-// Quorate reports whether this part of the cluster is quorate. A frozen node
-// that comes back never sees itself lose quorum: act on rings and groups too.
+// Quorate reports whether this part of the cluster is quorate. A node that was frozen and comes back never sees itself
+// lose quorum, so the caller must also act on changes of the ring and of its groups.
 func (c *Quorum) Quorate(ctx context.Context) (bool, error) {
 	r, err := c.do(ctx, newRequest(quorumGet, 16, 0))
 	if err != nil {

@@ -1,5 +1,10 @@
 //go:build linux
 
+// This file implements one ring buffer in memory that is shared with the corosync daemon. It has nothing to do with
+// corosync's ring of nodes. The producer writes a chunk and then posts a semaphore; the consumer takes one "unit" of
+// that semaphore for each chunk. The daemon uses glibc's sem_t, so this file reproduces it with atomics and futex(2):
+// the low 32 bits of its word count the units, and the high 32 bits count the waiters.
+
 package corosync
 
 import (
@@ -138,8 +143,8 @@ func (r *ring) tryWait() bool {
 // briefWait is how long waitBriefly waits. Our choice: the daemon answers in a tenth of that.
 const briefWait = time.Millisecond
 
-// waitBriefly takes one unit if that comes within briefWait. The call is raw, so it wakes no other thread of this
-// process. In return, other goroutines may have to wait that long.
+// waitBriefly takes one unit if that comes within briefWait. It bypasses Go's scheduler with a raw system call, which
+// avoids waking another thread. In return, other goroutines may have to wait that long.
 func (r *ring) waitBriefly() bool {
 	ts := unix.NsecToTimespec(int64(briefWait))
 	atomic.AddUint64(r.sem(), 1<<32)
@@ -149,8 +154,8 @@ func (r *ring) waitBriefly() bool {
 	return r.tryWait()
 }
 
-// waitSlice is the longest sleep without a look at the stop condition: a wake
-// that comes just before the sleep would be lost otherwise.
+// waitSlice is the longest sleep between two checks of the stop condition. A call of wake just before the sleep is
+// lost, so the sleep must end by itself.
 const waitSlice = 100 * time.Millisecond
 
 // wait takes one unit. It gives up, without one, when stop says so or after
@@ -163,12 +168,12 @@ func (r *ring) wait(limit time.Duration, stop func() bool) bool {
 		return false
 	}
 	deadline := time.Now().Add(limit)
-	// Registered as a waiter, or the daemon does not wake us.
+	// Register as a waiter. The daemon wakes the futex only if there is one.
 	atomic.AddUint64(r.sem(), 1<<32)
 	for {
 		d := atomic.LoadUint64(r.sem())
 		if uint32(d) > 0 {
-			if atomic.CompareAndSwapUint64(r.sem(), d, d-1-1<<32) {
+			if atomic.CompareAndSwapUint64(r.sem(), d, d-1-1<<32) { // This takes a unit, and unregisters the waiter.
 				return true
 			}
 			continue
@@ -200,6 +205,7 @@ func (r *ring) free(w, rd uint32) int {
 		return int(r.words-(w-rd)-1) * 4
 	case w < rd:
 		return int(rd-w-1) * 4
+	// With equal indexes, the ring is either full or empty. It is full if it has unread chunks.
 	case uint32(atomic.LoadUint64(r.sem())) > 0:
 		return 0
 	}
@@ -253,8 +259,8 @@ func (r *ring) put(parts ...[]byte) (bool, error) {
 	return true, nil
 }
 
-// take copies one chunk out, for which the caller already has a unit of the
-// semaphore. Nothing is allocated before the length is checked.
+// take copies one chunk out. The caller has already taken a unit of the semaphore; after an error, take gives that
+// back. Nothing is allocated before the length is checked.
 func (r *ring) take() ([]byte, error) {
 	rd, err := r.index(offReadPt)
 	if err != nil {

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file carries a connection to corosync over three ring buffers in /dev/shm: for requests, answers and events.
+// The unix socket of the handshake stays open. Each side writes a byte to it to wake the other one for a request or an
+// event, and its end shows that the daemon has gone.
+
 package corosync
 
 import (
@@ -138,8 +142,7 @@ func (s *rings) send(deadline time.Time, parts [][]byte) error {
 	if !done {
 		return ErrTryAgain
 	}
-	// After the semaphore was posted: the daemon looks at its value when the
-	// byte comes.
+	// The byte must follow put, because the daemon reads the semaphore when the byte arrives.
 	err = s.raw.Write(s.writeWakeByte)
 	if err == nil {
 		err = s.wakeErr
@@ -161,7 +164,7 @@ func (s *rings) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 	prompt := spin(s.resp.tryWait) || s.resp.waitBriefly()
 	if !prompt && !s.resp.wait(time.Until(deadline), stop) {
 		if stop() {
-			return nil, errCallTimedOut // or the end of the connection, which counts more
+			return nil, errCallTimedOut // If the connection has ended, Conn.outcome reports that instead.
 		}
 		return nil, ErrTimeout
 	}
@@ -170,6 +173,7 @@ func (s *rings) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 
 func (s *rings) flow() uint32 { return atomic.LoadUint32(s.req.word(offFlow)) }
 
+// dropped reports whether the daemon has released the request ring. Its reference count is 2 while both sides hold it.
 func (s *rings) dropped() bool { return atomic.LoadUint32(s.req.word(offRefCount)) != 2 }
 
 func (s *rings) run(put func([]byte) error) error {
@@ -191,8 +195,8 @@ func (s *rings) run(put func([]byte) error) error {
 		if n == 0 {
 			return ended(io.EOF)
 		}
-		// One byte for each event, but bytes may come late, when their events
-		// are taken already: so take all there are.
+		// The daemon sends one byte for each event, but a byte may arrive after its event was taken. So ignore the
+		// number of bytes, and take all events.
 		for s.ev.tryWait() {
 			ev, err := s.ev.take()
 			if err == nil {
@@ -205,7 +209,7 @@ func (s *rings) run(put func([]byte) error) error {
 	}
 }
 
-// ended is why the socket of a connection gives no more.
+// ended returns the connection's error for a read from its socket that has failed.
 func ended(err error) error {
 	hungUp := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF)
 	if hungUp {
@@ -214,6 +218,7 @@ func ended(err error) error {
 	return lost(err)
 }
 
+// wake wakes all who wait for an answer.
 func (s *rings) wake() { s.resp.wake(1 << 30) }
 
 func (s *rings) removeFiles() {
@@ -223,6 +228,7 @@ func (s *rings) removeFiles() {
 }
 
 func (s *rings) close() {
+	// A fault means that the shared memory is gone already, so there is nothing to release.
 	_ = recoverFault(func() error {
 		for _, r := range []*ring{&s.req, &s.resp, &s.ev} {
 			atomic.StoreUint32(r.word(offRefCount), 0)

@@ -17,16 +17,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sockets is the way of "system { qb_ipc_type: socket }": datagrams, and a
-// small shared file with counters: for each of request, response and event the
-// number of messages sent and not yet received, and a flow control word.
+// sockets implements channels for a daemon with "system { qb_ipc_type: socket }". Messages are datagrams. A small
+// shared file has two words for each of the request, response and event channels: the number of messages that were
+// sent and not yet received, and the flow control.
 type sockets struct {
 	ctl  []byte
 	file string
 	req  *net.UnixConn // requests out, answers in
 	ev   *net.UnixConn // events in
 	max  int
-	sock *net.UnixConn // carries nothing but its end
+	sock *net.UnixConn // It carries no data, but its end shows that the daemon has gone.
 }
 
 // Offsets in the control file, all int32.
@@ -157,7 +157,7 @@ func (s *sockets) run(put func([]byte) error) error {
 	}
 }
 
-// wake has nothing to do: recv looks up by itself.
+// wake has nothing to do, because recv checks its stop condition every waitSlice.
 func (s *sockets) wake() {}
 
 func (s *sockets) removeFiles() { removeChannel(s.file) }

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file is the client of corosync's service votequorum. Its messages are the C structures of ipc_votequorum.h. The
+// bare numbers below are their sizes and the offsets of their fields, in bytes.
+
 package corosync
 
 import (
@@ -122,9 +125,9 @@ func (c *VoteQuorum) UnregisterDevice(ctx context.Context, name string) error {
 	return c.device(ctx, voteUnregister, name, 272, "unregister quorum device ", nil)
 }
 
-// PollDevice says that the device is alive, and whether it votes for this
-// node. It must come more often than quorum.device.timeout, and at once after
-// each RingChange with its ring id. Another ring id gives ErrMessage.
+// PollDevice says that the device is alive, and whether it votes for this node. Call it more often than
+// quorum.device.timeout, and at once after each RingChange. ring must be the current ring's id, or the result is
+// ErrMessage.
 func (c *VoteQuorum) PollDevice(ctx context.Context, name string, cast bool, ring RingID) error {
 	return c.device(ctx, votePoll, name, 296, "poll quorum device ", func(r request) {
 		if cast {

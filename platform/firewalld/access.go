@@ -94,11 +94,12 @@ func (c *Conn) Admits(scope Scope, t Traffic) (zone string, access Access) {
 			access = max(access, c.accessThrough(scope, c.settings(scope, "Policy", name), t))
 		}
 	}
+	// If the port is closed so far, another zone whose sources hold some of the senders may still let those in.
 	for name := range c.zones {
 		if access > Closed || c.matchingSources(name, t.From) != some {
 			continue
 		}
-		// That a few machines are trusted with everything says nothing about the clients of a port.
+		// A zone that accepts everything from a few machines does not show that the port's clients get through.
 		if s := c.settings(scope, "Zone", name); s.target != "ACCEPT" || t.From.IsSingleIP() {
 			access = min(Limited, c.accessThrough(scope, s, t))
 		}
@@ -110,6 +111,7 @@ func (c *Conn) Admits(scope Scope, t Traffic) (zone string, access Access) {
 func (c *Conn) accessThrough(scope Scope, s *settings, t Traffic) (access Access) {
 	listed := c.lists(scope, s.ports, s.services, t.Port)
 	for _, r := range s.rules {
+		// A rich rule with a positive priority comes after the zone's ports and services, which have accepted already.
 		if listed && r.priority > 0 {
 			break
 		}
@@ -195,7 +197,7 @@ func (r richRule) matchingAddress(element string, network netip.Prefix) share {
 	}
 	s := matching(r.values[element+" address"], network)
 	if r.has(element + " NOT") {
-		return all - s
+		return all - s // This swaps none and all, and leaves some.
 	}
 	return s
 }

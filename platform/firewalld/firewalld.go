@@ -71,6 +71,8 @@ func (c *Conn) Err() error { return c.err }
 // harmless are the errors for a change that was made before, and for a subject that only the other scope has.
 var harmless = []string{"ALREADY_ENABLED", "NOT_ENABLED", "INVALID_SERVICE", "INVALID_ZONE", "INVALID_POLICY"}
 
+// call calls a method of the object at, and records the first error in c.err. It does nothing if at is "", which saved
+// returns for a subject that does not exist.
 func (c *Conn) call(at, method string, out any, args ...any) {
 	if c.err != nil || at == "" {
 		return
@@ -196,7 +198,7 @@ func (c *Conn) Prune(priority int, keep []Rule) (removed []Rule) {
 	var zones [2][]string
 	c.call(object, "zone.getZones", &zones[Runtime])
 	c.call(object+"/config", "config.getZoneNames", &zones[Permanent])
-	for _, scope := range []Scope{Permanent, Runtime} { // A reload in between brings nothing back.
+	for _, scope := range []Scope{Permanent, Runtime} { // In this order, a reload in between restores no rule.
 		for _, zone := range zones[scope] {
 			for _, x := range c.settings(scope, "Zone", zone).rules {
 				to, _ := netip.ParseAddr(x.values["destination address"])

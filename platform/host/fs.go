@@ -39,7 +39,8 @@ func belowRun(name string) (rest string, ok bool) {
 	return rest, ok && wholeElement
 }
 
-// create calls a function that makes a file. If that is in /run and finds no room, it gets some from the reserve.
+// create calls f, which makes the file name. If that is in /run and the file system is full, it frees some of the
+// space that package reserve has set aside, and calls f again.
 func (r rooted) create(name string, f func() error) error {
 	if _, ok := belowRun(name); ok {
 		return reserve.Use(r, f)

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Peek returns the size of a file and the time of its last change, without waking the monitor of Go's run time. That
-// would cost more than the look itself. Other goroutines may have to wait meanwhile, so the file must
-// be in memory, as those in /run are. ok is false after any error.
+// Peek returns the size of a file and the time of its last change. It uses a raw system call, because an ordinary one
+// wakes the monitor thread of Go's run time, which costs more than the call itself. Other goroutines may have to wait
+// meanwhile, so the file must be in memory, as those in /run are. ok is false after any error.
 func Peek(file string) (size int64, changed time.Time, ok bool) {
 	const wanted = unix.STATX_SIZE | unix.STATX_MTIME
 	name, err := unix.BytePtrFromString(file)

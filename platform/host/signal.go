@@ -11,10 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Context returns a context that is done at the first SIGINT, SIGTERM or
-// SIGHUP. They are caught from the first time somebody asks whether it is
-// done: until then there is nothing to end in order, and they end the process.
-// So Ctrl-C also ends a command that only waits for its standard input.
+// Context returns a context that is done at the first SIGINT, SIGTERM or SIGHUP. It starts to catch these signals only
+// when Done or Err is first called. Until then nobody would notice the cancellation, so they end the process as usual.
+// That way, Ctrl-C also ends a command that only waits for its standard input.
 func Context() context.Context { return &signals{Context: context.Background()} }
 
 // signals is the context of Context. Safe for concurrent use.
@@ -37,8 +36,7 @@ func (s *signals) Done() <-chan struct{} { return s.catch().Done() }
 
 func (s *signals) Err() error { return s.catch().Err() }
 
-// Value has no value of its own; package context asks for the context that
-// Done belongs to.
+// Value passes the question on, because package context uses Value to find the context that Done belongs to.
 func (s *signals) Value(key any) any {
 	if ctx := s.caught.Load(); ctx != nil {
 		return (*ctx).Value(key)
@@ -46,10 +44,9 @@ func (s *signals) Value(key any) any {
 	return nil
 }
 
-// reopenStream returns standard output or standard error under a descriptor of its
-// own: the run time ends a process that writes to the descriptor 1 or 2 after
-// the reader is gone (package os/signal, "SIGPIPE"), and for an agent that is
-// an error of the write. f is returned if it is not open.
+// reopenStream returns a duplicate of standard output or standard error. Go ends a process that writes to descriptor 1
+// or 2 after the reader has gone (package os/signal, "SIGPIPE"). On another descriptor the write only fails, and an
+// agent can finish its work. It returns f if the descriptor cannot be duplicated.
 func reopenStream(f *os.File, fd int) *os.File {
 	own, err := unix.Dup(fd)
 	if err != nil {
@@ -62,7 +59,7 @@ func reopenStream(f *os.File, fd int) *os.File {
 // Reloads makes SIGHUP a request to read files again: it arrives on the channel,
 // and no longer ends ctx, which comes from Context.
 func Reloads(ctx context.Context) <-chan os.Signal {
-	_ = ctx.Done() // It starts to catch signals now, and not after the next line.
+	_ = ctx.Done() // This registers ctx for SIGHUP now, so that the next line can take that back.
 	signal.Ignore(syscall.SIGHUP)
 	c := make(chan os.Signal, 1)
 	signal.Notify(c, syscall.SIGHUP)

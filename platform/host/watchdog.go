@@ -106,7 +106,7 @@ func InspectWatchdog(files platform.FS, path string) (WatchdogInfo, error) {
 		Min:      seconds("min_timeout"), Max: seconds("max_timeout")}, nil
 }
 
-// numbered returns the path by which a watchdog goes among several, because the first one has two.
+// numbered returns /dev/watchdog0 for /dev/watchdog, which is the same device. Other paths are unchanged.
 func numbered(device string) string {
 	if filepath.Base(device) == "watchdog" {
 		return device + "0"

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file simulates corosync's quorum device on the local bus. The hub, the process that orders all messages, keeps
+// the state of each node's device. A client registers the device, and must then poll it in time, or its vote expires.
+// Each poll names the ring (the membership) that its vote is for. The methods of Bus are the client's side.
+
 package localbus
 
 import (

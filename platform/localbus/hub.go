@@ -1,5 +1,10 @@
 //go:build linux
 
+// This file is the hub: the one process on the machine that orders all messages of the local bus, in place of
+// corosync. Each other process is a client, and belongs to a simulated node. The "ring" is the set of nodes that have
+// a client, with a number that grows at each change. A "view" is the list of a group's members. The "token" is the
+// time after which a silent client is dropped, like corosync's token timeout.
+
 package localbus
 
 import (
@@ -39,7 +44,7 @@ type client struct {
 	self Member
 	// members are its memberships.
 	members []membership
-	bye     bool
+	bye     bool // It has said that it is leaving cleanly.
 	// observer says that it only receives events, and does not make its node a member.
 	observer bool
 	// heardAt is when its last frame came.
@@ -106,9 +111,8 @@ func (h *hub) stop() {
 	h.lock.Close()
 }
 
-// ping tells all clients that the hub is alive, and lets those go that were
-// silent for a token: they are stopped, and so is their node if none of its
-// processes runs.
+// ping regularly asks all clients for a sign of life, and drops those that were silent for a token. They count as
+// stopped, and so does their node if it has no other client.
 func (h *hub) ping() {
 	tick := time.NewTicker(h.token / pingsPerToken)
 	defer tick.Stop()
@@ -231,23 +235,24 @@ func (h *hub) add(c *client, seq uint64, devices []Device) bool {
 	}
 	c.heardAt = time.Now()
 	known := c.observer || h.present(c.node.ID)
-	older := seq > h.seq // it has seen a later ring than this hub: a new one
+	// A client of an earlier hub may know a higher ring number. The numbers must keep growing, so a new ring follows.
+	hubIsBehind := seq > h.seq
 	h.seq = max(h.seq, seq)
 	others := slices.Clone(h.clients)
 	h.clients = append(h.clients, c)
 	if !c.observer {
 		h.adopt(c.node.ID, devices)
 	}
-	if !known || older {
+	if !known || hubIsBehind {
 		h.seq++
 	}
 	c.node.Since, c.node.At = h.seq, c.heardAt.Unix()
-	for _, o := range others { // of several processes the first brought the node
+	for _, o := range others { // A node has been present since its first process connected.
 		if o.node.ID == c.node.ID && !o.observer {
 			c.node.Since, c.node.At = o.node.Since, o.node.At
 		}
 	}
-	if !known || older {
+	if !known || hubIsBehind {
 		for _, o := range others {
 			o.put(frameHeader{Kind: kindRing, Ring: h.ring(), Nodes: h.nodes(), Devices: h.deviceList()}, nil)
 		}
@@ -269,8 +274,8 @@ func (h *hub) remove(c *client) {
 	}
 }
 
-// drop lets clients go together, with their groups and, if they were the last
-// of a node, with the node: then it has failed for all of them. h.mu is held.
+// drop removes clients together, and takes them out of their groups. If a node has no client left, the ring changes,
+// and its members are reported as failed. h.mu is held.
 func (h *hub) drop(gone []*client) {
 	before := len(h.nodes())
 	h.clients = slices.DeleteFunc(h.clients, func(c *client) bool { return slices.Contains(gone, c) })
@@ -326,7 +331,7 @@ func (h *hub) toAll(f frameHeader) {
 	}
 }
 
-// toGroup sends to the members of a group and to those that were in it.
+// toGroup sends a frame to the members of a group, and to the client also, which has just left it or is nil.
 func (h *hub) toGroup(name string, f frameHeader, body []byte, also *client) {
 	for _, c := range h.clients {
 		if c == also || slices.ContainsFunc(c.members, func(m membership) bool { return m.group == name }) {
@@ -335,7 +340,7 @@ func (h *hub) toGroup(name string, f frameHeader, body []byte, also *client) {
 	}
 }
 
-// handle does what a client asks for; false ends it.
+// handle does what a client asks for. It returns false if the connection must end.
 func (h *hub) handle(c *client, f frameHeader, body []byte) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -465,8 +470,8 @@ func (c *client) end() {
 	c.conn.Close()
 }
 
-// endAfterWriteError ends a client after a failed write. If it has closed its socket, what it
-// sent before is read first, within limit: without its bye it would count as failed.
+// endAfterWriteError ends a client after a failed write. If the client has closed its socket, its remaining frames are
+// read first, within limit. They may include kindBye, without which it would be reported as failed.
 func (c *client) endAfterWriteError(err error, limit time.Duration) {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		c.finish()
@@ -490,7 +495,7 @@ func (c *client) writer(limit time.Duration) {
 			out, closed := c.out[:n:n], c.closed
 			c.out = c.out[n:]
 			if len(c.out) == 0 {
-				c.out = nil // and not what was in it
+				c.out = nil // This lets the garbage collector free the frames.
 			}
 			c.mu.Unlock()
 			if len(out) == 0 {

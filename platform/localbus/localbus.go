@@ -5,18 +5,15 @@
 // and for a single node without corosync. It never leaves the machine: the only socket is a unix one, for its owner
 // alone.
 //
-// One of the processes is the hub. It holds a lock file and orders everything.
-// When it ends another takes the lock, and the rest connect to that one. For
-// them it looks like a moment in which everybody was alone: the others are
-// reported as failed and as merged at once, so that replicated state is agreed
-// on again.
+// One of the processes is the hub. It holds a lock file and orders all messages. When it ends, another process takes
+// the lock, and the rest connect to that one. Messages may be lost in that change. So each process sees it as a brief
+// partition in which it was alone: all others are reported as failed, and then as merged. The users of the bus then
+// agree on their replicated state again.
 //
-// A node is there as long as one process with its identity is connected. A
-// process that ends without a word has died; if it was the last one of its
-// node, the node has failed. So has a node whose processes are all stopped
-// (SIGSTOP) for a token. When they go on they find out, as after the end of the
-// hub, that they were alone. A stopped hub keeps its lock: the others lose the
-// engine, as if corosync had ended.
+// A node is a member as long as one process with its identity is connected. A process that ends without Close has
+// died; if it was the last one of its node, the node has failed. A node has also failed if all its processes are
+// stopped (SIGSTOP) for the token timeout, "a token". When they continue, they see the same partition as after a
+// change of the hub. A stopped hub keeps its lock, so the others lose the engine, as if corosync had ended.
 package localbus
 
 import (
@@ -248,7 +245,8 @@ func Open(ctx context.Context, cfg Config) (*Bus, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the local engine in %s: %w", cfg.Dir, err)
 	}
-	b.follow(conn, h, false)
+	const newHub = false
+	b.follow(conn, h, newHub)
 	b.idle.Go(func() { b.read(conn) })
 	return b, nil
 }
@@ -349,7 +347,7 @@ func (b *Bus) tryBecomeHub() {
 		b.hub, _ = startHub(b.cfg.Dir, lock, b.cfg.Token) // without one, connect tries again
 	}
 	if b.hub == nil {
-		lock.Close() // another one is, or will be in a moment
+		lock.Close() // Another process is the hub, or is about to be.
 	}
 }
 
@@ -386,9 +384,8 @@ func (b *Bus) frames(conn net.Conn) error {
 	}
 }
 
-// await waits for the first byte of a frame, and gives all of it a token. A
-// deadline that has long passed does not mean a silent hub: this process was
-// stopped, and what came in between, or the end, is still to be read.
+// await waits up to a token for the first byte of a frame, and then allows another token for the rest. If the deadline
+// has passed long ago, this process was stopped and the hub need not have been silent. So it waits again.
 func (b *Bus) await(conn net.Conn, r *bufio.Reader) error {
 	for {
 		limit := time.Now().Add(b.token)
@@ -402,7 +399,7 @@ func (b *Bus) await(conn net.Conn, r *bufio.Reader) error {
 	}
 }
 
-// frame handles one; b.mu is held.
+// frame handles one frame from the hub. b.mu is held.
 func (b *Bus) frame(h frameHeader, body []byte) error {
 	switch h.Kind {
 	case kindPing:
@@ -427,6 +424,7 @@ func (b *Bus) frame(h frameHeader, body []byte) error {
 		}
 		own := slices.ContainsFunc(h.Joined, func(c Change) bool { return c.Member == g.self })
 		v := View{Group: h.Group, Ring: h.Ring, Members: h.Members, Joined: h.Joined, Left: h.Left}
+		// A second join of this process is the one that reconnect has sent to a new hub.
 		if own && g.joined {
 			b.merge(g, v)
 			return nil
@@ -489,9 +487,8 @@ func (b *Bus) reconnect() net.Conn {
 		b.mu.Unlock()
 		return nil
 	}
-	// What this process sent and did not see come back: some of the others may
-	// have it, so it must not be sent again. It counts here, where nobody else
-	// is now.
+	// The old hub may have delivered an unconfirmed message to some of the others, so sending it again could deliver
+	// it twice. Deliver it only to this process, which is alone until it has joined the next hub.
 	for _, g := range b.groups {
 		for _, m := range g.unconfirmed {
 			if g.joined {
@@ -514,7 +511,8 @@ func (b *Bus) reconnect() net.Conn {
 		conn.Close()
 		return nil
 	}
-	b.follow(conn, h, true)
+	const newHub = true
+	b.follow(conn, h, newHub)
 	for _, g := range slices.Clone(b.groups) {
 		if g.leaving {
 			// It left the old hub, which is gone: nobody else is there to know.
@@ -523,7 +521,7 @@ func (b *Bus) reconnect() net.Conn {
 			continue
 		}
 		b.post(frameHeader{Kind: kindJoin, Group: g.name, From: g.self, Merge: g.joined}, nil)
-		for _, m := range g.unconfirmed {
+		for _, m := range g.unconfirmed { // Send has queued these while there was no hub.
 			b.post(frameHeader{Kind: kindSend, Group: g.name, From: g.self}, m)
 		}
 	}
@@ -541,7 +539,7 @@ func (b *Bus) post(h frameHeader, body []byte) {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			b.conn.Close()
 		}
-		b.conn = nil // what the hub said before it closed is still to be read
+		b.conn = nil // The socket stays open after other errors, so that read gets the last frames.
 	}
 }
 
@@ -704,7 +702,7 @@ func (b *Bus) Close() error {
 	}
 	b.mu.Unlock()
 	if h != nil && alive {
-		h.closeLocalClient(b.self) // not left to chance: the hub stops right after
+		h.closeLocalClient(b.self) // The hub stops next, and might not read the kindBye before that.
 	}
 	b.fail(ErrClosed)
 	b.end()
@@ -716,7 +714,7 @@ func (b *Bus) Abandon() {
 	b.mu.Lock()
 	h := b.hub
 	b.mu.Unlock()
-	if h != nil { // first, or it would tell the others of the rest
+	if h != nil { // The hub ends first, or it would report the end of this client to the others.
 		h.close((*client).end)
 	}
 	b.fail(ErrClosed)

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file keeps the last listing up to date. Without it, each of 1,000 changes would list 1,000 addresses.
+// This file keeps Net.last, the cached listing of interfaces and addresses, up to date from the kernel's events.
+// Without it, each of 1,000 changes would list 1,000 addresses. Only simple changes of addresses are applied. Any
+// other event, and any doubt, drops the cache, so that the next call asks the kernel again.
 
 package netif
 
@@ -18,13 +20,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// readEvents takes all events off the queue, and reports whether there was one. It applies them to the last listing,
-// and forgets that listing if it cannot, or if events were lost. The kernel queues the event of a removal before it
-// confirms the request, so the result proves a stop as well as a new listing does.
+// readEvents takes all events off the queue, and reports whether there was one. It applies them to the cached listing,
+// and drops that if it cannot, or if events were lost. The kernel queues the event of a removal before it confirms the
+// request. So the cache shows that an address is gone as reliably as a new listing does.
 func (n *Net) readEvents() (found bool) {
 	for n.events != nil {
 		// Raw: it does not block, and a system call that Go's run time knows of
-		// wakes its monitor, which costs ten times as much as the look.
+		// wakes its monitor, which costs ten times as much as the call.
 		size, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()),
 			uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
 		switch errno {

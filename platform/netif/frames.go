@@ -176,13 +176,13 @@ func decodeNDP(b []byte) (ndp, error) {
 	return p, nil
 }
 
-// solicited is the group that an address is asked for in, RFC 4291 section
-// 2.7.1, and the Ethernet group for an IPv6 group, RFC 2464 section 7.
+// solicited returns the multicast group to which solicitations for an address go: RFC 4291, section 2.7.1.
 func solicited(a netip.Addr) netip.Addr {
 	b := a.As16()
 	return netip.AddrFrom16([16]byte{0xff, 2, 11: 1, 12: 0xff, 13: b[13], 14: b[14], 15: b[15]})
 }
 
+// groupHW returns the Ethernet address of an IPv6 multicast group: RFC 2464, section 7.
 func groupHW(a netip.Addr) []byte {
 	b := a.As16()
 	return []byte{0x33, 0x33, b[12], b[13], b[14], b[15]}

@@ -24,9 +24,8 @@ import (
 	"github.com/haobox/haobox/platform/probe"
 )
 
-// The duplicate address check. RFC 5227 waits for 5 to 7 seconds, for
-// configuration without a person; an owner of the address that is alive answers
-// at once. Probe asks three times in 60 ms, because a service waits for it.
+// probeFirst is the wait after the first probe for a duplicate address. RFC 5227 waits for 5 to 7 seconds, but a live
+// owner of the address answers at once. A service is waiting, so Probe asks three times in 60 ms.
 const probeFirst = 10 * time.Millisecond
 
 // maxPacket is how many bytes of a packet are read. One that is longer is neither ARP nor a claim.
@@ -219,7 +218,7 @@ func claimant(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.Hardware
 		if err != nil || p.target != a {
 			return nil
 		}
-		// A solicitation with a source only looks for the owner. One without is the probe of a rival.
+		// A solicitation with a source only asks for the owner. One without comes from a host that wants the address.
 		if p.typ == solicitation && p.src != netip.IPv6Unspecified() {
 			return nil
 		}
@@ -273,7 +272,8 @@ func (n *Net) Announce(l *platform.Link, a netip.Addr) error {
 // ForgetNeighbour makes the kernel ask again where an address is, before it sends the next packet there. An entry that
 // an administrator has set stays.
 func ForgetNeighbour(a netip.Addr) error {
-	n, err := Open(false)
+	const watch = false
+	n, err := Open(watch)
 	if err != nil {
 		return err
 	}

@@ -120,7 +120,7 @@ func (n *Net) state() (*platform.Network, error) {
 			s.Addrs = append(s.Addrs, linkAddr(a.LinkIndex, p, a.Flags))
 		}
 	}
-	// Nobody knows whether the listing already shows an event that has come meanwhile.
+	// Cache the listing only if no event has come meanwhile: the listing may or may not include that change.
 	if n.events != nil && !n.readEvents() {
 		n.last = s
 	}
@@ -225,7 +225,7 @@ func (n *Net) Remove(index int, p netip.Prefix) error {
 	}
 	err = n.h.AddrDel(nil, &netlink.Addr{IPNet: ipnet(p), LinkIndex: index})
 	if errors.Is(err, unix.EADDRNOTAVAIL) {
-		n.last = nil // The caller may have got the address from there.
+		n.last = nil // The cached listing may have shown the address wrongly.
 	} else if err != nil {
 		return fmt.Errorf("remove %v from interface %d: %w", p, index, err)
 	}
@@ -375,7 +375,7 @@ func (n *Net) restoreRoutes(index int, p netip.Prefix, before []netlink.Route) [
 		dst := prefix(r.Dst)
 		inNetwork := func(a platform.LinkAddr) bool { return a.Link == index && dst.Contains(a.Prefix.Addr()) }
 		if connected && !slices.ContainsFunc(state.Addrs, inNetwork) {
-			continue // the network of the address alone
+			continue // No address of that network is left, so its route must stay away.
 		}
 		if err := n.h.RouteAdd(&r); err != nil && !errors.Is(err, unix.EEXIST) {
 			faults = append(faults, fmt.Errorf("put the route to %v through interface %d back: %w", r.Dst, index, err))

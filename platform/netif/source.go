@@ -1,5 +1,10 @@
 //go:build linux
 
+// This file makes a service address the source address of outgoing packets. The kernel deletes an IPv4 route together
+// with its preferred source, so changing the node's own routes would lose them when the address moves away. Instead,
+// each route gets a copy with the new source, a "source route", which takes precedence: for IPv4 by its place in the
+// table, and for IPv6 by a metric that is lower by one. When the copy goes, the original is used again.
+
 package netif
 
 import (
@@ -12,10 +17,6 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
-
-// The kernel deletes an IPv4 route together with its preferred source. So the node's own routes are never changed. A
-// source route is a copy of one that takes precedence over it: for IPv4 by its place in the table, and for IPv6 by a
-// metric that is lower by one. If the address is lost, the original is in use again, whether or not any process runs.
 
 // sourceProtocol marks source routes. Our choice: a number that linux/rtnetlink.h does not assign.
 const sourceProtocol = 104
@@ -38,8 +39,10 @@ func leadsInto(r *netlink.Route, p netip.Prefix) bool {
 	return prefix(r.Dst).Contains(p.Addr())
 }
 
-// planSourceRoutes compares the routes of an interface, in the kernel's order, with what PreferSource promises.
+// planSourceRoutes returns the source routes to delete and to add, so that p becomes the source. all has the routes of
+// the interface, in the kernel's order.
 func planSourceRoutes(all []netlink.Route, p netip.Prefix) (stale, missing []netlink.Route) {
+	// First, list a copy for each original route that leads into the network of p and has another source.
 	src, copied := ipnet(p).IP, map[routeKey]bool{}
 	for _, r := range all {
 		if isSourceRoute(r) || copied[keyOf(&r)] {
@@ -56,6 +59,8 @@ func planSourceRoutes(all []netlink.Route, p netip.Prefix) (stale, missing []net
 			missing = append(missing, r)
 		}
 	}
+	// Then compare with the source routes that exist. One stays if its source is in another network, or if it is a
+	// wanted copy that no original precedes. No new copy is added beside it. All others are stale.
 	shadowed := map[routeKey]bool{}
 	for _, r := range all {
 		key := keyOf(&r)

@@ -1,5 +1,7 @@
-// This file remembers what the name service has said. It uses files, so that the memory outlasts a restart of a
-// daemon, and serves the agents that are a new process for each check.
+// This file caches the answers of the name service about users and groups. The cache is in files, so it outlasts a
+// restart of a daemon, and serves the agents that are a new process for each check. A result is the account, "absent",
+// or "unknown" if the name service did not answer. An account that was found before and is now denied counts as
+// unknown for a while, because a directory such as LDAP may only be down.
 
 package nss
 

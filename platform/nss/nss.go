@@ -128,7 +128,7 @@ func find(ctx context.Context, env platform.Env, db Database, key string, keep K
 		if err != nil {
 			return "", err
 		}
-		e[1] = "x" // NIS has the hash of the password here.
+		e[1] = "x" // NIS has the hash of the password here, and everybody can read the cache.
 		return strings.Join(e, ":"), nil
 	})
 	if err != nil && local != nil {

@@ -34,7 +34,7 @@ type Pinger struct {
 // Ping sends an echo request and waits for its answer. If ctx ends first, the error is ErrNoEcho.
 func (p Pinger) Ping(ctx context.Context, at netip.Addr) error {
 	const text = "haobox\x00\x00"
-	request, answer, headers := byte(8), byte(0), 20+8 // IP and ICMP
+	request, answer, headers := byte(8), byte(0), 20+8 // the ICMP types of an echo; the IP and ICMP headers
 	if at.Is6() && !at.Is4In6() {
 		request, answer, headers = 128, 129, 40+8
 	}
@@ -54,16 +54,19 @@ func (Client) Clock(ctx context.Context, at netip.Addr) (time.Duration, error) {
 	}
 	midnight := func(t time.Time) time.Duration { return t.Sub(t.UTC().Truncate(day)) }
 	sent := midnight(time.Now())
-	answer, err := Pinger{}.exchange(ctx, at, 13, 14,
+	const timestampRequest, timestampReply = 13, 14
+	answer, err := Pinger{}.exchange(ctx, at, timestampRequest, timestampReply,
 		binary.BigEndian.AppendUint32(nil, uint32(sent.Milliseconds())), make([]byte, 8))
 	if err != nil {
 		return 0, err
 	}
 	got := midnight(time.Now())
+	// Bytes 12 to 15 have the time at which the request arrived. Their highest bit marks a time that is not standard.
 	if len(answer) < 20 || answer[12]&0x80 != 0 {
 		return 0, fmt.Errorf("ask %s for its time: the answer has none", at)
 	}
 	there := time.Duration(binary.BigEndian.Uint32(answer[12:])) * time.Millisecond
+	// Assume that the request took half of the round trip, and bring the difference into the range of ±12 hours.
 	return (there-sent-(got-sent)/2+day+day/2)%day - day/2, nil
 }
 

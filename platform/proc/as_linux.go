@@ -41,7 +41,7 @@ func As(user platform.Rights, f func() error) error {
 		restored := set(unix.SYS_SETRESUID, 0) == nil && set(unix.SYS_SETRESGID, own) == nil &&
 			unix.Setgroups(groups) == nil
 		if !restored {
-			runtime.LockOSThread() // once more, so that no other goroutine ever gets this thread
+			runtime.LockOSThread() // This second lock is never released, so no other goroutine gets these rights.
 		}
 	}()
 	if err := unix.Setgroups(user.Groups); err != nil && len(groups) > 0 {

@@ -1,3 +1,8 @@
+// This file runs each program in a temporary control group, so that a timeout can kill everything that the program has
+// started, even a process that has left its session. When the program ends by itself, the processes that it leaves
+// running (the "leftovers", such as a daemon) are moved out, and the temporary group is removed. They go to the group
+// that platform.Cmd.Group names, or else to the group of this process.
+
 package proc
 
 import (
@@ -54,17 +59,16 @@ type cgroup struct {
 	fd     *os.File
 }
 
-// newCgroup makes a control group below this process's own, and notes the name of
-// a platform.Cmd.Group for what is left behind; shared makes only that one. It
-// returns nil where that is not possible: no version 2 (cgroups(7)), or no right
-// to write.
-func newCgroup(rest string, shared bool) *cgroup {
+// newCgroup makes a temporary control group below that of this process. name is the platform.Cmd.Group for the
+// leftovers, or "". With shared, it returns that named group itself instead. It returns nil if the machine has no
+// cgroups(7) of version 2, or this process may not write to them.
+func newCgroup(name string, shared bool) *cgroup {
 	parent, ok := ownCgroup()
 	if !ok {
 		return nil
 	}
 	if shared {
-		dir := filepath.Join(parent, platform.GroupPrefix+url.PathEscape(rest))
+		dir := filepath.Join(parent, platform.GroupPrefix+url.PathEscape(name))
 		_ = os.Mkdir(dir, 0o755) // it may be there
 		g := &cgroup{dir: dir, parent: parent, leftoverDir: dir, shared: true}
 		return g.open()
@@ -87,8 +91,8 @@ func newCgroup(rest string, shared bool) *cgroup {
 		n = cgroups.Add(1)
 	}
 	g := &cgroup{dir: dir, parent: parent, leftoverDir: parent}
-	if rest != "" {
-		g.leftoverDir = filepath.Join(parent, platform.GroupPrefix+url.PathEscape(rest))
+	if name != "" {
+		g.leftoverDir = filepath.Join(parent, platform.GroupPrefix+url.PathEscape(name))
 	}
 	return g.open()
 }
@@ -104,8 +108,8 @@ func (g *cgroup) open() *cgroup {
 	return g
 }
 
-// sweep removes what processes that are gone have left: one that was killed
-// removes nothing. A group in which something runs stays.
+// sweep removes the temporary groups of processes that were killed before they could clean up. The kernel refuses to
+// remove a group that still has processes.
 func sweep(parent string) {
 	old, _ := filepath.Glob(filepath.Join(parent, cgroupPrefix+"*")) // the pattern is good
 	for _, dir := range old {
@@ -147,9 +151,8 @@ func (g *cgroup) kill() error {
 	return unlessGone(writeExisting(filepath.Join(g.dir, "cgroup.kill"), "1"))
 }
 
-// unlessGone is err, but nil when it says that the kernel is an older one, or
-// that the group is no longer there: its program was waited for meanwhile. A
-// file of a group that is opened before the group is removed answers ENODEV.
+// unlessGone returns err, or nil if err says that the file cgroup.kill is gone. Either the kernel is too old to have
+// it, or the group was removed meanwhile. A file that was opened before the removal gives ENODEV.
 func unlessGone(err error) error {
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, unix.ENODEV) {
 		return nil
@@ -157,9 +160,8 @@ func unlessGone(err error) error {
 	return err
 }
 
-// release gives up the group after its program has ended. What the program left
-// behind, a daemon, goes on in this process's group or in the one with the name;
-// what was killed gets a moment to disappear.
+// release removes the group after its program has ended. If the program was killed, it waits a moment for the
+// processes to disappear. Otherwise it moves the leftovers to leftoverDir.
 func (g *cgroup) release(killed bool) {
 	defer g.fd.Close()
 	if g.shared {
@@ -173,7 +175,7 @@ func (g *cgroup) release(killed bool) {
 		for end := time.Now().Add(killedWait); !g.remove() && time.Now().Before(end); {
 			time.Sleep(killedPause)
 		}
-		return // with what cannot be killed the empty folder stays
+		return // If a process cannot be killed, its group stays.
 	}
 	for range emptyRounds {
 		if g.remove() {

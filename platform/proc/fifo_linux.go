@@ -19,7 +19,7 @@ const (
 	// maxRead is what is read at once: all that a pipe holds, see pipe(7), so
 	// that a writer that floods it cannot keep out the words of others.
 	maxRead = 64 << 10
-	// maxWords bounds what one read gives: our choice, the newest count.
+	// maxWords bounds how many words one read returns. The newest ones are kept. Our choice.
 	maxWords = 64
 )
 

@@ -1,4 +1,6 @@
-// This file starts the programs of a daemon through a launcher.
+// This file starts the programs of a daemon through a "launcher": a new process of this same binary, which then
+// executes the program (see package launcher). The launcher reports on a pipe. It writes launcher.Executing just
+// before the exec, and an error number if anything fails. A successful exec closes the pipe.
 
 package proc
 
@@ -32,9 +34,9 @@ type Launching struct {
 // launching is nil in a process that starts its programs directly.
 var launching atomic.Pointer[Launching]
 
-// UseLauncher makes this process start each program by way of its own binary, which is in memory. While the kernel
-// loads a program, Go keeps one of its processors and cannot stop the world. So one program on a disk that hangs
-// would stop the whole process. The programs also lose a negative nice value. Daemons call it once.
+// UseLauncher makes this process start each program through a launcher. While the kernel loads a program, Go's run
+// time waits for it and cannot stop the world, so a program on a disk that hangs would freeze the whole process. The
+// launcher's binary is already in memory. The programs also lose a negative nice value. Daemons call it once.
 func UseLauncher(how Launching) { launching.Store(&how) }
 
 // launch is a program on its way through a launcher. A nil launch is one that was started directly.

@@ -12,8 +12,8 @@ import (
 var ErrLocked = errors.New("another process holds the lock")
 
 // Lock locks the file at path without waiting, and makes it if it is missing. If
-// another process holds the lock it returns ErrLocked and that process, in the
-// kernel's words and not in those of a file. The lock ends with the process, with
+// another process holds the lock it returns ErrLocked and the id of that process,
+// as the kernel reports it. The lock ends with the process, with
 // release, and when any file of this name is closed in the process (fcntl(2)).
 //
 // Whoever can open a file can lock it, even with only read access. So the file
@@ -29,7 +29,7 @@ func Lock(path string) (release func(), holder int, err error) {
 	if err := syscall.FcntlFlock(f.Fd(), syscall.F_SETLK, &lock); err != nil {
 		defer f.Close()
 		if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EACCES) {
-			holder, _ = lockOwner(f)
+			holder, _ = lockOwner(f) // After an error it is 0, which means unknown.
 			return nil, holder, ErrLocked
 		}
 		return nil, 0, fmt.Errorf("lock %s: %w", path, err)
@@ -81,6 +81,8 @@ func Hold(path string) (release func(), err error) {
 			}
 			return nil, fmt.Errorf("lock %s: %w", path, err)
 		}
+		// The previous holder may have replaced the file between our open and our lock. The lock would then be on a
+		// file that nobody else opens, so try again.
 		mine, err := f.Stat()
 		if err == nil {
 			var now os.FileInfo
@@ -93,7 +95,7 @@ func Hold(path string) (release func(), err error) {
 				}, nil
 			}
 		}
-		f.Close() // it was replaced between open and lock
+		f.Close()
 		if err != nil {
 			return nil, err
 		}

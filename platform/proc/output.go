@@ -1,3 +1,7 @@
+// This file copies the output of a program through pipes. A program may leave a daemon running that inherits a pipe
+// and never closes it. So after the program's end, the copying goes on only for outputGrace. A pipe that is still open
+// then can be handed to a separate process, which keeps reading it, so that the daemon gets no SIGPIPE.
+
 package proc
 
 import (
@@ -101,9 +105,8 @@ func (list outputPipes) started() {
 	}
 }
 
-// close reads the rest, and waits outputGrace at most for more. A pipe that somebody still holds then
-// goes to a process that reads it into the file of later, unless later is nil.
-// The error is that of a writer.
+// close waits up to outputGrace for the rest of the output, and closes the pipes. If a pipe still has a writer and
+// later is not nil, a new process copies that pipe to the file that later opens. The error is that of a destination.
 func (list outputPipes) close(later func() platform.File) (err error) {
 	end := time.Now().Add(outputGrace)
 	for _, o := range list {
@@ -113,7 +116,7 @@ func (list outputPipes) close(later func() platform.File) (err error) {
 		if result := <-o.done; !errors.Is(result, errStillOpen) {
 			err = errors.Join(err, result)
 		} else if later != nil {
-			_ = spare.start(func() error { return handOver(o.r, later()) }) // the program itself has done its work
+			_ = spare.start(func() error { return handOver(o.r, later()) }) // The program's result stands.
 		}
 		o.r.Close()
 	}
@@ -131,7 +134,8 @@ func handOver(pipe *os.File, log platform.File) error {
 	if f, real := log.(*os.File); real {
 		c.Stdout = f
 	}
-	l, err := startCommand(c, false)
+	const unprotected = false
+	l, err := startCommand(c, unprotected)
 	if err != nil {
 		return err
 	}

@@ -57,7 +57,8 @@ func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 	}
 	err := p.start(ctx, cmd)
 	if err != nil && p.group != nil {
-		p.group.release(false)
+		const killed = false
+		p.group.release(killed)
 		p.group = nil
 		if platform.Unknown(err) {
 			return err
@@ -131,7 +132,8 @@ type process struct {
 	outputs outputPipes
 	later   func() platform.File
 	killed  atomic.Bool
-	// ended is written by exec's watcher before Wait returns.
+	// ended says that the context or the limit has ended the program. os/exec calls end, which sets it, before
+	// cmd.Wait returns.
 	ended bool
 }
 
@@ -146,7 +148,7 @@ func (p *process) Signal(sig os.Signal) error {
 		return syscall.Kill(-p.PID(), s)
 	}
 	p.killed.Store(true)
-	// Once it was waited for, its number may be another process's.
+	// After Wait, the process id may belong to another process. So walk the tree only while the program exists.
 	var err error
 	if p.cmd.Process.Signal(syscall.Signal(0)) == nil {
 		err = KillTree(p.PID())
@@ -154,7 +156,7 @@ func (p *process) Signal(sig os.Signal) error {
 		err = syscall.Kill(-p.PID(), s)
 	}
 	if p.group != nil {
-		// The tree as well: what a session manager has moved is not in there.
+		// The control group does not replace the tree: a session manager may have moved processes out of it.
 		err = errors.Join(err, p.group.kill())
 	}
 	return err
@@ -168,12 +170,12 @@ func (p *process) end() error {
 	}
 	p.cmd.WaitDelay = p.grace + outputGrace
 	err := p.Signal(syscall.SIGTERM)
-	// The group is killed after the grace even if its leader went at once:
-	// what it left behind was asked to go as well.
+	// SIGKILL follows even if the program itself exits at once, because its children may ignore SIGTERM.
 	time.AfterFunc(p.grace, func() {
 		_ = p.Signal(syscall.SIGKILL)
 		if p.group != nil {
-			p.group.release(true)
+			const killed = true
+			p.group.release(killed)
 		}
 	})
 	return err
@@ -183,7 +185,7 @@ func (p *process) Wait() (platform.Result, error) {
 	defer p.cancel()
 	err := p.cmd.Wait()
 	if p.killed.Load() {
-		p.later = nil // what is left is on its way out
+		p.later = nil // The remaining processes were killed too, so nobody needs their output.
 	}
 	if lost := p.outputs.close(p.later); err == nil {
 		err = lost

@@ -106,7 +106,7 @@ const (
 )
 
 // Schedule gives all threads of this process a policy; priority is 1 to 99 for
-// RoundRobin and FIFO, a nice value for Other. Programs that it starts get the
+// SchedRR and SchedFIFO, a nice value for SchedOther. Programs that it starts get the
 // ordinary one again (SCHED_RESET_ON_FORK), and so do threads that the Go run
 // time starts later: call it again now and then.
 func Schedule(p Policy, priority int) error {

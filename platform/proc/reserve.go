@@ -1,3 +1,6 @@
+// This file lets a daemon start programs even when it has run out of file descriptors or threads. It holds /dev/null
+// open a number of times, and closes those descriptors when a start fails for lack of them.
+
 package proc
 
 import (
@@ -32,7 +35,7 @@ func Reserve() {
 	spare.size = spareFiles
 	spare.fill()
 	spare.mu.Unlock()
-	// Go keeps a thread that it has made once.
+	// Go never ends an idle thread. So force it to create some now: each goroutine holds one until all have one.
 	var all, over sync.WaitGroup
 	all.Add(spareThreads)
 	for range spareThreads {
@@ -66,7 +69,7 @@ func (r *reserve) start(do func() error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.files) == 0 {
-		r.fill() // from now on, if others let go meanwhile
+		r.fill() // The reserve was used up. Refill it for the next time, as far as possible.
 		return err
 	}
 	for _, f := range r.files {

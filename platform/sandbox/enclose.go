@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file keeps root's programs away from the machine. It lists what they get, not what they must not touch.
+// This file keeps root's programs in a sandbox away from the real machine. It builds a new root directory in memory,
+// an "enclosure", with only the listed folders and devices. Whatever is not listed is not visible there.
 
 package sandbox
 
@@ -63,7 +64,9 @@ func Enclose(program string) (string, error) {
 	return ProgramDir + program, os.Chdir("/")
 }
 
+// furnish fills newRoot with the folders, links, devices and program of an enclosure. It returns the first error.
 func furnish(program string) error {
+	const readOnly = true
 	var errs []error
 	for _, dir := range emptyFolders {
 		errs = append(errs, os.MkdirAll(newRoot+dir, 0o755))
@@ -74,7 +77,7 @@ func furnish(program string) error {
 	for _, name := range slices.Concat(systemFolders, devices) {
 		errs = append(errs, show(name, newRoot+name))
 	}
-	errs = append(errs, show(program, newRoot+ProgramDir+program), mountProc(newRoot+"/proc", true),
+	errs = append(errs, show(program, newRoot+ProgramDir+program), mountProc(newRoot+"/proc", readOnly),
 		mount("sysfs", newRoot+"/sys", "sysfs", unix.MS_RDONLY|kernelFlags, ""))
 	for _, err := range errs {
 		if err != nil {

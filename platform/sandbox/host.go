@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file gives the sandbox a client machine without starting a process. The "stage" is the sandbox's own network
+// namespace, with a bridge to which all simulated machines are connected. A thread enters the client's namespace just
+// long enough to create a socket, which then stays in that namespace.
+
 package sandbox
 
 import (
@@ -52,7 +56,8 @@ func NewHost(port string, at netip.Prefix) (*Host, error) {
 // threadNet is the network namespace of the calling thread (namespaces(7)).
 const threadNet = "/proc/thread-self/ns/net"
 
-// make unshares a thread's network for a moment, and keeps what it got.
+// make creates the network namespace. It moves the calling thread into a new one, opens that, and moves the thread
+// back.
 func (h *Host) make() (err error) {
 	h.using.RLock()
 	runtime.LockOSThread()

@@ -128,7 +128,7 @@ func Plug(port string, at netip.Addr, pid int) error {
 // plug connects eth0 of a namespace, which netlink takes as a process number or
 // an open file (veth(4)).
 func plug(port string, mac net.HardwareAddr, namespace any) error {
-	_ = Unplug(port)
+	_ = Unplug(port) // Usually there is none. If one stays, LinkAdd fails.
 	veth := &netlink.Veth{
 		LinkAttrs: netlink.LinkAttrs{Name: port}, PeerName: cable, PeerHardwareAddr: mac, PeerNamespace: namespace,
 	}
@@ -155,9 +155,8 @@ func Unplug(port string) error {
 	return netlink.LinkDel(link)
 }
 
-// A Bind shows the folder From in the place of At. Where there is no At, the
-// folder above it is one of the node's own that shows what the machine's has, and
-// From.upper and From.work, beside From on the stage, hold the difference.
+// A Bind shows the folder From in the place of At. If At does not exist, its parent first gets an overlay, so that At
+// can be created without changing the real machine. That overlay keeps its data in From.upper and From.work.
 type Bind struct {
 	From, At string
 	// Overlay shows the machine's files of At below those of From. Changes go to From.

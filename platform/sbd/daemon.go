@@ -1,3 +1,8 @@
+// This file checks that the local sbd daemon would really reset this machine when another node fences it. Each node
+// has a slot on shared disks, into which another node writes a poison pill. sbd's main process, the "inquisitor",
+// feeds the watchdog, and has a "watcher" process for each disk. If sbd cannot read the disks, the watchdog resets the
+// machine.
+
 package sbd
 
 import (
@@ -62,7 +67,7 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 	if err != nil {
 		return err
 	}
-	// With further disks, it could outlive the loss of those that have the message.
+	// If sbd has more disks than the fence device, it could lose those with the pill and keep running on the others.
 	for _, own := range Configured(files) {
 		if !slices.ContainsFunc(devices, func(d string) bool { return sameDevice(files, d, own) }) {
 			return fmt.Errorf("SBD_DEVICE has %s, but the fence device does not", own)

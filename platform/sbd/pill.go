@@ -1,3 +1,7 @@
+// This file fences a node with a "poison pill": a message in that node's slot on the shared disks. The node's sbd
+// daemon resets it when it reads the pill. If it cannot read a majority of the disks, its watchdog does. So the node
+// is gone once the pill is on a majority of the disks and the delivery time has passed.
+
 package sbd
 
 import (
@@ -87,7 +91,8 @@ func (w *write) result() (ended bool, err error) {
 	}
 }
 
-// sender returns the name to send a pill with: the host's, and the time. That tells it from an old pill of this host.
+// sender returns the name to send a pill with: the host name and the time. The time lets readBack tell this pill from
+// an older one of the same host.
 func (c Client) sender() string {
 	host, _ := c.Env.Hostname() // The time is enough.
 	stamp := c.Env.Clock.Now().UTC().Format("@20060102T150405.000Z")

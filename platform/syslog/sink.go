@@ -1,3 +1,7 @@
+// This file delivers log records to the journal or to /dev/log without ever blocking the caller. A record is written
+// at once if the socket takes it. Otherwise it waits in a queue, whose goroutine keeps trying. When the process ends,
+// the queued records go to the journal's stream socket, where the kernel keeps them until the journal reads.
+
 package syslog
 
 import (
@@ -120,7 +124,7 @@ type sink struct {
 	conn          *socket
 	everConnected bool    // there was a log once: it will come back
 	last          *socket // the journal's stream, at the end
-	tag           string  // that last has announced
+	tag           string  // the tag that was announced on last
 }
 
 func newSink(stderr *os.File, root string) *sink {
@@ -163,8 +167,8 @@ func (s *sink) write(r record) {
 	}
 }
 
-// try writes a record and does not wait. It is false if the log may take the
-// record later. A machine without any log has lost it.
+// try makes one attempt to write a record, and does not wait. It returns false if the caller should try again later.
+// It returns true also for a record that is dropped: it is too long, or the machine has never had a log.
 func (s *sink) try(r record) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,7 +1,9 @@
 //go:build linux
 
 // This file makes the routine questions about units cheap. A full description makes systemd send several hundred
-// properties, which is too much for every status check.
+// properties, which is too much for every status check. So a Cache keeps the descriptions, and only asks whether a
+// unit has changed. A "run" is one activation of a unit, which systemd identifies by an invocation ID. A "marker" is a
+// companion unit that shows whether somebody has asked systemd to stop or restart the unit.
 
 package systemd
 

@@ -58,9 +58,9 @@ func dial(ctx context.Context) (*godbus.Conn, error) {
 	if err == nil {
 		return bus, nil
 	}
-	bus, direct := dialPrivate(ctx)
-	if direct != nil {
-		return nil, err
+	bus, privateErr := dialPrivate(ctx)
+	if privateErr != nil {
+		return nil, err // The error of the usual way says more.
 	}
 	return bus, nil
 }

@@ -1,8 +1,11 @@
 //go:build linux
 
-// This file lets the cluster stop its units in its own order when the machine shuts
-// down. Otherwise systemd would stop them in parallel with the manager, and
-// not in the order of their service.
+// This file lets the cluster stop its units in its own order when the machine shuts down. Otherwise systemd would stop
+// them in parallel with the "manager" (rgmanager or Pacemaker), and not in the order of their service.
+//
+// A "hold" is an empty slice that is ordered after the unit and before the managers. systemd stops units in reverse
+// order, so the unit's stop job waits until the manager has ended. The manager itself stops the unit with a job that
+// ignores the order.
 
 package systemd
 
@@ -47,7 +50,8 @@ func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []s
 		return nil, err
 	}
 	defer c.Close()
-	// systemd forgets a stopped unit and its order. This keeps it, with all that it needs, but works only on the bus.
+	// systemd unloads a stopped unit, and forgets its order. RefUnit keeps it loaded with its dependencies. That
+	// works only over the system bus, so its error is ignored.
 	c.manager.CallWithContext(ctx, busName+".Manager.RefUnit", 0, unit)
 	later, err := c.afterManagers(ctx)
 	if err != nil {
@@ -60,7 +64,7 @@ func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []s
 			return nil, err
 		}
 		if slices.ContainsFunc(append(after, name), func(n string) bool { return slices.Contains(later, n) }) {
-			loose = append(loose, name) // systemd would break the cycle by dropping any stop
+			loose = append(loose, name) // A hold would make a cycle, and systemd would drop one of its stop jobs.
 		} else {
 			held = append(held, name)
 		}
@@ -142,7 +146,7 @@ func (c *conn) waitsForManager(ctx context.Context, id uint32) bool {
 	for i, ids := 0, []uint32{id}; i < len(ids); i++ {
 		var before []dbus.JobStatus
 		if c.manager.CallWithContext(ctx, busName+".Manager.GetJobBefore", 0, ids[i]).Store(&before) != nil {
-			return false // the job has ended, or the next look tells
+			return false // The job has ended, or the caller asks again.
 		}
 		for _, j := range before {
 			switch running := j.Status == "running"; {

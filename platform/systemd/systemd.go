@@ -65,6 +65,8 @@ const jobPollInterval = time.Second
 // queue is a method of dbus.Conn that queues a job for a unit, in a mode.
 type queue func(*dbus.Conn, context.Context, string, string, chan<- string) (int, error)
 
+// job queues a job for a unit by calling run, and waits for its end. what is the verb for errors. If the job
+// disappears without a result, job returns nil, and the caller must check the state of the unit.
 func job(ctx context.Context, what, unit, mode string, run queue) error {
 	c, err := connect(ctx)
 	if err != nil {
@@ -86,8 +88,8 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 			}
 			return nil
 		case <-look.C:
-			if gone {
-				return nil // how it ended is to be seen in the state of the unit
+			if gone { // The job was gone at the last poll, and no result has come since.
+				return nil
 			}
 			if !c.Connected() && ctx.Err() == nil {
 				return fmt.Errorf("%s %s: %w",
@@ -101,7 +103,9 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 			gone = id == 0
 			stopQueued := !gone && what == "stop"
 			if stopQueued && c.waitsForManager(ctx, id) {
-				_, _ = run(c.Conn, ctx, unit, unordered, nil) // it joins the job; the next look tries again
+				// In a shutdown, the job waits for the end of the manager, which waits for this call. Queue it again
+				// without its order; systemd merges the two jobs. After an error, the next poll tries again.
+				_, _ = run(c.Conn, ctx, unit, unordered, nil)
 			}
 		case <-ctx.Done():
 			return fmt.Errorf("%s %s: %w", what, unit, ctx.Err())

@@ -30,7 +30,8 @@ type unitFiles struct {
 	// events is an instance of inotify(7) if open is set. It is kept, because closing one takes milliseconds.
 	events int
 	open   bool
-	// plain is the result of the last scan. It is nil unless all of the search path is watched.
+	// plain is the result of the last scan. It is nil unless all of the search path is watched, and nothing has
+	// changed since.
 	plain plainFiles
 	// late gets the result of the last scan that has not ended in time. It is nil if there was none.
 	late chan plainFiles

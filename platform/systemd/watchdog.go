@@ -37,7 +37,7 @@ type Watchdog struct {
 	// limit is how long systemd is to wait for a feeding. It is 0 once the watchdog is off.
 	limit time.Duration
 	fedAt time.Time
-	// due says that systemd has yet to hear of a feeding or of limit. sending says that a goroutine sees to that.
+	// due says that a message still has to be sent to systemd. sending says that a goroutine is doing that.
 	due, sending bool
 }
 

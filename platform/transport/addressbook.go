@@ -116,8 +116,8 @@ func (t *Target) recall(family int) {
 	}
 }
 
-// remember saves an address that the name service has given, and that has worked. A disk that is full or slow must not
-// keep anybody from connecting.
+// remember saves an address that the name service has given, and that has worked. It ignores errors and waits only for
+// saveWait, because a disk that is full or slow must not keep anybody from connecting.
 func (t *Target) remember(address netip.Addr) {
 	now := t.book.Clock.Now()
 	upToDate := address == t.last && now.Sub(t.lastAt).Abs() < refreshAfter
@@ -189,7 +189,7 @@ func (t *Target) Dial(ctx context.Context, network, address string, open Open) (
 		if nameIsGone && !t.verified { // Another machine may have the address by now.
 			return nil, t.err
 		}
-	default:
+	default: // LookUp returns before the answer only if there is a remembered address.
 	}
 	return t.dialLast(ctx, port, open)
 }

@@ -31,7 +31,8 @@ func ParseFingerprints(list string) (all []Fingerprint, err error) {
 	return all, nil
 }
 
-// FirstToExpire returns the certificate whose end leaves none of the chains valid. There must be a chain.
+// FirstToExpire returns the certificate whose expiry ends the trust in a server. A chain is valid until its first
+// certificate expires, and one valid chain is enough. chains must not be empty.
 func FirstToExpire(chains [][]*x509.Certificate) *x509.Certificate {
 	byEnd := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 	var ends []*x509.Certificate

@@ -56,6 +56,7 @@ func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	e := d.Endpoint
 	toHypervisor := e.Scheme == IUCV || e.Scheme == VSock
+	// A demo must not reach a real hypervisor. For TCP, tcpDialer makes this check.
 	if err := CheckReach(""); err != nil && toHypervisor {
 		return nil, fmt.Errorf("connect to %s: %w", e, err)
 	}

@@ -25,12 +25,12 @@ const maxEnviron = 64 << 10
 // can form a cycle.
 const maxAncestors = 64
 
-// Processes finds the processes that agents left running, by their control group
-// (platform.Cmd.Group) or by the variable OCF_RESOURCE_INSTANCE in their
-// environment, which some servers write over (nginx): for each instance those whose
-// parent does not belong to it as well, so leaders and not their workers.
-// Descendants of this process are agents at work and are left out. proc is
-// "/proc"; root is that of platform.GroupName.
+// Processes returns the processes that resource agents have left running, by resource ("type:name"). It recognises
+// them by their control group (platform.Cmd.Group), or else by OCF_RESOURCE_INSTANCE in their environment, which some
+// servers such as nginx overwrite. proc is "/proc"; root is that of platform.GroupName.
+//
+// It leaves out a process whose parent belongs to the same resource, so it returns servers and not their workers. It
+// also leaves out the descendants of this process, which are agents that are still running.
 func Processes(proc, root string) (map[string][]int, error) {
 	entries, err := os.ReadDir(proc)
 	if err != nil {

@@ -35,8 +35,8 @@ const unitsPause = 5 * time.Second
 type Watcher struct {
 	*pending
 	cfg  Config
-	ep   int
-	wake int
+	ep   int // the epoll set
+	wake int // an eventfd, by which Close ends run
 
 	mu      sync.Mutex
 	closed  bool
@@ -71,7 +71,7 @@ func Open(cfg Config) (*Watcher, error) {
 	}
 	w.wake, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err == nil {
-		err = w.wait(w.wake, unix.EPOLLIN)
+		err = w.addToEpoll(w.wake, unix.EPOLLIN)
 	}
 	if err == nil {
 		// Opened now, because it belongs to this thread's namespace.
@@ -86,7 +86,8 @@ func Open(cfg Config) (*Watcher, error) {
 	return w, nil
 }
 
-func (w *Watcher) wait(fd int, events uint32) error {
+// addToEpoll makes run wait for events of a descriptor.
+func (w *Watcher) addToEpoll(fd int, events uint32) error {
 	return unix.EpollCtl(w.ep, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: events, Fd: int32(fd)})
 }
 
@@ -101,7 +102,7 @@ func (w *Watcher) openNet() error {
 		return fmt.Errorf("listen to changes of network interfaces: %w", err)
 	}
 	w.net = fd
-	return w.wait(fd, unix.EPOLLIN)
+	return w.addToEpoll(fd, unix.EPOLLIN)
 }
 
 // Set replaces the targets of key; none forgets it. A target that cannot be watched is
@@ -133,6 +134,8 @@ func (w *Watcher) Set(key string, targets []Target) error {
 	return errors.Join(faults...)
 }
 
+// begin starts to watch one target for a key, and notifies the key if the target is gone already. It normalises the
+// name of an address in t. w.mu is held.
 func (w *Watcher) begin(key string, t *Target) error {
 	switch t.Kind {
 	case Address:
@@ -150,7 +153,7 @@ func (w *Watcher) begin(key string, t *Target) error {
 		if err != nil {
 			return fmt.Errorf("process %d: %w", t.PID, err)
 		}
-		if err := w.wait(fd, unix.EPOLLIN); err != nil {
+		if err := w.addToEpoll(fd, unix.EPOLLIN); err != nil {
 			unix.Close(fd)
 			return fmt.Errorf("process %d: %w", t.PID, err)
 		}
@@ -158,21 +161,20 @@ func (w *Watcher) begin(key string, t *Target) error {
 		return nil
 	case Mount:
 		if w.mounts < 0 {
-			// The kernel keeps the number of the last change that was told
-			// with the open file, and the first poll of it takes the event. An
-			// os.File would be polled by Go's runtime, too.
+			// The kernel reports each change only once for each open file, to whoever polls first. Go's run time would
+			// poll an os.File too, and take the events away. So this is a raw descriptor.
 			fd, err := unix.Open(mountTable, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 			if err != nil {
 				return &os.PathError{Op: "open", Path: mountTable, Err: err}
 			}
-			if err := w.wait(fd, unix.EPOLLPRI); err != nil {
+			if err := w.addToEpoll(fd, unix.EPOLLPRI); err != nil {
 				unix.Close(fd)
 				return fmt.Errorf("%s: %w", mountTable, err)
 			}
 			w.mounts = fd
 		}
-		// Read each time: what was mounted before this call is in it. What
-		// others lost since the last time is told to them.
+		// Read the table again, so that it has a mount that was made just before this call. This also notifies the
+		// other keys whose mounts have gone.
 		if err := w.readMounts(); err != nil {
 			return err
 		}
@@ -271,7 +273,7 @@ func (w *Watcher) run() {
 			case int(ev.Fd) == w.net:
 				w.readNet(buf)
 			case int(ev.Fd) == w.mounts:
-				_ = w.readMounts()
+				_ = w.readMounts() // After an error, it has notified all keys with a mount.
 			}
 		}
 		w.mu.Unlock()
@@ -402,6 +404,7 @@ func mountPoints() (map[string]bool, error) {
 // have changed.
 func (w *Watcher) watchUnits() {
 	for {
+		// Whatever has ended the subscription, it is made again. The periodic checks cover the gap.
 		_ = w.cfg.Units(w.ctx, func(unit string) {
 			w.mu.Lock()
 			defer w.mu.Unlock()
