@@ -309,7 +309,7 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 		if t.has("sync") {
 			warn = nil // With --sync, approve has already printed the warnings.
 		}
-		if err := assemble.Rollout(t.env).CheckEdit(t.ctx, file, now, warn); err != nil {
+		if err := assemble.ConfigApply(t.env).CheckEdit(t.ctx, file, now, warn); err != nil {
 			return fail("ccs: %v", err)
 		}
 		if err := config.Write(t.env.FS, file, now.Bytes()); err != nil {

@@ -159,7 +159,7 @@ func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 		return err
 	}
 	warn := func(line string) { fmt.Fprintln(t.env.Stderr, "ccs_tool:", line) }
-	if err := assemble.Rollout(t.env).CheckEdit(c.Context, out, doc, warn); err != nil {
+	if err := assemble.ConfigApply(t.env).CheckEdit(c.Context, out, doc, warn); err != nil {
 		return exit.Errorf(toolExitFailed, "ccs_tool: %w", err)
 	}
 	err := edit.Save(t.env.FS, out, doc)

@@ -71,12 +71,12 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 		return nil
 	}
 	// The daemon gets no Safeguards, which try and verify a change of cluster.conf. ricci's worker does that.
-	node := daemon.NewRollout(env)
+	node := daemon.NewConfigApply(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}
 	return daemon.Run(ctx, env,
 		daemon.Config{
 			Name: fencedhost.Name, Args: args, Foreground: o.foreground, Debug: o.debug, DumpMax: dumpMax,
-			OneProcessor: true, Rollout: node,
+			OneProcessor: true, ConfigApply: node,
 		},
 		func(ctx context.Context, d *daemon.Daemon) error {
 			d.LockMemory()

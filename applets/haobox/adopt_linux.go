@@ -62,7 +62,7 @@ func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 
 // adopt is "haobox config import --adopt".
 func (ic importCommand) adopt(c *cli.Context) error {
-	m := setup.Machine{Node: assemble.Rollout(ic.env), Progress: ic.progress}
+	m := setup.Machine{Node: assemble.ConfigApply(ic.env), Progress: ic.progress}
 	plan, err := adopt.Take(c.Context, m, ic.importer(c))
 	if err != nil {
 		return cmdline.Fail("haobox config import --adopt: %v", err)
@@ -82,7 +82,7 @@ func (ic importCommand) adopt(c *cli.Context) error {
 
 // undoAdoption is "haobox config import --undo".
 func (ic importCommand) undoAdoption(c *cli.Context) error {
-	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.Rollout(ic.env), Progress: ic.progress})
+	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.ConfigApply(ic.env), Progress: ic.progress})
 	if err != nil {
 		return cmdline.Fail("haobox config import --undo: %v", err)
 	}

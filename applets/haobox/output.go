@@ -118,7 +118,7 @@ func (t terminal) confirm(c *cli.Context, question string) error {
 
 // local returns the cluster of which this machine is a member.
 func (t terminal) local() clusterops.Local {
-	return clusterops.Local{Node: assemble.Rollout(t.env)}
+	return clusterops.Local{Node: assemble.ConfigApply(t.env)}
 }
 
 // readConf parses a cluster.conf. who begins the message if the file cannot be read.

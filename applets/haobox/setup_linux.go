@@ -45,7 +45,7 @@ func machineFlags() []cli.Flag {
 
 // machine returns this machine, and what the command line says about it. words are KEY=VALUE.
 func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, setup.Options, error) {
-	m := setup.Machine{Node: assemble.Rollout(sc.env), Progress: sc.progress, MayOpen: sc.mayOpen(c)}
+	m := setup.Machine{Node: assemble.ConfigApply(sc.env), Progress: sc.progress, MayOpen: sc.mayOpen(c)}
 	args, err := setup.ParseFenceArgs(words)
 	if err != nil {
 		return m, setup.Options{}, usage(c, "%w", err)

@@ -124,7 +124,7 @@ func commas(list []string) string {
 
 // clusterTrust returns the trust of this node's cluster.
 func clusterTrust(env platform.Env) clustertrust.Cluster {
-	return clustertrust.Cluster{Env: env, Rollout: assemble.Rollout(env)}
+	return clustertrust.Cluster{Env: env, ConfigApply: assemble.ConfigApply(env)}
 }
 
 func (sc securityCommands) listTrust(c *cli.Context) (trust.Report, error) {

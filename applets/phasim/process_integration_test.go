@@ -176,7 +176,7 @@ func TestTerminal(t *testing.T) {
 				t.Fatalf("%v\n%s", err, screen)
 			}
 			want, err := os.ReadFile(
-				filepath.Join("..", "..", "internal", "ksys", "setup", "testdata", tc.name+".golden"))
+				filepath.Join("..", "..", "internal", "ksys", "ksyssetup", "testdata", tc.name+".golden"))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -32,7 +32,7 @@ const (
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	// The daemon gets no Safeguards, which try and verify a change of cluster.conf. ricci's worker does that.
-	node := daemon.NewRollout(env)
+	node := daemon.NewConfigApply(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}
 	app := &cli.App{
 		Name: name, Usage: summary, UsageText: name + " [options]",
@@ -57,7 +57,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			}
 			o := qdiskdhost.Options{
 				Foreground: c.Bool("foreground"), Debug: c.Bool("debug"), NoReboot: c.Bool("no-reboot"),
-				Watchdog: c.String("watchdog"), Rollout: node,
+				Watchdog: c.String("watchdog"), ConfigApply: node,
 			}
 			return qdiskdhost.Serve(ctx, env, args, o)
 		},

@@ -47,7 +47,7 @@ func Run(ctx context.Context, env platform.Env, args []string) error {
 					"manage services with 'haobox service'", c.App.Name, c.Args().First())
 			}
 			o.Debug = o.Debug || env.Getenv("RGMANAGER_DEBUG") != ""
-			o.Rollout = assemble.Rollout(env)
+			o.ConfigApply = assemble.ConfigApply(env)
 			return rgmanagerhost.Run(ctx, env, args, o)
 		},
 	}, args)

@@ -57,8 +57,8 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		case c.IsSet("unlock"):
 			return failed(args[0], server.Unlock(env.FS, c.String("unlock")))
 		case c.Bool("worker"):
-			o.Rollout = assemble.Rollout(env)
-			o.Rollout.Worker = nil // That is this process.
+			o.ConfigApply = assemble.ConfigApply(env)
+			o.ConfigApply.Worker = nil // That is this process.
 			return riccihost.RunWorker(ctx, env, args, o)
 		}
 		return riccihost.RunListener(ctx, env, args, o)

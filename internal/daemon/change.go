@@ -32,9 +32,9 @@ import (
 // localDaemons asks the daemons of this node what package configapply needs to know.
 type localDaemons struct{ client api.Client }
 
-// NewRollout returns this machine's part in a change of the configuration. It has neither QuorumDisk nor Safeguards,
-// because their packages are above this one. A caller that needs them sets them.
-func NewRollout(env platform.Env) *configapply.Node {
+// NewConfigApply returns this machine's part in a change of the configuration. It has neither QuorumDisk nor
+// Safeguards, because their packages are above this one. A caller that needs them sets them.
+func NewConfigApply(env platform.Env) *configapply.Node {
 	client := api.NewClient(env.FS).WithLimit(configapply.AskLimit)
 	return &configapply.Node{
 		Env: env, Daemons: localDaemons{client},
@@ -59,7 +59,7 @@ func (d *Daemon) superviseChange() {
 // superviseChanges serves superviseChange until ctx ends.
 func (d *Daemon) superviseChanges(ctx context.Context) {
 	for {
-		d.cfg.Rollout.Supervise(ctx, func(line string) { d.Log.Warnf("%s", line) })
+		d.cfg.ConfigApply.Supervise(ctx, func(line string) { d.Log.Warnf("%s", line) })
 		select {
 		case <-d.changeDue:
 		case <-ctx.Done():
@@ -229,7 +229,7 @@ func (d *Daemon) serveOrders(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
 	stop, err := configapply.ServeOrders(e, func(order configapply.Order) configapply.Answer {
 		defer d.superviseChange()
-		return d.cfg.Rollout.Obey(ctx, e.Local().Name, order, func() {
+		return d.cfg.ConfigApply.Obey(ctx, e.Local().Name, order, func() {
 			if d.Env.Getenv(confinedVariable) != "" {
 				d.Log.Warnf("programs run with this daemon's limited privileges: ricci's worker is not listening")
 			}
@@ -248,7 +248,7 @@ func (d *Daemon) checkReload(old, next *config.Config) error {
 	if old == nil {
 		return localnode.CheckIdentity(context.Background(), d.Env, next, corosync.Config{})
 	}
-	plan, err := d.cfg.Rollout.PlanAlone(context.Background(), old, next)
+	plan, err := d.cfg.ConfigApply.PlanAlone(context.Background(), old, next)
 	if err != nil {
 		return err
 	}

@@ -92,9 +92,9 @@ type Config struct {
 	OneProcessor bool
 	// UnprotectedPrograms takes the daemon's protection from the OOM killer from all programs that it starts.
 	UnprotectedPrograms bool
-	// Rollout is the node's part in a change of the configuration. Tests may leave it out, unless they reload a
+	// ConfigApply is the node's part in a change of the configuration. Tests may leave it out, unless they reload a
 	// file that has a quorum disk.
-	Rollout *configapply.Node
+	ConfigApply *configapply.Node
 	// EndLimit replaces the constant, for tests.
 	EndLimit time.Duration
 	// Signals replaces the signals of the process, for tests.
@@ -169,7 +169,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 		proc.UseLauncher(proc.Launching{Unprotected: cfg.UnprotectedPrograms})
 	}
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
-	cfg.Rollout = cmp.Or(cfg.Rollout, NewRollout(env))
+	cfg.ConfigApply = cmp.Or(cfg.ConfigApply, NewConfigApply(env))
 	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: ready}
 	d.changeDue = make(chan struct{}, 1)
 	d.Watchdog = systemd.OpenWatchdog(env.Getenv)

@@ -20,7 +20,7 @@ func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	}
 	conf := func() *config.Config { d.Refresh(); return d.Conf() }
 	warn := func(n configapply.Notice) { d.Log.Warnf("%s", n.Text) }
-	responder, err := d.cfg.Rollout.Respond(e, conf, configapply.Options{Progress: warn})
+	responder, err := d.cfg.ConfigApply.Respond(e, conf, configapply.Options{Progress: warn})
 	if err != nil {
 		return // Another daemon has the port, or the engine is gone, which the daemon notices elsewhere.
 	}

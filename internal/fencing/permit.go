@@ -44,7 +44,7 @@ func (Permit) action()  {}
 // orderDue takes a request for a permit. There are four cases:
 //  1. It is the attempt's first order. The request waits for grantPermit, which runs only with quorum. If the network
 //     may just have come back, it also waits mergeTime, so that the victim can rejoin instead.
-//  2. It is a later order, but the victim has ended, has failed anew or is back, or this node was paused. The permit
+//  2. It is a later order, but the victim has ended, has failed again or is back, or this node was paused. The permit
 //     is denied: the order could hit a later boot of the node, or another master may have taken over.
 //  3. It is a later order in a fence race. The request waits for grantPermit, because it needs a turn of this side.
 //  4. It is any other later order. It is permitted at once, even without quorum, so that the attempt can finish.

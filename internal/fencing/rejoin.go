@@ -207,7 +207,7 @@ func (s *state) applyRefusal(from cluster.Member, c command) {
 }
 
 // withdrawAnswer forgets the answer of a victim's daemon that has left the group. If that daemon comes back, it has
-// been on another side of a split again, and must answer anew.
+// been on another side of a split again, and must give a new answer.
 func (s *state) withdrawAnswer(daemon cluster.Member) {
 	if x := s.victim(daemon.Node); x != nil && x.daemon() == daemon {
 		x.Answered = false

@@ -49,7 +49,7 @@ func reservedCall(file string, n ast.Node) string {
 		return "a node need not be named after its host: ask localnode.LocalName"
 	case strings.HasSuffix(callee, ".Reload") && len(call.Args) == 1 && types.ExprString(call.Args[0]) == "ctx" &&
 		file != "internal/cluster/configapply/reload.go":
-		return "a reload of corosync can cost quorum: call rollout.Node.ReloadCorosync"
+		return "a reload of corosync can cost quorum: call configapply.Node.ReloadCorosync"
 	}
 	return ""
 }

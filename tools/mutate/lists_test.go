@@ -56,16 +56,13 @@ func functionsOf(file string) (names []string, err error) {
 	return names, nil
 }
 
-// checkLists notices at once that a file or a function has been renamed. A run of mutate takes hours to say so.
-func checkLists(t *testing.T) {
-	t.Helper()
+// TestLists notices at once that a file or a function has been renamed. A run of mutate takes hours to say so.
+func TestLists(t *testing.T) {
 	t.Chdir("../..")
 	for _, what := range missing(t) {
 		t.Errorf("%s names the %s, which does not exist", lists, what)
 	}
 }
-
-// func TestLists(t *testing.T) { checkLists(t) }
 
 func TestLists_Bites(t *testing.T) {
 	t.Chdir(t.TempDir())

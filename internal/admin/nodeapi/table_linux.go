@@ -34,9 +34,9 @@ func Table(node clusterops.Local) rpc.Table {
 	general, services := clusterops.Handlers{Node: node}, service.Handlers{Node: node}
 	upkeep, devices := maintenance.Handlers{Node: node}, fencedevice.Handlers{Node: node}
 	inviter := invitation.NewInviter(node)
-	trusts, records := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}, truststore.Host{Env: node.Env}
+	trusts, records := clustertrust.Cluster{Env: node.Env, ConfigApply: node.Node}, truststore.Host{Env: node.Env}
 	nodes, key := lifecycle.Handlers{Node: node}, rekey.Handlers{Node: node}
-	drills := drill.Handlers{Operations: Runner(node)}
+	drills := drill.Handlers{Operations: LongOperations(node)}
 	disk, monitor := qdisk.Handlers{Node: node}, alerting.Handlers{Node: node}
 	observer, data := nodeview.NewHandlers(node.Env), appdata.Node{Env: node.Env}
 	return rpc.Table{
@@ -181,12 +181,12 @@ func Table(node clusterops.Local) rpc.Table {
 		truststore.GetFingerprint.Handle(records.Fingerprint),
 
 		// Long operations, and the roll
-		longop.List.Handle(Runner(node).List),
-		longop.Follow.Handle(Runner(node).Follow),
-		longop.Resume.Handle(Runner(node).Resume),
-		longop.Cancel.Handle(Runner(node).Cancel),
-		longop.Interrupt.Handle(Runner(node).Interrupt),
-		longop.Exchange.Handle(Runner(node).Exchange),
+		longop.List.Handle(LongOperations(node).List),
+		longop.Follow.Handle(LongOperations(node).Follow),
+		longop.Resume.Handle(LongOperations(node).Resume),
+		longop.Cancel.Handle(LongOperations(node).Cancel),
+		longop.Interrupt.Handle(LongOperations(node).Interrupt),
+		longop.Exchange.Handle(LongOperations(node).Exchange),
 		roll.Preview.Handle(roll.Handlers{Node: node}.Preview),
 		roll.Start.Handle(roll.Handlers{Node: node}.Start),
 		roll.Abort.Handle(roll.Handlers{Node: node}.Abort),
@@ -230,8 +230,8 @@ func Table(node clusterops.Local) rpc.Table {
 	}
 }
 
-// Runner returns a node's part in the long operations, with all their kinds.
-func Runner(node clusterops.Local) longop.Member {
+// LongOperations returns a node's part in the long operations, with all their kinds.
+func LongOperations(node clusterops.Local) longop.Member {
 	return longop.Member{Node: node, Kinds: []longop.AnyKind{
 		// The roll
 		roll.Kind,

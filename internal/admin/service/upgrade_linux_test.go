@@ -38,7 +38,7 @@ func TestUpgrade_NoticesAServer(t *testing.T) {
 		write("/"+version+"/main/control", control)
 	}
 	u := new(upgrading)
-	u.run = &longop.Run{Node: clusterops.Local{Node: daemon.NewRollout(env)}}
+	u.run = &longop.Run{Node: clusterops.Local{Node: daemon.NewConfigApply(env)}}
 	m := agents.Machine{AsUser: func(_ platform.Rights, f func() error) error { return f() }}
 	files, err := postgres.NewUpgrade(env, m, "db", []agents.Param{{Name: "data", Value: "/15/main"}}, "17")
 	if err == nil {

@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file gives a running corosync other addresses for nodes that are off.
-// A reload cannot change an address, so corosync first forgets such a node (Detach), and then learns it anew.
+// A reload cannot change an address, so corosync first forgets such a node (Detach), and then learns it again.
 
 package configapply
 

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has the only reload of corosync. A reload counts the votes anew, so it first checks that the members
+// This file has the only reload of corosync. A reload counts the votes again, so it first checks that the members
 // would still have quorum.
 
 package configapply

@@ -157,7 +157,7 @@ func (w *walk) check(n *Node) int {
 		res, undecided = w.remedy(n, &n.Actions[best], res, now)
 	}
 	n.outage.note(now, res.Exit != 0 && res.Fault == Transient)
-	// Moving the service would not help, so the outage starts anew at each check and never becomes a failure.
+	// Moving the service would not help, so the outage starts again at each check and never becomes a failure.
 	if n.outage.active && w.isStranded(n) {
 		n.outage.length, n.outage.excess, n.lastExit = 0, 0, 0
 	}

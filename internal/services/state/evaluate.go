@@ -16,7 +16,7 @@ import (
 //   - A service is unmanaged while it is frozen, in maintenance mode, or being probed for after one of those.
 //   - A service is dirty when the present message has changed something that its placement depends on. State.settle
 //     then calls reconsider for it.
-//   - A node is passed over if the service prefers it, but an administrator or a failure has put the service
+//   - PassOver marks a node if the service prefers it, but an administrator or a failure has put the service
 //     elsewhere. The service does not move there until the node's rating changes.
 
 // evaluator looks at all services after something outside of them has changed, such as a node, an attribute or

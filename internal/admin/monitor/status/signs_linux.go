@@ -125,7 +125,7 @@ func (s searcher) inRing(context.Context) (signs []statuspage.Sign) {
 
 // fromDaemons finds the daemons of other nodes, on the network and on the quorum disk.
 func (s searcher) fromDaemons(ctx context.Context) (signs []statuspage.Sign) {
-	for _, found := range daemon.NewRollout(s.env).SignsOfLife(ctx, s.conf) {
+	for _, found := range daemon.NewConfigApply(s.env).SignsOfLife(ctx, s.conf) {
 		// Without quorum, this node's cluster.conf may be old, so an unknown node may be a new member. Keep its
 		// sign, as one that belongs to no particular node.
 		if s.conf.Node(found.Node) == nil && !s.status.Quorate {

@@ -289,7 +289,7 @@ func (s *removal) endTrust(ctx context.Context, node clusterops.Local) error {
 	sayf(ctx, "Revoking the access of %s, and changing the cluster's key.", names)
 	r.Changed = true
 	what := trust.RevocationRequest{Nodes: s.Trusted, Replaced: s.Replace}
-	report, err := clustertrust.Cluster{Env: node.Env, Rollout: node.Node}.Revoke(ctx, what)
+	report, err := clustertrust.Cluster{Env: node.Env, ConfigApply: node.Node}.Revoke(ctx, what)
 	if err != nil {
 		return fmt.Errorf("revoke the access of %s: %w; then repeat this command", names, err)
 	}

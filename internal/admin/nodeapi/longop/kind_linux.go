@@ -50,7 +50,7 @@ type Plan struct {
 }
 
 // Kind is a kind of long operation. S has its input and its state. It is recorded as JSON on all members, so secrets
-// belong in unexported fields, which only the first leader has. Each Kind must be listed in nodeapi.Runner.
+// belong in unexported fields, which only the first leader has. Each Kind must be listed in nodeapi.LongOperations.
 type Kind[S any] struct {
 	Policy
 	// Plan returns the steps, which may change the state. Each leader calls it once. It does no I/O.

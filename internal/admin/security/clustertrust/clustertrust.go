@@ -20,8 +20,8 @@ import (
 // Cluster is the cluster of this node. Its methods keep no state, and are safe for concurrent use.
 type Cluster struct {
 	Env platform.Env
-	// Rollout gives all members a new key for corosync.
-	Rollout *configapply.Node
+	// ConfigApply gives all members a new key for corosync.
+	ConfigApply *configapply.Node
 }
 
 // List returns what the nodes trust, and which of them did not answer.

@@ -188,7 +188,8 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 	var change rekey.KeyChange
 	conf, err := c.runningConfig()
 	if err == nil && localnode.OnCorosync(c.Env) {
-		change, err = rekey.Handlers{Node: clusterops.Local{Node: c.Rollout}}.Change(ctx, rekey.Request{Gone: gone})
+		keys := rekey.Handlers{Node: clusterops.Local{Node: c.ConfigApply}}
+		change, err = keys.Change(ctx, rekey.Request{Gone: gone})
 	} else if err == nil {
 		file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 		if _, err := c.Env.FS.Stat(file); err != nil {

@@ -42,7 +42,7 @@ type marker struct {
 
 // keepMark runs a marker until the daemon ends.
 func (b *boot) keepMark(ctx context.Context, e cluster.Engine) {
-	m := &marker{d: b.d, node: b.Rollout}
+	m := &marker{d: b.d, node: b.ConfigApply}
 	_, err := e.Watch(func(ev cluster.Event) { // The watch ends with the engine.
 		if q, is := ev.(cluster.Quorum); is {
 			m.quorate.Store(q.Quorate)

@@ -46,8 +46,8 @@ type Options struct {
 	NoReboot bool
 	// Watchdog is the device to use instead of that of cluster.conf, or "".
 	Watchdog string
-	// Rollout is the node's part in a change of the configuration.
-	Rollout *configapply.Node
+	// ConfigApply is the node's part in a change of the configuration.
+	ConfigApply *configapply.Node
 }
 
 // Serve runs the daemon until it ends. args is the whole command line. An error carries the exit status.
@@ -60,7 +60,8 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 	signal.Notify(toggle, syscall.SIGUSR1)
 	defer signal.Stop(toggle)
 	cfg := daemon.Config{
-		Name: name, LogName: "QDISKD", Args: args, Foreground: o.Foreground, Debug: o.Debug, Rollout: o.Rollout,
+		Name: name, LogName: "QDISKD", Args: args, Foreground: o.Foreground, Debug: o.Debug,
+		ConfigApply: o.ConfigApply,
 	}
 	err := daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		if d.Conf().Quorumd == nil {

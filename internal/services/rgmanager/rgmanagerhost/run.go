@@ -38,8 +38,8 @@ type Options struct {
 	StrictExit bool
 	// MetricsAddress is a TCP address that serves the metrics too, or "".
 	MetricsAddress string
-	// Rollout is the node's part in a change of the configuration.
-	Rollout *configapply.Node
+	// ConfigApply is the node's part in a change of the configuration.
+	ConfigApply *configapply.Node
 }
 
 // Run runs the daemon until it ends. args is the command line, with which the daemon is started
@@ -55,7 +55,7 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 	}
 	cfg := daemon.Config{
 		Name: Name, Args: args, Foreground: o.Foreground, Debug: o.Debug, LineMax: 4096, OneProcessor: true,
-		Rollout: o.Rollout,
+		ConfigApply: o.ConfigApply,
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		d.LockMemory()

@@ -21,6 +21,6 @@ type Options struct {
 	Announce bool
 	// Foreground keeps the process in the foreground, and copies its log to standard error.
 	Foreground bool
-	// Rollout is the node's part in a change of the configuration.
-	Rollout *configapply.Node
+	// ConfigApply is the node's part in a change of the configuration.
+	ConfigApply *configapply.Node
 }

@@ -51,7 +51,7 @@ func FuzzWorkerSockets(f *testing.F) {
 		env.Vars["HAOBOX_ENGINE"] = "local:" + env.Root
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		m := newDaemonHost(env.Env, daemon.NewRollout(env.Env))
+		m := newDaemonHost(env.Env, daemon.NewConfigApply(env.Env))
 		w := m.worker(log{Logger: env.Env.Log})
 		if err := errors.Join(env.FS.MkdirAll(daemon.RunDir, 0o755), w.Load(ctx)); err != nil {
 			t.Fatal(err)

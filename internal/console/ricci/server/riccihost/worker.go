@@ -41,20 +41,20 @@ const (
 func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) error {
 	cfg := daemon.Config{
 		Name: name, Args: args, Foreground: o.Foreground, NoConfig: true, OneProcessor: true,
-		Rollout: o.Rollout, UnprotectedPrograms: true,
+		ConfigApply: o.ConfigApply, UnprotectedPrograms: true,
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		held, err := activated()
 		if err != nil {
 			return err
 		}
-		h := newDaemonHost(env, o.Rollout)
+		h := newDaemonHost(env, o.ConfigApply)
 		w := h.worker(d)
 		if err := w.Load(ctx); err != nil {
 			return err
 		}
-		local := clusterops.Local{Node: o.Rollout}
-		operations := nodeAPI{nodeapi.Table(local), o.Rollout, d}
+		local := clusterops.Local{Node: o.ConfigApply}
+		operations := nodeAPI{nodeapi.Table(local), o.ConfigApply, d}
 		if !localnode.StackOf(env).HasNetwork() {
 			if err := h.serveEmbedded(ctx, d, operations); err != nil {
 				d.Warnf("the other nodes cannot reach this one: %v", err)
@@ -74,7 +74,7 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 				d.Debugf("the listener's connection ended: %v", err)
 			}
 		})
-		go nodeapi.Runner(local).Supervise(ctx, func(line string) { d.Infof("%s", line) })
+		go nodeapi.LongOperations(local).Supervise(ctx, func(line string) { d.Infof("%s", line) })
 		if len(held) > 0 {
 			go whenIdle(ctx, func() { stopAfterActivation(ctx, d) })
 		}

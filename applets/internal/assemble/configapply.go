@@ -10,9 +10,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Rollout returns this machine's part in bringing a cluster.conf to all nodes.
-func Rollout(env platform.Env) *configapply.Node {
-	node := daemon.NewRollout(env)
+// ConfigApply returns this machine's part in bringing a cluster.conf to all nodes.
+func ConfigApply(env platform.Env) *configapply.Node {
+	node := daemon.NewConfigApply(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}
 	node.Safeguards = safeguard.Checks{}
 	return node

@@ -31,12 +31,12 @@ func (t *tool) join() error {
 	if t.has("w") || t.has("q") {
 		wait = new(t.waitOptions())
 	}
-	return t.fail(membership.Join(t.ctx, assemble.Rollout(t.env), t.rolloutOptions(), wait))
+	return t.fail(membership.Join(t.ctx, assemble.ConfigApply(t.env), t.applyOptions(), wait))
 }
 
 // prepare makes corosync's configuration at a boot.
 func (t *tool) prepare() error {
-	return t.fail(assemble.Rollout(t.env).PrepareBoot(t.ctx, t.rolloutOptions()))
+	return t.fail(assemble.ConfigApply(t.env).PrepareBoot(t.ctx, t.applyOptions()))
 }
 
 // retry watches the start of this node at boot, until the node has quorum or was stopped. Meanwhile it repeats the
@@ -85,13 +85,13 @@ func (t *tool) version() error {
 		fmt.Fprintln(t.env.Stderr, "Warning: specifying a version for the -r flag is deprecated and no longer used")
 	}
 	o := configapply.ActivateOptions{
-		Options: t.rolloutOptions(),
+		Options: t.applyOptions(),
 		Origin:  confchange.Origin{By: localnode.Person(t.env), Command: "cman_tool version -r"},
 	}
 	if !t.has("S") {
 		o.SendWith = client.NodeTransport(t.env, "", 0, t.fingerprints)
 	}
-	return t.fail(assemble.Rollout(t.env).Activate(t.ctx, o))
+	return t.fail(assemble.ConfigApply(t.env).Activate(t.ctx, o))
 }
 
 // step is "version step". It reads one step of the activation of a new cluster.conf as JSON from standard input,
@@ -102,7 +102,7 @@ func (t *tool) step() error {
 	if err != nil {
 		return t.die("read the request: %v", err)
 	}
-	answer, _ := assemble.Rollout(t.env).Step(t.ctx, order) // The answer has the error.
+	answer, _ := assemble.ConfigApply(t.env).Step(t.ctx, order) // The answer has the error.
 	return json.NewEncoder(t.env.Stdout).Encode(answer)
 }
 
@@ -112,7 +112,7 @@ func (t *tool) waitOptions() membership.WaitOptions {
 	return membership.WaitOptions{Quorum: t.has("q"), Timeout: t.timeout(), Hint: t.warn}
 }
 
-func (t *tool) rolloutOptions() configapply.Options {
+func (t *tool) applyOptions() configapply.Options {
 	return configapply.Options{
 		Validation: t.validation(),
 		Overrides: configapply.Overrides{
