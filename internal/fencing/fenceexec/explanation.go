@@ -16,6 +16,9 @@ var (
 	logLine = lazyregexp.New(`^(?:\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} ([A-Z]+): |([A-Z]+):root:)`)
 	// usageHint matches the line with which that library, and many a script, end each complaint about an option.
 	usageHint = lazyregexp.New(`(?i)^(please use|try) .*(-h|--help)\b`)
+	// goCrash matches the line with which Go's run time reports that it is ending a program: for a panic, for a lack
+	// of memory or threads, or for a signal.
+	goCrash = lazyregexp.New(`^(panic|fatal error|SIG[A-Z]+): `)
 )
 
 // explanation is what an agent's output means for people. This is the only place that decides it, so that all
@@ -26,6 +29,8 @@ type explanation struct {
 	priority priority
 	// remark is the last thing that the agent has warned of or wanted to be known.
 	remark string
+	// crash is the first line that matches goCrash, or "".
+	crash string
 }
 
 // priority is how likely a line is the reason for a failure.
@@ -43,6 +48,9 @@ const traceback = "Traceback (most recent call last):"
 
 // add takes the next line that is not empty.
 func (s *explanation) add(line string) {
+	if s.crash == "" && goCrash().MatchString(line) {
+		s.crash = shorten(line)
+	}
 	level := ""
 	if m := logLine().FindStringSubmatch(line); m != nil {
 		level, line = cmp.Or(m[1], m[2]), line[len(m[0]):]

@@ -127,6 +127,10 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 		}
 	case res.Signal != 0:
 		ev.Failure, ev.Detail = method.Killed, fmt.Sprintf("killed by signal %d", res.Signal)
+	case res.ExitCode == agentproto.ExitOff && out.said.crash != "":
+		// A Go program that crashes exits with 2, which is also the answer "off". Our own agents and the launcher of
+		// all agents are Go programs, so a shortage of threads or memory could make a running node count as fenced.
+		ev.Failure, ev.Detail = method.Killed, "crashed: "+out.said.crash
 	default:
 		ev.Exit = res.ExitCode
 		switch {

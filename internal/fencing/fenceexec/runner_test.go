@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/testskip"
 )
 
 // TestRunner runs shell scripts as agents: real processes, on any machine with
@@ -88,6 +89,39 @@ func TestRunner(t *testing.T) {
 			}
 			if in, err := os.ReadFile(file + ".in"); err == nil && string(in) != tc.stdin {
 				t.Errorf("standard input was %q, want %q", in, tc.stdin)
+			}
+		})
+	}
+}
+
+// TestRunner_CrashIsNotOff lets Go's real run time end an agent, with the exit status that also means "off".
+func TestRunner_CrashIsNotOff(t *testing.T) {
+	t.Parallel()
+	testskip.IfForeign(t, "has a shell run the test's own binary")
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		name, script string
+		answered     bool
+	}{
+		{"the answer off", `echo "Status: OFF"; exit 2`, true},
+		{"a fatal error before main", `GOMEMLIMIT=bad exec '` + self + `'`, false},
+		{"a panic", `exec '` + self + `' -test.run=TestFind -test.timeout=1ns -test.count=100000`, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			file := filepath.Join(t.TempDir(), "agent")
+			if err := platformtest.WriteFile(file, "#!/bin/sh\n"+tc.script+"\n", 0o755); err != nil {
+				t.Fatal(err)
+			}
+			env := platformtest.NewEnv(t)
+			env.Env.Runner = proc.Runner{}
+			start := method.Start{Agent: file, Stdin: []byte("port=A\naction=status\n"), Limit: time.Minute}
+			ended := Runner{Env: env.Env}.Run(t.Context(), start)
+			if start.Answered(ended) != tc.answered || strings.HasPrefix(ended.Detail, "crashed: ") == tc.answered {
+				t.Errorf("safety rule 1: got %+v, want answered=%v", ended, tc.answered)
 			}
 		})
 	}
