@@ -315,17 +315,36 @@ func (r *run) beginMaintenance(ctx context.Context) error {
 	return r.reach(stepTaking)
 }
 
+// checkMayStop returns nil if Pacemaker is in maintenance mode, or is no longer running. Otherwise its stop would stop
+// the resources. An earlier run may have been interrupted, and a person may have ended that mode since.
+func (r *run) checkMayStop(ctx context.Context) error {
+	c, unread := r.readCIB(ctx)
+	if unread == nil {
+		if !c.Properties.Bool(maintenance, false) {
+			return errors.New("maintenance mode has ended, so Pacemaker must not stop")
+		}
+		return nil
+	}
+	// The earlier run may also have ordered the stop already, and then there is no CIB to read.
+	unit, err := r.ctl().Show(ctx, pacemakerUnit, "ActiveState")
+	if err != nil {
+		return err
+	}
+	if slices.Contains([]string{"inactive", "failed", "deactivating"}, unit["ActiveState"]) {
+		return nil
+	}
+	return fmt.Errorf("cannot tell whether Pacemaker is still in maintenance mode, so it must not stop: %w", unread)
+}
+
 // replacePacemaker stops Pacemaker, and writes our files. cluster.conf comes last: it lets the daemons start.
 func (r *run) replacePacemaker(ctx context.Context) error {
 	conf, err := r.config()
 	if err != nil {
 		return err
 	}
-	// Outside maintenance mode, a stop of Pacemaker would stop the resources. So check again: an earlier run may have
-	// been interrupted here, and a person may have ended that mode since. An error is ignored, because an earlier run
-	// may also have stopped Pacemaker already, and then the CIB cannot be read.
-	if c, err := r.readCIB(ctx); err == nil && !c.Properties.Bool(maintenance, false) {
-		return errors.New("maintenance mode has ended, so Pacemaker must not stop")
+	err = r.checkMayStop(ctx)
+	if err != nil {
+		return err
 	}
 	r.Sayf("stopping Pacemaker on this node; the resources keep running")
 	err = r.checkSBDDisks(ctx)
