@@ -7,7 +7,9 @@
 package adopt
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -27,23 +29,35 @@ func checkHandlers(files platform.FS) error {
 	return checkDLM(files, ondemand.DLMProcess(files))
 }
 
-// hasSetting reports whether a file has a text outside its comments.
-func hasSetting(files platform.FS, name, text string) bool {
-	content, _ := files.ReadFile(name) // A file that is not there sets nothing.
-	return regexp.MustCompile(`(?m)^[^#\n]*` + regexp.QuoteMeta(text)).Match(content)
+// hasSetting reports whether a file has one of some texts outside its comments. A missing file sets nothing.
+func hasSetting(files platform.FS, name string, texts ...string) (bool, error) {
+	content, err := files.ReadFile(name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, fmt.Errorf("look for Pacemaker's fence handlers: %w", err)
+	}
+	return slices.ContainsFunc(texts, func(text string) bool {
+		return regexp.MustCompile(`(?m)^[^#\n]*` + regexp.QuoteMeta(text)).Match(content)
+	}), nil
 }
 
 func checkDRBD(files platform.FS) error {
 	const folder = "/etc/drbd.d"
 	names := []string{"/etc/drbd.conf"}
-	entries, _ := files.ReadDir(folder) // Without DRBD there are none.
+	entries, err := files.ReadDir(folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // Without DRBD there is no such folder.
+		return fmt.Errorf("look for Pacemaker's fence handlers: %w", err)
+	}
 	for _, e := range entries {
 		if ext := path.Ext(e.Name()); ext == ".res" || ext == ".conf" {
 			names = append(names, path.Join(folder, e.Name()))
 		}
 	}
 	for _, name := range names {
-		if hasSetting(files, name, "crm-fence-peer") || hasSetting(files, name, "stonith_admin-fence-peer") {
+		needsPacemaker, err := hasSetting(files, name, "crm-fence-peer", "stonith_admin-fence-peer")
+		if err != nil {
+			return err
+		}
+		if needsPacemaker {
 			return fmt.Errorf("the fence-peer handler in %s needs Pacemaker: replace it on all nodes, "+
 				`and run "drbdadm adjust all"; see docs/ocf-roles.md`, name)
 		}
@@ -55,7 +69,11 @@ func checkDRBD(files platform.FS) error {
 // that none runs. The daemon looks for its fence agent each time it needs it.
 func checkDLM(files platform.FS, pid int) error {
 	const steps = `; then restart DLM node by node, with "crm_standby -v on" and "crm_standby -D"`
-	if hasSetting(files, sharedstorage.DLMConf, "/"+ocf.DLMFenceCommand) {
+	byPath, err := hasSetting(files, sharedstorage.DLMConf, "/"+ocf.DLMFenceCommand)
+	if err != nil {
+		return err
+	}
+	if byPath {
 		return fmt.Errorf("%s names Pacemaker's %s by its path: remove that line on all nodes%s",
 			sharedstorage.DLMConf, ocf.DLMFenceCommand, steps)
 	}

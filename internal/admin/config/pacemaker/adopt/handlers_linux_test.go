@@ -21,6 +21,9 @@ func TestCheckHandlers(t *testing.T) {
 		"somebody else's relay":     {sharedstorage.DLMRelay, "#!/bin/sh\n", "move the file"},
 		"a path in dlm.conf":        {sharedstorage.DLMConf, "fence_all /usr/sbin/dlm_stonith\n", "node by node"},
 		"DRBD's handler":            {"/etc/drbd.d/r0.res", "\tfence-peer \"/lib/crm-fence-peer.9.sh\";\n", "r0.res"},
+		"an unreadable DRBD file":   {"/etc/drbd.conf/x", "", "is a directory"},
+		"an unreadable DRBD folder": {"/etc/drbd.d", "", "not a directory"},
+		"an unreadable dlm.conf":    {sharedstorage.DLMConf + "/x", "", "is a directory"},
 		"as a comment":              {"/etc/drbd.d/global_common.conf", "\t# fence-peer crm-fence-peer.sh;\n", ""},
 	} {
 		files := host.NewFS(t.TempDir())
