@@ -156,7 +156,7 @@ func (w *Worker) install(ctx context.Context, in ricci.Vars) (ricci.Vars, error)
 
 // selects reports whether an element of a request means a package or a service, which has a name and belongs to a set.
 // single is the element that names just one: "rpm" or "service".
-// An element of any other kind selects everything, if it has a name.
+// An element of any other kind selects nothing.
 func selects(e *xmldoc.Element, single, name, set string) bool {
 	wanted := e.Get("name")
 	switch {
@@ -167,7 +167,7 @@ func selects(e *xmldoc.Element, single, name, set string) bool {
 	case e.Name == "set":
 		return wanted == set
 	}
-	return true
+	return false
 }
 
 // runPackageManager runs a package manager, and waits for it until ctx ends. The program is never interrupted, because

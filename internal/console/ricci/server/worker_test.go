@@ -117,6 +117,19 @@ func TestWorker_CraftedValues(t *testing.T) {
 	}
 }
 
+// A misspelled element must not stand for all units.
+func TestWorker_UnknownElement(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	in := ricci.Vars{ricci.Elements("services", xmldoc.NewElement("servce", "name", "x"))}
+	if _, err := units("stop")(newWorker(t, env), t.Context(), in); err == nil {
+		t.Error("the request was accepted")
+	}
+	if calls := env.Runner.Started(); len(calls) != 0 {
+		t.Errorf("ran %q", calls)
+	}
+}
+
 // TestWorker_Install gives each package manager what luci asks for when it creates a
 // cluster: what haobox does itself is left out, and nothing else can be installed.
 func TestWorker_Install(t *testing.T) {
