@@ -55,6 +55,7 @@ func diverged(f *fakeNode) {
 
 func TestFollow_Connects(t *testing.T) {
 	t.Parallel()
+	const ownSegment = fakeData + "/" + firstSegment
 	following := func(f *fakeNode) { f.must("follow") }
 	play(t, "follow", ofN2, nil, []story{
 		{"stopped", nothing, follows, "is following n2"},
@@ -106,6 +107,11 @@ func TestFollow_Connects(t *testing.T) {
 		{"the primary talks nonsense", func(f *fakeNode) { f.on(identifySQL).say("?") }, "failed", "unexpected"},
 		{"no slot", func(f *fakeNode) { f.on(slotSQL).fail("1") }, "", waits},
 		{"no comparison", func(f *fakeNode) { f.on(compareSQL).fail("1") }, "slot", waits},
+		{"its own sample is gone", func(f *fakeNode) { f.on(compareSQL).do(func() { f.remove(ownSegment) }) },
+			follows, ""},
+		{"its own sample cannot be read", func(f *fakeNode) {
+			f.on(compareSQL).do(func() { f.remove(ownSegment); f.put(ownSegment+"/x", "") })
+		}, "slot, failed", "compare the WAL with that of n2"},
 		{"does not start", func(f *fakeNode) { f.on("pg_ctl start").fail("1") }, "slot, failed", "failed to start"},
 		{"does not disconnect", func(f *fakeNode) {
 			following(f)
@@ -228,7 +234,8 @@ func TestFollow_Aligns(t *testing.T) {
 		}, rebuilt, "its WAL differs"},
 		{"its last WAL cannot be read", func(f *fakeNode) {
 			diverged(f)
-			f.on(compareSQL).do(func() { f.remove(fakeData + "/pg_wal"); f.put(fakeData+"/"+firstSegment+"/x", "") })
+			noSample := f.on(compareSQL).say("|t") // Otherwise the comparison would fail first.
+			noSample.do(func() { f.remove(fakeData + "/pg_wal"); f.put(fakeData+"/"+firstSegment+"/x", "") })
 		}, "slot, failed", "read the WAL in"},
 		{"a later timeline than the primary's", func(f *fakeNode) {
 			f.holds(commonWAL().promote().add(40, 0))

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 	"os"
 	"path"
@@ -176,8 +177,8 @@ func (pc primaryClient) ensureSlot(ctx context.Context, to *upstream) error {
 // compareWAL compares a sample of this node's WAL, just before the position from, with the same bytes on the primary.
 // Two servers that were promoted at one position have the same history file, so only the bytes tell them apart.
 //
-// same is false if the bytes differ, or if the histories have nothing in common. It is true if the primary no longer
-// has the sample, or this node cannot read it. whole says that the primary still has its WAL from that position on.
+// same is false if the bytes differ, or if the histories have nothing in common. It is true if the primary or this
+// node no longer has the sample. whole says that the primary still has its WAL from that position on.
 func (pc primaryClient) compareWAL(
 	ctx context.Context, to *upstream, own walExtent, from lsn,
 ) (same, whole bool, err error) {
@@ -204,7 +205,10 @@ func (pc primaryClient) compareWAL(
 	}
 	file := pc.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)
 	local, err := pc.readSample(pc.call.Env.FS.Path(file), offset)
-	sampleGone := err != nil || row[0] == ""
+	sampleGone := row[0] == "" || errors.Is(err, os.ErrNotExist) || errors.Is(err, io.EOF)
+	if err != nil && !sampleGone {
+		return false, false, fmt.Errorf("compare the WAL with that of %s: %w", to.node, err)
+	}
 	return sampleGone || row[0] == hex.EncodeToString(local), row[1] == "t", nil
 }
 
