@@ -16,7 +16,6 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
@@ -167,7 +166,13 @@ func (n Node) survey(ctx context.Context, in SurveyRequest, r *Report) error {
 		if err != nil {
 			return err
 		}
-		f.GroupActive = slices.ContainsFunc(m.Groups, func(g string) bool { return storage.IsGroupActive(n.Env, g) })
+		for _, group := range m.Groups {
+			active, err := storage.IsGroupActive(n.Env, group)
+			if err != nil {
+				return err
+			}
+			f.GroupActive = f.GroupActive || active
+		}
 		r.Folders[m.Dir] = f
 	}
 	return nil

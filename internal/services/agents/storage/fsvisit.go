@@ -42,10 +42,13 @@ func (f FileSystem) call(env platform.Env) *agents.Call {
 // Source returns the device or the export, as the configuration names it.
 func (f FileSystem) Source() string { return mounter{kind: f.Type}.source(f.call(platform.Env{})) }
 
-// IsGroupActive reports whether a volume group has active volumes on this node. It reports false if sysfs cannot be
-// read.
-func IsGroupActive(env platform.Env, group string) bool {
-	return lvmAgent{}.mappedVolumes(groupCall(env, group)) != nil
+// IsGroupActive reports whether a volume group has active volumes on this node.
+func IsGroupActive(env platform.Env, group string) (bool, error) {
+	c := groupCall(env, group)
+	if len(lvmAgent{}.mappedVolumes(c)) > 0 {
+		return true, nil
+	}
+	return false, checkKernelReadable(c)
 }
 
 func groupCall(env platform.Env, group string) *agents.Call {
@@ -91,7 +94,11 @@ func (f FileSystem) Visit(
 ) (err error) {
 	cleanup := context.WithoutCancel(ctx)
 	for _, group := range f.Groups {
-		if IsGroupActive(env, group) {
+		active, unknown := IsGroupActive(env, group)
+		if unknown != nil {
+			return unknown
+		}
+		if active {
 			continue
 		}
 		defer func() { // Even an activation that has failed may have left some volumes active.

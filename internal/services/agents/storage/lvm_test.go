@@ -373,3 +373,20 @@ func TestKeepsData(t *testing.T) {
 		}
 	}
 }
+
+func TestIsGroupActive_WithoutSysfs(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	if active, err := IsGroupActive(env.Env, "vg"); active || err != nil {
+		t.Errorf("without block devices: %v, %v", active, err)
+	}
+	if err := env.FS.MkdirAll("/sys/class", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := env.FS.WriteFile("/sys/class/block", nil, 0o644); err != nil { // A file cannot be listed.
+		t.Fatal(err)
+	}
+	if _, err := IsGroupActive(env.Env, "vg"); err == nil {
+		t.Error("an unreadable sysfs counts as an inactive group")
+	}
+}
