@@ -63,9 +63,11 @@ func Save(files platform.FS, file string, doc *xmldoc.Document) error {
 	if err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("write the configuration: %s is not a file; use -o - for standard output", file)
 	}
-	old, unreadable := files.ReadFile(target)
-	if err == nil && unreadable == nil {
-		err = files.WriteFile(file+".old", old, info.Mode().Perm())
+	if err == nil {
+		old, err := files.ReadFile(target)
+		if err == nil {
+			err = files.WriteFile(file+".old", old, info.Mode().Perm())
+		}
 		if err != nil {
 			return fmt.Errorf("back up the previous file: %w", err)
 		}
