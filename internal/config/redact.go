@@ -10,6 +10,8 @@ package config
 
 import (
 	"encoding/json"
+	"errors"
+	"io/fs"
 	"net/url"
 	"regexp"
 	"slices"
@@ -520,13 +522,26 @@ func WithoutSecrets(doc *xmldoc.Document) string {
 	}
 }
 
+// readSecrets reads a file for LoadRedactor. One that is missing has no secrets. One that this process may not read,
+// as under SELinux, is skipped too, or no log could ever be shown; its secrets are then hidden only by context.
+func readSecrets(files platform.FS, name string) ([]byte, error) {
+	text, err := Read(files, name)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	return text, err
+}
+
 // LoadRedactor returns a Redactor that knows the secrets in a node's files, including the named ones. It runs no
 // script that would tell more: a viewer must not make programs run.
 func LoadRedactor(files platform.FS) (*Redactor, error) {
 	r := NewRedactor()
 	var elsewhere SecretSources
 	for _, file := range []string{Path, Path + ".old", RunningPath} {
-		text, _ := Read(files, file) // One that is missing has no secrets.
+		text, err := readSecrets(files, file)
+		if err != nil {
+			return nil, err
+		}
 		if doc, err := Parse(file, text); err == nil {
 			r.LearnConfig(doc, &elsewhere)
 		} else {
@@ -535,7 +550,10 @@ func LoadRedactor(files platform.FS) (*Redactor, error) {
 	}
 	for _, file := range elsewhere.Files {
 		if info, err := files.Stat(file); err == nil && info.Mode().IsRegular() { // A pipe would never end.
-			text, _ := Read(files, file)
+			text, err := readSecrets(files, file)
+			if err != nil {
+				return nil, err
+			}
 			r.LearnFile(string(text))
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // TestRedactor: secrets of a configuration are found by their values, others by what
@@ -61,5 +63,19 @@ extra="on" password_file="/etc/pw"/>
 		if got := r.Text(text); got != want {
 			t.Errorf("%q became\n%q, want\n%q", text, got, want)
 		}
+	}
+}
+
+func TestLoadRedactor_ReadError(t *testing.T) {
+	t.Parallel()
+	files := platformtest.NewEnv(t).FS
+	if _, err := LoadRedactor(files); err != nil {
+		t.Errorf("without files: %v", err)
+	}
+	if err := files.MkdirAll(Path, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := LoadRedactor(files); err == nil {
+		t.Error("a cluster.conf that cannot be read counts as one without secrets")
 	}
 }
