@@ -268,14 +268,17 @@ func (t *toolCmd) wait(op string) {
 
 // leave leaves the domain if nothing relies on it.
 func (t *toolCmd) leave() error {
-	dependents := ondemand.Dependents(t.env.FS)
+	dependents, err := ondemand.Dependents(t.env.FS)
+	if err != nil {
+		return t.die("cannot tell whether there are active systems: %w", err)
+	}
 	for _, what := range dependents {
 		t.warn("found %s", what)
 	}
 	if len(dependents) > 0 {
 		return t.die("cannot leave due to active systems")
 	}
-	err := t.client().LeaveFenceDomain(t.ctx)
+	err = t.client().LeaveFenceDomain(t.ctx)
 	var refused *unixhttp.Error
 	switch {
 	case errors.As(err, &refused) && refused.Status == http.StatusConflict:

@@ -3,7 +3,9 @@
 package ondemand
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/haobox/haobox/platform"
@@ -20,10 +22,13 @@ func DLMProcess(files platform.FS) int {
 }
 
 // Dependents describes what relies on fencing on this node, and so forbids it to leave the fence domain: mounted
-// cluster file systems and DLM lock spaces. A source that cannot be read adds nothing. /sys/kernel/dlm is missing on
-// every machine that has not loaded DLM.
-func Dependents(fs platform.FS) (found []string) {
-	mounts, _ := fs.ReadFile("/proc/mounts")
+// cluster file systems and DLM lock spaces. A source that is missing adds nothing, as /sys/kernel/dlm on every machine
+// that has not loaded DLM.
+func Dependents(files platform.FS) (found []string, err error) {
+	mounts, err := files.ReadFile("/proc/mounts")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	for line := range strings.Lines(string(mounts)) {
 		f := strings.Fields(line) // device, folder, type, options: fstab(5)
 		if len(f) < 4 {
@@ -35,9 +40,12 @@ func Dependents(fs platform.FS) (found []string) {
 		}
 		found = append(found, fmt.Sprintf("%s file system mounted from %s on %s", f[2], f[0], f[1]))
 	}
-	spaces, _ := fs.ReadDir("/sys/kernel/dlm")
+	spaces, err := files.ReadDir("/sys/kernel/dlm")
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	for _, e := range spaces {
 		found = append(found, "dlm lockspace /sys/kernel/dlm/"+e.Name())
 	}
-	return found
+	return found, nil
 }
