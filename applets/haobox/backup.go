@@ -30,7 +30,7 @@ func (bc backupCommands) backup() *cli.Command {
 			}
 			return bc.result(c, s, fmt.Sprintf("%s contains version %d of cluster %s:\n  %s\nIt includes secrets. "+
 				"Keep it in a safe place, away from the nodes.\n",
-				s.File, s.Version, s.Cluster, strings.Join(s.Files, "\n ")))
+				s.File, s.Version, s.Cluster, strings.Join(s.Files, "\n  ")))
 		},
 	}
 }

@@ -61,7 +61,7 @@ func (t tool) demoService() *cli.Command {
 			&cli.BoolFlag{Name: "loopback", Usage: "run the smaller demo that needs no root"},
 			&cli.BoolFlag{Name: "corosync", Usage: "use real corosync daemons for the membership"},
 			&cli.BoolFlag{Name: "luci", Usage: "show the cluster in the web console, and print its address"},
-			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "the `NUMBER` of Nodes: 2 or 3"},
+			&cli.IntFlag{Name: "nodes", Value: 2, Usage: "the `NUMBER` of nodes: 2 or 3"},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
