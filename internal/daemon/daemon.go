@@ -390,6 +390,7 @@ func (d *Daemon) notifySystemd(state string) { d.systemdQueue.Put(state) }
 
 // Started releases the process that started the daemon in the background, although
 // the daemon is not a working member yet. systemd keeps waiting for Ready.
+// It takes no lock, so call it from the start function of Run, before anything can call Ready.
 func (d *Daemon) Started() { d.releaseStarter(); d.releaseStarter = func() {} }
 
 // Stop ends the daemon; err is what Run returns. The first call counts.

@@ -271,7 +271,7 @@ func (k Kind[S]) Available(env platform.Env) error {
 }
 
 // Last returns the latest operation of this kind that this node knows of, and its state. The error is ErrNone if there
-// has been none. Only the OperationSummary is fit for every viewer.
+// has been none. The state is never nil, even with an error. Only the OperationSummary is fit for every viewer.
 func (k Kind[S]) Last(env platform.Env) (api.Operation, *S, error) {
 	state := new(S)
 	o, err := open(env).find(Selection{k.Name})

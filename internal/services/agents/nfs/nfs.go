@@ -381,6 +381,7 @@ func (n nfsClient) exportedAs(ctx context.Context, c *agents.Call, list []export
 	defer cancel()
 	found := n.resolve(ctx, target, same)
 	timedOut := found == "" && ctx.Err() != nil
+	// A stop must not depend on a name server (safety rule 10), so it goes by the names that it has found.
 	if timedOut && c.IsStatusCheck() {
 		_ = c.RecordUnknown(platform.NoAnswer(fmt.Errorf("look up %s: the name service does not answer", target)))
 	}
