@@ -403,7 +403,7 @@ func (ef *earlyFencer) actOnReport(s *suspect) {
 	case s.seenOff && !s.proven:
 		s.proven = true
 		ef.revision++
-		ef.cancelRun(&s.offRun) // Somebody may switch it on from now on.
+		ef.cancelRun(&s.offRun) // Somebody may switch the node on now, and a late order would hit the new boot.
 		ef.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", ef.nodeName(s.node))
 	case ef.maySwitchOff(s):
 		ef.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", ef.nodeName(s.node))
@@ -459,30 +459,46 @@ func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
 			ef.silenceProbed(s, ev.Result)
 			return
 		}
-		last := false
 		switch ev.Run {
 		case s.offRun:
-			s.offRun, last = 0, true
-			if ev.Result.OK && s.offAt.IsZero() {
-				s.offAt = ef.now
-			}
-			if len(ev.Result.Entries) == 0 { // No agent has run.
-				ef.leftOff = slices.DeleteFunc(ef.leftOff, func(id cluster.NodeID) bool {
-					return id == s.node
-				})
-				ef.ordered = slices.DeleteFunc(ef.ordered, func(m cluster.Member) bool { return m.Node == s.node })
-			}
+			ef.switchOffEnded(s, ev.Result)
 		case s.statusRun:
-			s.statusRun = 0
-			s.seenOff = s.seenOff || ev.Result.OK
-			s.nextCheckAt = ef.now.Add(statusCheckPause)
-			last = s.checks == maxStatusChecks
-		}
-		if last && !ev.Result.OK {
-			ef.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
-				ef.nodeName(s.node), lastFault(ev.Result))
+			ef.statusCheckEnded(s, ev.Result)
 		}
 	}
+}
+
+// switchOffEnded takes the result of the run that was to switch a suspect off. After a success, status checks begin.
+func (ef *earlyFencer) switchOffEnded(s *suspect, r Result) {
+	s.offRun = 0
+	if r.OK && s.offAt.IsZero() {
+		s.offAt = ef.now
+	}
+	if len(r.Entries) == 0 { // No agent has run, so no order has gone out, and the node need not be switched on.
+		ef.leftOff = slices.DeleteFunc(ef.leftOff, func(id cluster.NodeID) bool { return id == s.node })
+		ef.ordered = slices.DeleteFunc(ef.ordered, func(m cluster.Member) bool { return m.Node == s.node })
+	}
+	if !r.OK {
+		ef.logUnproven(s, r)
+	}
+}
+
+// statusCheckEnded takes the result of a status check. r.OK means that the suspect is off.
+func (ef *earlyFencer) statusCheckEnded(s *suspect, r Result) {
+	s.statusRun = 0
+	s.nextCheckAt = ef.now.Add(statusCheckPause)
+	switch {
+	case r.OK:
+		s.seenOff = true
+	case s.checks == maxStatusChecks:
+		ef.logUnproven(s, r)
+	}
+}
+
+// logUnproven says that the last try to prove a suspect off has failed.
+func (ef *earlyFencer) logUnproven(s *suspect, r Result) {
+	ef.log(slog.LevelWarn, "cannot prove that %s is off (%s); waiting for the token timeout",
+		ef.nodeName(s.node), lastFault(r))
 }
 
 // lastFault says why an early run failed.

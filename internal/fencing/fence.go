@@ -201,7 +201,7 @@ func (fc *fencer) sendAgain() {
 	}
 }
 
-// advanceJob begins the next attempt to fence a victim if it is time.
+// advanceJob reports a success to the group, or goes through the reasons to wait, and then advances the attempt.
 func (fc *fencer) advanceJob(j *job) {
 	v := fc.state.victim(j.node)
 	if j.success != nil {
@@ -226,17 +226,23 @@ func (fc *fencer) advanceJob(j *job) {
 		fc.checkUnseen(j)
 		return
 	}
-	if fc.awaitsArrival(j) {
+	if fc.awaitsArrival(j) { // The guest is moving to another host.
 		fc.dropProbes(j)
 		return
 	}
 	fc.probeVictim(j, v)
-	base, over := fc.awaitRelease(j)
-	restarted := fc.restartedDespiteOrder(v)
-	mayRejoin := !restarted && fc.awaitsReturn(v)
-	if mayRejoin || !over {
-		return
+	delaysEndAt, waitsAreOver := fc.awaitRelease(j)
+	if !fc.restartedDespiteOrder(v) && fc.awaitsReturn(v) {
+		return // The node is back in the cluster, and still has time to rejoin.
 	}
+	if waitsAreOver {
+		fc.advanceAttempt(j, v, delaysEndAt)
+	}
+}
+
+// advanceAttempt gives the running attempt its permit, or begins the next attempt, as soon as this side has its turn.
+// The victim's waits are over. The turns of a fence race count from delaysEndAt.
+func (fc *fencer) advanceAttempt(j *job, v *victim, delaysEndAt time.Time) {
 	killed := fc.killEngine(v)
 	if killed || j.victimIsOff() {
 		j.raceOver = true
@@ -244,10 +250,10 @@ func (fc *fencer) advanceJob(j *job) {
 		j.raceOver = false // What an earlier attempt has found does not count for the next one.
 	}
 	if j.running {
-		fc.grantPermit(j, v, base)
+		fc.grantPermit(j, v, delaysEndAt)
 		return
 	}
-	if restarted {
+	if fc.restartedDespiteOrder(v) {
 		// The node is back with a new daemon, so no new attempt begins. But an earlier order may still switch it off.
 		// When that is no longer possible, the group is told, and the new daemon may join.
 		if !fc.awaitRunTime(j.mayHitUntil) {
@@ -256,7 +262,7 @@ func (fc *fencer) advanceJob(j *job) {
 		}
 		return
 	}
-	due, at := fc.nextTurn(j, v, base)
+	due, at := fc.nextTurn(j, v, delaysEndAt)
 	if !due && !killed { // A node in this ring is in no race, and its services are stopping now.
 		fc.logRaceWait(j, v, at)
 		fc.wakeAt(at)
@@ -315,27 +321,11 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 	if v := fc.state.victim(j.node); v != nil {
 		op.Reason = v.Reason
 	}
-	var lines strings.Builder
-	for _, e := range ev.Result.Entries {
-		lines.WriteString(e.Line(name) + "\n")
+	if n := len(ev.Result.Entries); n > 0 {
+		e := ev.Result.Entries[n-1] // The history names the last device that was tried.
 		op.Method, op.Device, op.Agent, op.Code, op.Detail = e.Method, e.Device, e.Agent, e.Code, e.Detail
 	}
-	loud := j.attempt <= loggedRetries || lines.String() != j.lastResult
-	if loud || ev.Result.OK {
-		for _, e := range ev.Result.Entries {
-			level := slog.LevelDebug
-			if e.Code != api.CodeSuccess {
-				level = slog.LevelError
-			}
-			fc.log(level, "fence %s", e.Line(name))
-		}
-		word := "failed"
-		if ev.Result.OK {
-			word = "success"
-		}
-		fc.log(slog.LevelError, "fence %s %s", name, word)
-	}
-	j.lastResult = lines.String()
+	fc.logResult(j, ev.Result)
 	if ev.Result.OK {
 		op.How = api.HowAgent
 		j.success = &op
@@ -352,6 +342,33 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 	if fc.ready() {
 		fc.send(command{Kind: kindAttemptFailed, Op: op})
 	}
+}
+
+// logResult logs the result of an attempt, and keeps its text in j.lastResult. After loggedRetries attempts, a failure
+// is logged only if it differs from the one before.
+func (fc *fencer) logResult(j *job, r Result) {
+	name := fc.nodeName(j.node)
+	var lines strings.Builder
+	for _, e := range r.Entries {
+		lines.WriteString(e.Line(name) + "\n")
+	}
+	repeated := j.attempt > loggedRetries && lines.String() == j.lastResult
+	j.lastResult = lines.String()
+	if repeated && !r.OK {
+		return
+	}
+	for _, e := range r.Entries {
+		level := slog.LevelDebug
+		if e.Code != api.CodeSuccess {
+			level = slog.LevelError
+		}
+		fc.log(level, "fence %s", e.Line(name))
+	}
+	outcome := "failed"
+	if r.OK {
+		outcome = "success"
+	}
+	fc.log(slog.LevelError, "fence %s %s", name, outcome)
 }
 
 // takeRetryPause returns the time between a failed attempt and the next one. It clears j.outdated, so it must be

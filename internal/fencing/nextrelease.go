@@ -1,3 +1,7 @@
+// This file stands in for a future release of fenced, so that a rolling update can be tested before that release
+// exists. It is not a test file, because the simulator (internal/sim) runs it from another package. Only
+// Config.NextRelease selects it, and the real daemon never sets that field.
+
 package fencing
 
 import "github.com/haobox/haobox/internal/cluster"
@@ -21,6 +25,8 @@ func (n *nextRelease) Agreed(a cluster.Agreement) {
 	if a.Version != nextVersion {
 		n.commands = 0
 	}
+	// The state knows only the versions of this release, so it gets the newest of those. But this daemon's commands
+	// and greetings must carry the version that was really agreed, so group.agreed is set to that afterwards.
 	a.Version = min(a.Version, version)
 	n.stateMachine.Agreed(a)
 	n.group.agreed.Version = n.agreed

@@ -134,7 +134,10 @@ func (s *state) applyProof(cmd command) {
 // hasAnswer reports whether a proof shows that fencing works, or that it fails.
 func hasAnswer(p api.Proof) bool { return p.Works() || p.Failure() != nil }
 
-// inheritFailures keeps the failures of the proof before that this one does not disprove.
+// sameVerdict reports whether two proofs both have a failure, or both have none.
+func sameVerdict(a, b api.Proof) bool { return (a.Failure() == nil) == (b.Failure() == nil) }
+
+// inheritFailures copies into p those failures of the previous proof, old, that p does not disprove.
 func inheritFailures(p *api.Proof, old api.Proof) {
 	p.Answers = slices.Clone(p.Answers)
 	for i, a := range p.Answers {
@@ -150,7 +153,7 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 			}
 		}
 	}
-	if (p.Failure() == nil) == (old.Failure() == nil) {
+	if sameVerdict(*p, old) {
 		p.Since = old.Since
 	}
 }
@@ -175,10 +178,13 @@ type proofAttempt struct {
 	at     time.Time
 	// failures counts the attempts in a row that have failed. One that has no result yet counts too.
 	failures int
-	// repeats says that the attempt before had the same inputs. brief says that it has worked too, and that fullAt,
-	// the start of the last attempt that was not brief, is recent.
-	repeats, brief bool
-	fullAt         time.Time
+	// repeats says that the previous attempt had the same inputs.
+	repeats bool
+	// brief says that this attempt only asks for the status, with one request. That is enough if it repeats an attempt
+	// that has worked, and fullAt is less than fullProofEvery ago.
+	brief bool
+	// fullAt is the start of the last attempt that was not brief.
+	fullAt time.Time
 	// took is how long the attempt has run. It is 0 until that has ended.
 	took time.Duration
 }
@@ -247,7 +253,8 @@ func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 			pause = reproveFirst << min(t.failures-1, 16)
 		case pv.standsForDevice(n):
 			pause = max(monitorEvery, restFactor*t.took)
-			// The login begins with a message. In the round before the pause ends, that costs no burst of its own.
+			// The login begins with a message to the group. The daemons send their routine messages together, every
+			// cluster.RoundEvery. So the pause is cut to end with such a round, and the ring is not woken again.
 			pause += cluster.UntilRound(t.at.Add(pause), cluster.RoundEvery) - cluster.RoundEvery
 		}
 		if at := t.at.Add(min(pause, proveEvery)); next == 0 || at.Before(due) {
@@ -410,7 +417,7 @@ func (pv *prover) proveSharers(p api.Proof) {
 		shares := slices.ContainsFunc(p.Answers, func(a api.DeviceAnswer) bool {
 			return slices.Contains(devices, a.Device)
 		})
-		contradicts := o.Node != p.Node && (o.Failure() == nil) != (p.Failure() == nil)
+		contradicts := o.Node != p.Node && !sameVerdict(o, p)
 		if shares && contradicts {
 			pv.proveAgain(o.Node)
 		}
@@ -420,7 +427,8 @@ func (pv *prover) proveSharers(p api.Proof) {
 // isSelfProof reports whether a node has asked about itself, although another one would fence it.
 func (pv *prover) isSelfProof(p api.Proof) bool { return p.By == p.Node && len(pv.cfg.Nodes) > 1 }
 
-// proofReceived sees a new proof before the state takes it.
+// proofReceived schedules this node's next attempts after a new proof, and logs a change. It runs before the state
+// takes the proof, so the state still has the previous one.
 func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 	if from == pv.self {
 		pv.sent.proofs = max(pv.sent.proofs-1, 0)
@@ -428,20 +436,19 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 	delete(pv.doubts, p.Node)
 	old, failure := pv.state.Proofs.find(p.Node), p.Failure()
 	sameConfig := old != nil && old.Sum == p.Sum
-	unchanged := sameConfig && (old.Failure() == nil) == (failure == nil)
-	flipped := sameConfig && !unchanged
+	flipped := sameConfig && !sameVerdict(p, *old)
 	isRoutineAnswer := p.Routine && hasAnswer(p)
 	if flipped && isRoutineAnswer {
 		pv.proveSharers(p)
 	}
 	if from != pv.self || p.Authoritative {
-		// The proof is repeated by the node that would fence. Another node's route to the devices may differ, and
-		// fence_node may have switched off another machine.
+		// Forgetting the last attempt makes a new proof due, if this is the node that would fence. Another node's
+		// route to the devices may differ, and fence_node may have switched off another machine.
 		delete(pv.attempts, p.Node)
 		return
 	}
 	pv.endAttempt(p)
-	if unchanged {
+	if sameConfig && !flipped {
 		return // The log says so already.
 	}
 	switch {

@@ -104,9 +104,9 @@ func (c *Core) entitled() (cast, keep bool) {
 	case c.own.State == StateMaster:
 		return true, true
 	case c.own.State == StateExiting:
-		return false, true
+		return false, true // A master that stops keeps its vote while the others elect its successor.
 	case c.own.State != StateRunning || c.cfg.MasterWins:
-		return false, false
+		return false, false // With master_wins, only the master has the votes.
 	case c.election.master == 0:
 		// An election in this part of the cluster takes less time than the
 		// votes last, so it does not cost quorum.
@@ -122,6 +122,7 @@ func (c *Core) voteValue() (cast, keep bool) {
 	cast, keep = c.entitled()
 	switch silent := c.io.silentFor(c.now.Mono); {
 	case c.withdrawal.holding, silent >= c.cfg.evictionTimeout(), keep && c.leasedElsewhere():
+		// This node is giving the votes up, or may have been evicted, or a lease may give them to another side.
 		return false, false
 	case silent > c.cfg.renewWindow(), c.cycle.failed:
 		return false, cast || keep // This node has no current news from the disk.
@@ -167,7 +168,7 @@ const (
 	newRing
 )
 
-// vote tells the cluster what the votes of the device are worth here.
+// vote casts, renews or takes back the disk's votes for this node, as far as the moment m allows.
 func (c *Core) vote(m voteMoment) {
 	if c.phase != phaseRun || !c.canPoll() {
 		return
@@ -180,16 +181,18 @@ func (c *Core) vote(m voteMoment) {
 		cast = false
 	}
 	switch {
-	case m == newRing:
+	case m == newRing: // The cluster waits for an answer, whether that is yes or no.
 		c.poll(cast)
-	case cast && m == afterWrite:
+	case cast && m == afterWrite: // The heartbeat is on the disk, so the vote is cast or renewed.
 		c.poll(withVotes)
 		c.takeLease()
-	case !cast && c.leaseHolds():
+	case cast: // The renewal has to wait for the heartbeat.
+		return
+	case c.leaseHolds(): // The disk gives no reason to vote now, but the lease does.
 		c.poll(withVotes)
-	case cast, keep && c.voteStillValid():
-		return // the last vote stands
-	case m == afterWrite || c.ballot.cast:
+	case keep && c.voteStillValid(): // The last vote stands, without a renewal.
+		return
+	case m == afterWrite || c.ballot.cast: // A vote is taken back at once, and each cycle repeats the "no".
 		c.poll(withoutVotes)
 	}
 }

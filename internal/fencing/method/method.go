@@ -13,16 +13,16 @@
 //	}
 //
 // Methods are tried in the order of the file until one succeeds; in a method
-// all devices must succeed, in order. Both shapes of an SSI cluster follow from
-// it: a method for each server means that any one's word is enough, several
-// devices in one method that every server must confirm.
+// all devices must succeed, in order. Both ways to fence in a z/VM SSI
+// cluster follow from that. With a method for each server, the answer of any one
+// server is enough. With several devices in one method, every server must confirm.
 //
 // Four things go beyond fenced(8):
 //
 // A method with several devices switches all off before it switches any on: a
 // node with a power supply on each device would otherwise never be without
-// power, and with an SSI server on each the second would shoot what the first
-// has just started. So a reboot becomes "off" and, at the end, "on". When all
+// power, and with an SSI server on each the second would switch off what the
+// first has started. So a reboot becomes "off" and, at the end, "on". When all
 // confirmed "off" the method has succeeded, whatever becomes of "on". A method
 // in which nothing switches off fails.
 // Devices without an action reboot, as the agents' API says, unless the agent is
@@ -99,10 +99,10 @@ type Options struct {
 	AgentLimit time.Duration
 	// Method is the only one to use, from 1; 0 means all.
 	Method int
-	// Early is for a node that corosync still counts as a member. The run leaves the node off. It uses no method that
-	// only cuts the node off from its disks or its network, and leaves it running. Nor does it switch the node off by
-	// a method that comes after such a one. The regular fencing would later succeed with the earlier method, so
-	// nobody would switch the node on again.
+	// Early is for a node that corosync still counts as a member. The run leaves the node off, and the regular fencing
+	// switches it on later. An early run uses no method that merely cuts the node off from its disks or its network.
+	// It also switches the node off by no method that follows such a cutting method: the regular fencing would succeed
+	// with the cutting method and stop there, so nobody would switch the node on again.
 	Early bool
 	// Probe is for a status that decides something about a node that may be healthy. The run uses no method that
 	// only cuts the node off, and each Start has Probe.
@@ -269,8 +269,8 @@ type Run struct {
 	failed bool
 	// methodAnswered says that all devices of some method have told the status.
 	methodAnswered bool
-	// allOff says that no device has said "on" of the node.
-	allOff bool
+	// saidOn says that some device has said "on" of the node.
+	saidOn bool
 	// offInMethod counts the devices of the method under way that have said "off".
 	offInMethod int
 	// methodOff says that all devices of some trusted method have said "off".
@@ -308,7 +308,7 @@ func New(now time.Time, mode Mode, conf *config.Config, victim string, opt Optio
 	if opt.AgentLimit <= 0 {
 		opt.AgentLimit = DefaultAgentLimit
 	}
-	r := &Run{conf: conf, opt: opt, mode: mode, victim: victim, allOff: true}
+	r := &Run{conf: conf, opt: opt, mode: mode, victim: victim}
 	n := FindNode(conf, victim)
 	if n != nil {
 		r.victim = n.Name
@@ -394,8 +394,9 @@ func (r *Run) plan(n *config.Node) {
 		devices = devices[:min(len(devices), MaxDevices)]
 		switch refusal := r.refusal(m, devices); {
 		case r.mayBeHealthy() && slices.ContainsFunc(devices, r.cutsOff):
+			// Such a method is left out, because it does not control the node's power.
 			if r.mode == ModeFence && !r.opt.SwitchOn {
-				return // The methods after this one are not used either: see Options.Early.
+				return // The later methods are left out too: see Options.Early.
 			}
 		case r.opt.Early && slices.ContainsFunc(devices, r.asksHost):
 			// This method asks the HMC whether the partition of the node's z/VM system is on. An early proof needs an
@@ -408,12 +409,12 @@ func (r *Run) plan(n *config.Node) {
 		case r.mode == ModeStatus:
 			r.methods = append(r.methods, r.statusSteps(m, devices))
 		default:
-			g := r.powerSteps(m, devices)
-			if !r.opt.SwitchOn && slices.ContainsFunc(g, r.distrusts) {
-				return // The methods behind it are only for when it has failed.
+			steps := r.powerSteps(m, devices)
+			if !r.opt.SwitchOn && slices.ContainsFunc(steps, r.distrusts) {
+				return // This method has an untrusted agent, and later ones may run only after it has failed.
 			}
-			if len(g) > 0 { // with SwitchOn, a method may have nothing to do
-				r.methods = append(r.methods, g)
+			if len(steps) > 0 { // with SwitchOn, a method may have nothing to do
+				r.methods = append(r.methods, steps)
 			}
 		}
 	}
@@ -423,17 +424,17 @@ func (r *Run) plan(n *config.Node) {
 func (r *Run) mayBeHealthy() bool { return r.opt.Early || r.opt.Probe }
 
 // statusSteps returns the steps that ask the devices of one method for the status.
-func (r *Run) statusSteps(m int, devices []config.Device) (g []step) {
+func (r *Run) statusSteps(m int, devices []config.Device) (steps []step) {
 	for i, d := range devices {
 		if HasStatus(r.conf, d) {
-			g = append(g,
+			steps = append(steps,
 				step{method: m, device: i, dev: d, action: "status", expect: reportStatus, code: r.configFault(d)})
 		}
 	}
-	if g == nil {
+	if steps == nil {
 		return []step{{method: m, dev: devices[0], code: api.CodeStatusError}}
 	}
-	return g
+	return steps
 }
 
 // HasStatus reports whether a device can be asked for the status. fence_kdump(8) has no
@@ -465,27 +466,27 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 	}
 	var off, on []step
 	for i, d := range devices {
-		o := step{method: m, device: i, dev: d, code: r.configFault(d)}
+		st := step{method: m, device: i, dev: d, code: r.configFault(d)}
 		if TurnsOn(r.action(d)) {
-			o.expect = maySucceed
-			on = append(on, o)
+			st.expect = maySucceed
+			on = append(on, st)
 			continue
 		}
 		if OnlyAsks(r.action(d)) {
-			o.code = api.CodeConfigArgs
+			st.code = api.CodeConfigArgs
 		}
 		verify := r.conf.FenceOptions(d).Verify()
 		splitsReboot := offDevices > 1 || verify || r.opt.Early
 		switch {
 		case r.reboots(d) && splitsReboot:
-			o.action = "off"
-			on = append(on, step{method: m, device: i, dev: d, action: "on", expect: maySucceed, code: o.code})
+			st.action = "off"
+			on = append(on, step{method: m, device: i, dev: d, action: "on", expect: maySucceed, code: st.code})
 		case verify && r.action(d) == "":
-			o.action = "off"
+			st.action = "off"
 		}
-		off = append(off, o)
+		off = append(off, st)
 		if verify {
-			off = append(off, step{method: m, device: i, dev: d, action: "status", expect: mustBeOff, code: o.code})
+			off = append(off, step{method: m, device: i, dev: d, action: "status", expect: mustBeOff, code: st.code})
 		}
 	}
 	switch {
@@ -609,10 +610,10 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 	if r.finished || ev.ID != r.id {
 		return nil
 	}
-	o := r.methods[r.current][r.next]
+	st := r.methods[r.current][r.next]
 	good := ev.Failure == ExitedItself && ev.Exit == 0
 	code, detail := api.CodeSuccess, ev.Detail
-	switch o.expect {
+	switch st.expect {
 	case mustSucceed, maySucceed:
 		if !good {
 			code = api.CodeAgent
@@ -635,7 +636,7 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 			code = api.CodeStatusError
 		}
 	}
-	return r.recordResult(now, o, code, detail)
+	return r.recordResult(now, st, code, detail)
 }
 
 func describe(ev Ended) string {
@@ -653,16 +654,16 @@ func describe(ev Ended) string {
 }
 
 // recordResult takes the code of a step and goes on.
-func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail string) []Action {
+func (r *Run) recordResult(now time.Time, st step, code api.FenceCode, detail string) []Action {
 	e := fencing.DeviceResult{
-		Method: o.method, Device: o.device, Code: code, Start: r.stepStartedAt, End: now, Detail: detail,
+		Method: st.method, Device: st.device, Code: code, Start: r.stepStartedAt, End: now, Detail: detail,
 	}
-	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil {
+	if fd := r.conf.FenceDevice(st.dev.Name); fd != nil {
 		e.Agent = fd.Agent
 	}
-	g := r.methods[r.current]
-	verified := r.next+1 < len(g) && g[r.next+1].expect == mustBeOff && g[r.next+1].device == o.device
-	switch o.expect {
+	steps := r.methods[r.current]
+	verified := r.next+1 < len(steps) && steps[r.next+1].expect == mustBeOff && steps[r.next+1].device == st.device
+	switch st.expect {
 	case mustSucceed:
 		if code != api.CodeSuccess {
 			r.addEntry(e)
@@ -673,9 +674,10 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 			return r.proceed(now)
 		}
 		r.addEntry(e)
-		if r.defersOn(o) && api.CauseOnDeferred.In(detail) {
-			o.action, o.expect = "on", maySucceed
-			r.methods[r.current] = append(g, o)
+		if r.defersOn(st) && api.CauseOnDeferred.In(detail) {
+			// The agent has only switched the node off, so the run gets a step that switches it on.
+			st.action, st.expect = "on", maySucceed
+			r.methods[r.current] = append(steps, st)
 		}
 	case mustBeOff:
 		if code != api.CodeStatusOff {
@@ -697,21 +699,27 @@ func (r *Run) recordResult(now time.Time, o step, code api.FenceCode, detail str
 		if code != api.CodeStatusOn && code != api.CodeStatusOff {
 			return r.failMethod(now)
 		}
-		if code == api.CodeStatusOn && !r.asksHost(o.dev) {
-			r.allOff = false
-		}
-		if r.next == 0 {
-			r.offInMethod = 0
-		}
-		if code == api.CodeStatusOff {
-			r.offInMethod++
-		}
-		if r.offInMethod == len(g) && r.provesOff(g) {
-			r.methodOff = true
-		}
+		r.countStatus(st, code)
 	}
 	r.next++
 	return r.proceed(now)
+}
+
+// countStatus adds the answer "on" or "off" of the step under way to what the run knows of the node's power.
+func (r *Run) countStatus(st step, code api.FenceCode) {
+	if code == api.CodeStatusOn && !r.asksHost(st.dev) {
+		r.saidOn = true
+	}
+	if r.next == 0 {
+		r.offInMethod = 0
+	}
+	if code == api.CodeStatusOff {
+		r.offInMethod++
+	}
+	steps := r.methods[r.current]
+	if r.offInMethod == len(steps) && r.provesOff(steps) {
+		r.methodOff = true
+	}
 }
 
 // failMethod ends a method. The proof that a member is off needs every device: one that has not answered might have
@@ -728,8 +736,8 @@ func (r *Run) failMethod(now time.Time) []Action {
 // proceed starts what comes next.
 func (r *Run) proceed(now time.Time) []Action {
 	for r.current < len(r.methods) {
-		g := r.methods[r.current]
-		if r.next == len(g) { // All steps of the method have succeeded.
+		steps := r.methods[r.current]
+		if r.next == len(steps) { // All steps of the method have succeeded.
 			if r.mode == ModeFence {
 				return r.finish(true)
 			}
@@ -737,30 +745,14 @@ func (r *Run) proceed(now time.Time) []Action {
 			r.current, r.next = r.current+1, 0
 			continue
 		}
-		o := g[r.next]
-		if o.expect != mustBeOff {
+		st := steps[r.next]
+		if st.expect != mustBeOff {
 			r.stepStartedAt = now
 		}
-		if o.code != 0 {
-			return r.skipUnusable(now, o)
+		if st.code != 0 {
+			return r.skipUnusable(now, st)
 		}
-		fd := *r.conf.FenceDevice(o.dev.Name)
-		r.id++
-		factor := r.opt.Patience[fd.Name]
-		usual := max(r.opt.AgentLimit, min(r.opt.AgentLimit*time.Duration(factor), DefaultAgentLimit))
-		s := Start{
-			ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(o.dev, fd, r.victim, o.action),
-			Limit: Limit(r.conf, o.dev, usual), Probe: r.opt.Probe, Device: fd.Name, LimitFactor: factor,
-			Urge: r.urge(), SwitchesOff: r.mode == ModeFence && o.expect == mustSucceed && !r.opt.SwitchOn,
-		}
-		if config.FenceAgentNamed(fd.Agent).Builtin {
-			s.Stdin = append(r.builtinDefaults(now, o), s.Stdin...)
-		}
-		s.Stdin = append(s.Stdin, r.knownGuestArg(o.dev)...)
-		s.Hide = secretValues(o.dev.Args, fd.Args)
-		r.args = append(r.args,
-			deviceArgs{Method: o.method, Device: o.device, Text: redactedInput(o.dev, fd, r.victim, o.action)})
-		return []Action{s}
+		return []Action{r.startAgent(now, st)}
 	}
 	switch r.mode {
 	case ModeUnfence:
@@ -769,6 +761,29 @@ func (r *Run) proceed(now time.Time) []Action {
 		return r.finish(r.methodAnswered)
 	}
 	return r.finish(false)
+}
+
+// startAgent returns the Start for a step, and records its arguments for ArgsOf. The step has no code, so its fence
+// device exists.
+func (r *Run) startAgent(now time.Time, st step) Start {
+	fd := *r.conf.FenceDevice(st.dev.Name)
+	r.id++
+	// A slow device gets a multiple of the limit, but the factor alone never takes it beyond DefaultAgentLimit.
+	factor := r.opt.Patience[fd.Name]
+	usual := max(r.opt.AgentLimit, min(r.opt.AgentLimit*time.Duration(factor), DefaultAgentLimit))
+	s := Start{
+		ID: r.id, Victim: r.victim, Agent: fd.Agent, Stdin: agentInput(st.dev, fd, r.victim, st.action),
+		Limit: Limit(r.conf, st.dev, usual), Probe: r.opt.Probe, Device: fd.Name, LimitFactor: factor,
+		Urge: r.urge(), SwitchesOff: r.mode == ModeFence && st.expect == mustSucceed && !r.opt.SwitchOn,
+	}
+	if config.FenceAgentNamed(fd.Agent).Builtin {
+		s.Stdin = append(r.builtinDefaults(now, st), s.Stdin...)
+	}
+	s.Stdin = append(s.Stdin, r.knownGuestArg(st.dev)...)
+	s.Hide = secretValues(st.dev.Args, fd.Args)
+	r.args = append(r.args,
+		deviceArgs{Method: st.method, Device: st.device, Text: redactedInput(st.dev, fd, r.victim, st.action)})
+	return s
 }
 
 // urge returns how much the logins of the run are wanted. A run that only saves time can do without.
@@ -783,36 +798,40 @@ func (r *Run) urge() api.LoginUrge {
 }
 
 // builtinDefaults are arguments for our own agents. What is configured comes later and wins.
-func (r *Run) builtinDefaults(now time.Time, o step) (args Secret) {
-	if o.expect == reportStatus {
+func (r *Run) builtinDefaults(now time.Time, st step) (args Secret) {
+	if st.expect == reportStatus {
 		// "Off" decides here: a guest that may run elsewhere or have another name is not off.
 		return Secret("verify_plug=1\n")
 	}
-	if r.skipsWaitOn(o) {
+	if r.skipsWaitOn(st) {
 		args = Secret("skip_wait_on=1\n")
 	}
-	if r.defersOn(o) {
+	if r.defersOn(st) {
 		args = append(args, "defer_on=1\n"...)
 	}
-	if open := r.opt.OpenOffUntil.Sub(now); open > 0 && r.conf.FenceAgent(o.dev).AsksPermit() {
+	if open := r.opt.OpenOffUntil.Sub(now); open > 0 && r.conf.FenceAgent(st.dev).AsksPermit() {
 		args = fmt.Appendf(args, "open_off=%.0f\n", math.Ceil(open.Seconds()))
 	}
 	return args
 }
 
 // skipsWaitOn reports whether a step is a reboot whose agent need not wait until the node is on again.
-func (r *Run) skipsWaitOn(o step) bool { return r.opt.SkipWaitOn && o.action == "" && r.reboots(o.dev) }
+func (r *Run) skipsWaitOn(st step) bool {
+	return r.opt.SkipWaitOn && st.action == "" && r.reboots(st.dev)
+}
 
 // defersOn reports whether a step is a reboot whose agent may leave the "on" to the run. The agent does so while an
 // earlier "off" may still hit the next boot, and the services need not wait for that.
-func (r *Run) defersOn(o step) bool {
-	return r.skipsWaitOn(o) && r.conf.FenceAgent(o.dev).AsksPermit()
+func (r *Run) defersOn(st step) bool {
+	return r.skipsWaitOn(st) && r.conf.FenceAgent(st.dev).AsksPermit()
 }
 
 // skipUnusable records a step that cannot be run, and fails its method.
-func (r *Run) skipUnusable(now time.Time, o step) []Action {
-	e := fencing.DeviceResult{Method: o.method, Device: o.device, Code: o.code, Start: now, End: now, Detail: o.detail}
-	if fd := r.conf.FenceDevice(o.dev.Name); fd != nil && o.dev.Name != "" {
+func (r *Run) skipUnusable(now time.Time, st step) []Action {
+	e := fencing.DeviceResult{
+		Method: st.method, Device: st.device, Code: st.code, Start: now, End: now, Detail: st.detail,
+	}
+	if fd := r.conf.FenceDevice(st.dev.Name); fd != nil && st.dev.Name != "" {
 		e.Agent = fd.Agent
 	}
 	r.addEntry(e)
@@ -844,7 +863,7 @@ func (r *Run) addEntry(e fencing.DeviceResult) {
 func (r *Run) finish(ok bool) []Action {
 	r.finished = true
 	r.done.Result.OK = ok && !r.done.Undefined
-	r.done.Off = r.mode == ModeStatus && r.done.Result.OK && r.allOff && r.methodOff
+	r.done.Off = r.mode == ModeStatus && r.done.Result.OK && !r.saidOn && r.methodOff
 	return []Action{r.done}
 }
 

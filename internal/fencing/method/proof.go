@@ -54,10 +54,15 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 	return p
 }
 
+// EmptyProof returns a proof for a node that has no answers yet.
+func EmptyProof(conf *config.Config, n *config.Node) api.Proof {
+	return api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.Fingerprint(conf, n)}
+}
+
 // proofOf makes a failure of each entry, and lets setOutcome change it.
 func proofOf(conf *config.Config, n *config.Node, entries []fencing.DeviceResult,
 	setOutcome func(fencing.DeviceResult, *api.DeviceAnswer)) api.Proof {
-	p := api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.Fingerprint(conf, n)}
+	p := EmptyProof(conf, n)
 	for _, e := range entries {
 		if e.Method >= len(n.Methods) {
 			continue

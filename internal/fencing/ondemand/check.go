@@ -1,5 +1,10 @@
 //go:build linux
 
+// This file tests fencing without fencing anybody: it asks each fence device of a node for that node's status. The
+// answers for one node are called a "proof", whether the devices have worked or not. fenced shares the proofs with all
+// members. A proof also lists the machines that a device has reported as off (CalledOff) or as on (CalledOn) while the
+// node was known to run. A device that calls a running node off controls the wrong machine.
+
 package ondemand
 
 import (
@@ -34,9 +39,13 @@ var ErrCheckRunning = errors.New("another process is checking the fence devices"
 type CheckOptions struct {
 	// Drivers try each password once before the agents send it.
 	Drivers guestwatch.Set
-	// Insist sends a password however often it was refused.
+	// Insist says that a person has corrected a fault and wants it tested now. That has three effects:
+	//   - A password is sent however often it was refused.
+	//   - The check does not give way to a fencing, because that fencing may be waiting for this very check.
+	//   - The proofs are Authoritative: they count also for a victim, and replace a recorded lack of privileges.
 	Insist bool
-	// NoRecord keeps the results from fenced. It is for a configuration that may not be the running one.
+	// NoRecord says that the configuration may not be the running one. The results are then kept from fenced, and the
+	// agents run without the test that this machine is the node which the configuration describes.
 	NoRecord bool
 	// Running are nodes that are known to run although they are no members. Their devices must not say "off".
 	Running []string
@@ -103,7 +112,7 @@ func (c *Checker) CheckNode(ctx context.Context, n *config.Node, report func(Met
 		return len(m.Devices) == 0 ||
 			slices.ContainsFunc(m.Devices, func(d config.Device) bool { return method.HasStatus(c.conf, d) })
 	}
-	proof := method.ProofOfStatus(c.conf, n, nil, false)
+	proof := method.EmptyProof(c.conf, n)
 	for i := range min(len(n.Methods), method.MaxMethods) {
 		if !hasStatus(n.Methods[i]) && slices.ContainsFunc(n.Methods, hasStatus) {
 			report(MethodResult{Node: n.Name, Method: i + 1, Skipped: true})
@@ -127,21 +136,22 @@ func (c *Checker) RecordErr() error { return c.recordErr }
 
 // checkMethod asks the devices of one method, which counts from 1.
 func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (MethodResult, api.Proof) {
-	wasMember := c.isMember(ctx, n)
+	wasRunning := c.isKnownToRun(ctx, n)
 	identity := LoadIdentities(c.env.FS, c.conf.Name).Of(n.Name)
-	if !wasMember || slices.Contains(c.opt.Running, n.Name) {
-		identity.Machine = config.Machine{} // It may come back in another guest, and then checks that itself.
+	// The identity names the machine in which the node last ran as a member, and a method for another machine fails.
+	// A node that is no member (those in Running are none) may have moved to another guest since, so the machine is
+	// not compared. The node makes that comparison itself when it joins.
+	if !wasRunning || slices.Contains(c.opt.Running, n.Name) {
+		identity.Machine = config.Machine{}
 	}
-	agents := fenceexec.Runner{Env: c.env, Passwords: &c.passwords}
-	if facts := machineid.Load(c.env.FS); !c.opt.NoRecord && facts.Machine != (config.Machine{}) {
-		local, _ := localnode.LocalName(ctx, c.env, c.conf) // Without a name there is nothing to compare.
-		agents.CheckAgent = facts.Judge(c.conf, local).CheckAgent
-	}
+	agents := fenceexec.Runner{Env: c.env, Passwords: &c.passwords, CheckAgent: c.machineGuard(ctx)}
 	// New fails only with ModeFence.
 	run, actions, _ := method.New(c.env.Clock.Now(), method.ModeStatus, c.conf, n.Name,
-		method.Options{Method: number, Running: wasMember, Identity: identity})
+		method.Options{Method: number, Running: wasRunning, Identity: identity})
 	entries := agents.RunAll(ctx, run, actions).Result.Entries
-	proof := method.ProofOfStatus(c.conf, n, entries, wasMember && c.isMember(ctx, n))
+	// The answer "off" is a fault only if the node has run all the time. It may have failed while the agents ran.
+	ranThroughout := wasRunning && c.isKnownToRun(ctx, n)
+	proof := method.ProofOfStatus(c.conf, n, entries, ranThroughout)
 	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works(), Refused: proof.Failure() != nil}
 	for i, e := range entries {
 		if proof.Answers[i].Outcome == api.OutcomeWorks {
@@ -155,8 +165,19 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 	return result, proof
 }
 
-// isMember reports whether fenced has a node as a member, which shows that the node runs.
-func (c *Checker) isMember(ctx context.Context, n *config.Node) bool {
+// machineGuard returns the test that refuses to run an agent if this machine may not be the node whose name it has,
+// such as a copy of that node's disk in another guest. It returns nil if there is nothing to compare.
+func (c *Checker) machineGuard(ctx context.Context) func(agent string) error {
+	facts := machineid.Load(c.env.FS)
+	if c.opt.NoRecord || facts.Machine == (config.Machine{}) {
+		return nil
+	}
+	local, _ := localnode.LocalName(ctx, c.env, c.conf) // Without a name, the test lets every agent run.
+	return facts.Judge(c.conf, local).CheckAgent
+}
+
+// isKnownToRun reports whether a node is in CheckOptions.Running, or fenced has it as a member.
+func (c *Checker) isKnownToRun(ctx context.Context, n *config.Node) bool {
 	if slices.Contains(c.opt.Running, n.Name) {
 		return true
 	}

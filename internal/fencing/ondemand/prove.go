@@ -15,7 +15,8 @@ import (
 // ProofOrder asks a node to prove now that it could fence others.
 type ProofOrder struct {
 	Nodes []string `json:"nodes"`
-	// Insist is that of CheckOptions.
+	// Insist says that a person has corrected a fault and wants it tested now, even with a password that was refused.
+	// [CheckOptions] lists the effects.
 	Insist bool `json:"insist,omitempty"`
 }
 

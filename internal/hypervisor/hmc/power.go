@@ -149,20 +149,17 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 	clock := platform.StartStopwatch(s.env.Clock, limit)
 	defer clock.Stop()
 	var (
-		accepted bool      // The HMC has carried it out.
-		failed   error     // It says why the last attempt has failed.
-		patience time.Time // Until then, the status may still show that the last attempt has worked.
+		accepted  bool      // The HMC has accepted the operation, so it is not sent again.
+		failed    error     // It says why the last attempt has failed.
+		pollUntil time.Time // Until then, the status may still show that the last attempt has worked.
 	)
 	end := clock.Now().Add(limit)
 	for pause := s.pauses(); !slices.Contains(op.to, p.state()); {
-		due := !accepted && !clock.Now().Before(patience)
+		due := !accepted && !clock.Now().Before(pollUntil)
 		hopeless := failed != nil && !mayRepeat(failed)
 		switch {
-		case !clock.Now().Before(end) && failed != nil:
-			return p, fmt.Errorf("%w after %v, and %s: %w", errLate, phrase.Duration(limit), p, failed)
 		case !clock.Now().Before(end):
-			return p, fmt.Errorf("%s: %w after %v, and %s; see power_timeout", op.name, errLate,
-				phrase.Duration(limit), p)
+			return p, op.lateError(p, limit, failed)
 		case due && hopeless:
 			return p, failed
 		case due && slices.Contains(op.from, p.state()):
@@ -183,12 +180,12 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 			if isFinal(failed) {
 				return p, failed
 			}
-			patience = clock.Now().Add(lagLimit)
+			pollUntil = clock.Now().Add(lagLimit)
 			switch {
 			case accepted: // The job had its own limit, so its time does not count toward this one.
 				end, pause = end.Add(clock.Now().Sub(began)), s.pauses()
 			case codeOf(failed) == codeBusy:
-				patience = clock.Now()
+				pollUntil = clock.Now() // A busy HMC has done nothing, so there is no result to wait for.
 			}
 		}
 		err := pause(ctx)
@@ -200,6 +197,15 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 		}
 	}
 	return p, nil
+}
+
+// lateError says that the partition has not reached its state within limit. failed is the error of the last attempt,
+// or nil.
+func (op operation) lateError(p partition, limit time.Duration, failed error) error {
+	if failed != nil {
+		return fmt.Errorf("%w after %v, and %s: %w", errLate, phrase.Duration(limit), p, failed)
+	}
+	return fmt.Errorf("%s: %w after %v, and %s; see power_timeout", op.name, errLate, phrase.Duration(limit), p)
 }
 
 // mayRepeat reports whether an operation is sent again after it has failed in this way.

@@ -270,14 +270,20 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 	case c == missing && g.destroyed:
 		return false, errors.New("it was transient, so libvirt has forgotten it; start it with virsh create")
 	case c == missing, hasLeft && !g.destroyed:
-		_, err = v.isOn(missingIsError)
+		_, err = v.isOn(missingIsError) // No known host has the guest. isOn is called for the error that says so.
 		return false, err
 	}
 	i := slices.IndexFunc(v, func(s hostReport) bool { return s.known && s.host == g.home })
 	if i < 0 {
 		i = v.decisive()
 	}
-	started := make(chan error, 1)
+	return g.startAt(ctx, v, i, wait)
+}
+
+// startAt boots the guest on one host. Without wait, it polls the host meanwhile, and returns as soon as the guest is
+// active there. changed is false if somebody else was faster.
+func (g *guest) startAt(ctx context.Context, v hostReports, i int, wait bool) (changed bool, err error) {
+	started := make(chan error, 1) // The buffer lets the goroutine end after an early return.
 	go func() { started <- g.hosts[i].start(ctx, v[i].domain, startRunning) }()
 	for !wait && len(started) == 0 {
 		if g.clock.Sleep(ctx, lookPause) != nil {
@@ -288,7 +294,7 @@ func (g *guest) switchOn(ctx context.Context, wait bool) (changed bool, err erro
 		}
 	}
 	err = <-started
-	if isOvertaken(err) && g.isActive(ctx, i) { // Somebody else was faster.
+	if isOvertaken(err) && g.isActive(ctx, i) {
 		return false, nil
 	}
 	return true, err

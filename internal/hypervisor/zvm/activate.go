@@ -4,6 +4,9 @@
 // The logon also completes the proof of a reboot. If z/VM accepts Image_Activate, the guest exists and was off on all
 // systems. If z/VM answers "already active", the guest may have kept running on a system that nobody asked. The reboot
 // must fail then, because the cluster would take over the services of a node that is still running.
+//
+// Usually the earlier stages have proven the guest off. "Off" is only assumed if z/VM would not say whether the guest
+// exists, or which other systems can run it. Such a reboot fails unless this core's own logon starts the guest.
 
 package zvm
 
@@ -35,7 +38,7 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 		c.retryOn(now, acts)
 		return
 	}
-	target := c.activationTarget(now)
+	target := c.activationTarget()
 	waiting := false
 	for i := range c.members {
 		m := &c.members[i]
@@ -64,30 +67,47 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 // concludeOn ends the operation if the guest is on, and reports whether it has done so. A reboot fails if the guest
 // turns out to have been running all the time.
 func (c *Core) concludeOn(now time.Time) bool {
-	seen := slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn })
-	d := &c.verification
-	foundActive := !d.alreadyActiveAt.IsZero()
-	elsewhere := foundActive && now.Sub(d.alreadyActiveAt) >= elsewhereAfter
-	offAssumed := d.assumption != ""
-	offRefuted := foundActive && offAssumed
-	onUnnamedMember := elsewhere && !seen
-	neverOff := offRefuted || onUnnamedMember
-	appeared := seen && !c.activated
+	seenOn := slices.ContainsFunc(c.members, func(m member) bool { return m.power == guestOn })
+	appeared := seenOn && !c.activated
 	switch {
-	case c.plan.Action == agentproto.Reboot && neverOff:
+	case c.plan.Action == agentproto.Reboot && c.mayHaveKeptRunning(now, seenOn):
 		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: fmt.Sprintf(
 			"guest %s is not active here, but Image_Activate says that it is already active: it is running on "+
 				"another member of the SSI cluster; name the addresses of all members in ip, separated by commas",
 			c.plan.Guest)})
-	case appeared && offAssumed: // It may have moved here while the logon was held back.
+	case appeared && c.verification.offAssumed():
+		// This core has not started the guest, so the guest may have moved here from a system that nobody asked.
 		c.fail(&agentproto.FaultError{Fault: agentproto.WaitingOff,
 			Detail: "guest " + c.plan.Guest + " has appeared before it was proven off; fence it again"})
-	case seen, elsewhere && c.plan.Action == agentproto.On:
+	case seenOn:
+		// For a reboot, this is a new boot. Either this core has started the guest, or the guest was proven off, and
+		// somebody else has logged it on since. The latter also explains an answer "already active".
 		c.finish(Outcome{On: true, Already: c.plan.Action == agentproto.On && !c.activated})
+	case c.plan.Action == agentproto.On && c.searchIsOver(now):
+		// The guest runs on a system that the device does not name. That is enough for the action on.
+		c.finish(Outcome{On: true, Already: !c.activated})
 	default:
 		return false
 	}
 	return true
+}
+
+// mayHaveKeptRunning reports whether an answer "already active" shows that the guest may never have been off. seenOn
+// says that a member has the guest now.
+func (c *Core) mayHaveKeptRunning(now time.Time, seenOn bool) bool {
+	switch {
+	case c.verification.alreadyActiveAt.IsZero():
+		return false
+	case c.verification.offAssumed():
+		return true // The logon was to prove the assumption, and has refuted it.
+	}
+	return !seenOn && c.searchIsOver(now) // The guest runs on a system that nobody asked.
+}
+
+// searchIsOver reports whether Image_Activate has answered "already active" at least elsewhereAfter ago.
+func (c *Core) searchIsOver(now time.Time) bool {
+	since := c.verification.alreadyActiveAt
+	return !since.IsZero() && now.Sub(since) >= elsewhereAfter
 }
 
 // abandoned reports whether a member is given up, and has no call under way that could still be answered.
@@ -129,28 +149,37 @@ func (c *Core) answerActivate(now time.Time, i int, res result) {
 	}
 }
 
-// activationTarget returns the member on which to log the guest on, or -1 if that is not decided yet. Each member is
-// asked once before the guest is started anywhere. A member that already has a power request stays the target.
-func (c *Core) activationTarget(now time.Time) int {
-	best := -1
+// activationTarget returns the member on which to log the guest on, or -1 if that is not decided yet.
+func (c *Core) activationTarget() int {
+	// The first member that is undecided or has a power request ends the search: no other member may get a logon.
 	for i := range c.members {
-		m := &c.members[i]
-		unheard := m.power == guestUnknown && m.fault == nil && m.changedAt.IsZero()
-		undecided := unheard || m.power == guestGoingOff
-		candidate := !m.excused && m.power == guestOff
-		preferred := best < 0 || i == c.home
-		switch {
-		case candidate && preferred:
-			best = i
-		case !m.excused && undecided:
+		switch m := &c.members[i]; {
+		case m.isUndecided():
 			return -1
-		}
-		if !m.changedAt.IsZero() || m.overdue.ID != 0 {
+		case m.hasPowerRequest():
 			return i
 		}
 	}
-	return best
+	mayStartGuest := func(m member) bool { return !m.excused && m.power == guestOff }
+	if mayStartGuest(c.members[c.home]) {
+		return c.home
+	}
+	return slices.IndexFunc(c.members, mayStartGuest)
 }
+
+// isUndecided reports whether the choice of a target has to wait for the member: the guest is still logging off there,
+// or the member has yet to answer. Each member is asked once before the guest is started anywhere.
+func (m *member) isUndecided() bool {
+	if m.excused {
+		return false
+	}
+	unheard := m.power == guestUnknown && m.fault == nil && m.changedAt.IsZero()
+	return unheard || m.power == guestGoingOff
+}
+
+// hasPowerRequest reports whether the member has accepted a request to switch the guest, or is late in answering one.
+// An excused member is never sent such a request.
+func (m *member) hasPowerRequest() bool { return !m.changedAt.IsZero() || m.overdue.ID != 0 }
 
 // retryOn begins another attempt to switch the guest on, or gives up. A reboot that gives up still succeeds, because
 // fencing only needs the guest to have been off. It fails if that "off" was only assumed.
@@ -166,7 +195,7 @@ func (c *Core) retryOn(now time.Time, acts *Actions) {
 		c.advanceOn(now, acts)
 		return
 	}
-	if c.verification.assumption != "" {
+	if c.verification.offAssumed() {
 		fault.Detail = c.verification.assumption + "; " + fault.Detail
 	} else if c.plan.Action == agentproto.Reboot {
 		c.warnf("%v: %s", agentproto.WaitingOn, fault.Detail)

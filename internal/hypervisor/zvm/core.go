@@ -231,7 +231,8 @@ const (
 //  1. Each member has said "not active" after the guest was last seen on, or is excused, or has proven a Recycle.
 //  2. The guest was forced off. Or else it exists, and no other system can run it.
 //
-// The core never logs a guest on while the ledger has an open request to log it off.
+// The ledger lists the power requests, also of earlier runs of the agent, that z/VM may still carry out. They are
+// called "open". The core never logs a guest on while the ledger has an open request to log it off.
 type Core struct {
 	plan    Plan
 	ledger  Ledger
@@ -452,7 +453,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 		return
 	case res.is(codeOK):
 		m.power = guestOn
-		if m.changedAt.IsZero() && m.overdue.ID == 0 {
+		if !m.hasPowerRequest() {
 			m.nextCallAt = now // The next call is not a poll, so it need not wait.
 		}
 	case res.is(codeLogoffPending):
@@ -509,7 +510,7 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 		m.recycleAccepted = m.recycleAccepted || function == smapi.ImageRecycle
 	case res.is(codeNotActive), res.is(codeNoSuchGuest) && function != smapi.ImageActivate:
 		return // The guest is not active on the system that was asked to log it off.
-	case res.is(codeNoSuchGuest) && mustExist:
+	case res.is(codeNoSuchGuest) && mustExist: // The logon of a reboot shows that the name is wrong.
 		c.failMissing()
 	case function == smapi.ImageRecycle && res.permanent():
 		m.skipRecycle = true
@@ -787,18 +788,29 @@ func (c *Core) nextFunction(m *member, since time.Duration) (function, param str
 	// A Recycle logs the guest on by itself. So it is not used while an earlier request may still log the guest off:
 	// that request would hit the new boot.
 	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.skipRecycle && c.openLogoff() == 0
-	comparisonDue := m.recycleAccepted && m.activationTime != "" && !m.activationCompared
+	if cycle {
+		return m.nextRecycleFunction(), ""
+	}
+	// Only an immediate logoff is repeated. Any other gives the guest time to shut down.
 	resendDue := since >= resendAfter && c.plan.ForceTime == smapi.Immediate
-	orderDue := m.changedAt.IsZero() || resendDue
-	switch {
-	case cycle && !m.activationAsked, cycle && comparisonDue:
-		return smapi.ImageQueryActivateTime, ""
-	case cycle && !m.recycleAccepted:
-		return smapi.ImageRecycle, ""
-	case !cycle && orderDue:
+	if m.changedAt.IsZero() || resendDue {
 		return smapi.ImageDeactivate, c.plan.ForceTime
 	}
 	return smapi.ImageStatusQuery, ""
+}
+
+// nextRecycleFunction chooses the next call of a reboot by Image_Recycle. The core asks for the activation time, sends
+// the Recycle, and then asks in turn for the status and for the activation time, until one of them shows the reboot.
+func (m *member) nextRecycleFunction() string {
+	switch {
+	case !m.activationAsked:
+		return smapi.ImageQueryActivateTime
+	case !m.recycleAccepted:
+		return smapi.ImageRecycle
+	case m.activationTime != "" && !m.activationCompared:
+		return smapi.ImageQueryActivateTime
+	}
+	return smapi.ImageStatusQuery
 }
 
 // excuse applies the option ssi_unreachable if some members are silent and all others say "off". It excuses the silent

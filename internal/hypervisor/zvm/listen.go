@@ -158,21 +158,32 @@ func (l *Listener) Listen(ctx context.Context) {
 // countEnd counts a subscription that has ended as a loss or as a dud. Any other end resets both counts, because it
 // does not point to a competing subscriber: the server may just have restarted.
 func (l *Listener) countEnd(err error) {
-	refusal, refused := errors.AsType[*smapi.ResultError](err)
-	refused = refused && refusal.Function == smapi.EventSubscribe && !needsAdministrator(err)
-	lost, closed := errors.AsType[*smapi.TransportError](err)
-	closed = closed && lost.Function == smapi.EventSubscribe && errors.Is(err, io.EOF)
 	worked := !l.aliveSince.IsZero()
-	useless := refused || errors.Is(err, ErrNoHeartbeat)
 	switch {
-	case worked && l.Env.Clock.Now().Sub(l.aliveSince) < steadyAfter, !worked && closed:
+	case worked && l.Env.Clock.Now().Sub(l.aliveSince) < steadyAfter, !worked && closedByServer(err):
 		l.losses, l.duds = l.losses+1, 0
-	case !worked && useless:
+	case !worked && mayBeBlocked(err):
 		l.losses, l.duds = 0, l.duds+1
 	default:
 		l.losses, l.duds = 0, 0
 	}
 	l.aliveSince = time.Time{}
+}
+
+// closedByServer reports whether z/VM has closed the connection of a subscription.
+func closedByServer(err error) bool {
+	lost, is := errors.AsType[*smapi.TransportError](err)
+	return is && lost.Function == smapi.EventSubscribe && errors.Is(err, io.EOF)
+}
+
+// mayBeBlocked reports whether an old subscription would explain an error: the new one has stayed silent, or z/VM has
+// refused it for a reason other than the password or the authority.
+func mayBeBlocked(err error) bool {
+	if errors.Is(err, ErrNoHeartbeat) {
+		return true
+	}
+	refusal, is := errors.AsType[*smapi.ResultError](err)
+	return is && refusal.Function == smapi.EventSubscribe && !needsAdministrator(err)
 }
 
 // unsubscribeIfBlocked ends all subscriptions of the SMAPI user after maxDuds duds, because z/VM may still keep that

@@ -106,7 +106,7 @@ func (c *Core) holdBackLogon(now time.Time) bool {
 	switch remaining := c.openLogoff(); {
 	case remaining == 0:
 		return false
-	case c.plan.DeferOn && c.verification.assumption == "":
+	case c.plan.DeferOn && !c.verification.offAssumed():
 		c.finish(Outcome{Deferred: true})
 	default:
 		c.hold(now, agentproto.HoldNotice(c.plan.Guest, remaining))

@@ -42,6 +42,9 @@ type verification struct {
 	alreadyActiveAt time.Time
 }
 
+// offAssumed reports whether a reboot has gone on without a full proof that the guest is off.
+func (v *verification) offAssumed() bool { return v.assumption != "" }
+
 // question is a call of the verification.
 type question struct {
 	function, target string

@@ -23,15 +23,15 @@ type subscriber struct {
 }
 
 // enqueue queues an object, in the loop.
-func (h *daemonHost) enqueue(w *subscriber, v any) {
-	if !h.subscribers[w] {
+func (h *daemonHost) enqueue(sub *subscriber, v any) {
+	if !h.subscribers[sub] {
 		return
 	}
 	select {
-	case w.queue <- v:
+	case sub.queue <- v:
 	default:
-		delete(h.subscribers, w)
-		close(w.queue)
+		delete(h.subscribers, sub)
+		close(sub.queue)
 	}
 }
 
@@ -42,53 +42,53 @@ func (h *daemonHost) publish() {
 		if slices.Contains(h.publishedNodes, n) {
 			continue
 		}
-		for w := range h.subscribers {
-			if !w.history {
-				h.enqueue(w, n)
+		for sub := range h.subscribers {
+			if !sub.history {
+				h.enqueue(sub, n)
 			}
 		}
 	}
 	h.publishedNodes = nodes
-	for w := range h.subscribers {
-		if !w.history {
+	for sub := range h.subscribers {
+		if !sub.history {
 			continue
 		}
 		all := h.Core().History()
 		for _, op := range all {
-			if !slices.Contains(w.knownOps, op) {
-				h.enqueue(w, op)
+			if !slices.Contains(sub.knownOps, op) {
+				h.enqueue(sub, op)
 			}
 		}
-		w.knownOps = all
+		sub.knownOps = all
 	}
 }
 
 // stream writes the present state and then each change, until the reader goes.
-func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, wa *subscriber) {
-	wa.queue = make(chan any, maxQueue)
+func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, sub *subscriber) {
+	sub.queue = make(chan any, maxQueue)
 	err := h.d.Loop.Do(r.Context(), func() {
-		h.subscribers[wa] = true
-		if wa.history {
-			wa.knownOps = h.Core().History()
-			for _, op := range wa.knownOps {
-				h.enqueue(wa, op)
+		h.subscribers[sub] = true
+		if sub.history {
+			sub.knownOps = h.Core().History()
+			for _, op := range sub.knownOps {
+				h.enqueue(sub, op)
 			}
 			return
 		}
 		for _, n := range h.Core().Nodes() {
-			h.enqueue(wa, n)
+			h.enqueue(sub, n)
 		}
 	})
 	if err != nil {
 		return
 	}
-	defer h.d.Loop.Post(func() { delete(h.subscribers, wa) })
+	defer h.d.Loop.Post(func() { delete(h.subscribers, sub) })
 	write := unixhttp.Stream(w)
 	for {
 		select {
 		case <-r.Context().Done():
 			return
-		case v, open := <-wa.queue:
+		case v, open := <-sub.queue:
 			if !open {
 				return
 			}
