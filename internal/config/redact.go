@@ -31,7 +31,7 @@ import (
 // Never give it text that an untrusted user chooses and then gets back. That user could test guesses of a password,
 // because only a right guess comes back hidden.
 type Redactor struct {
-	known, commands []knownSecret // sorted
+	known, commands []knownSecret // the learned secrets and the learned commands, each sorted
 	// showsCommands says that only the passwords in a command are hidden.
 	showsCommands bool
 }
@@ -48,7 +48,8 @@ type pattern struct {
 	re *regexp.Regexp
 	// hints are in lower case. One of them is in every line with such a secret, before it.
 	hints []string
-	// named says that the first group ends with the name of the value.
+	// named says that the first group ends with the name of the value, as in "password=". The match then includes the
+	// hint, the name may show that the value is harmless, and a value is learned even if it is short.
 	named bool
 }
 
@@ -84,7 +85,7 @@ var patterns = sync.OnceValue(func() []pattern {
 		find(`(://[^\s/:@]*:)([^\s/]+)@`, "://"),
 		find(`(https?://)([^\s/:@]+):?@`, "http"),
 		find(`(?i)([?&](?:key|sig|signature|auth|code)=)([^\s&"']+)`, "http"),
-		// whoever knows it can post there
+		// The path of a webhook is a secret: whoever knows it can post there.
 		find(`(?i)(https://[^\s/]*(?:hooks\.[^\s/]+|[^\s"']*?/(?:web)?hook\w*)/)([^\s"']+)`, "http"),
 		find(`(?i)(authorization:\s*(?:(?:basic|bearer|token|\w*key)\s+)?|\bcookie:\s*)([^\s"']+)`,
 			"authorization", "cookie"),
@@ -135,7 +136,9 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 	if at < 0 {
 		return
 	}
-	if p.named || p.re.String()[0] == '^' { // the hint is within what they match
+	// The search normally begins at the hint. A match of a named or an anchored pattern may begin before its hint.
+	anchored := strings.HasPrefix(p.re.String(), "^")
+	if p.named || anchored {
 		at = 0
 	}
 	for {
@@ -144,10 +147,8 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 			return
 		}
 		// begin is the start of the first group, which is the context. from and to enclose the second, the secret.
-		begin, from, to := at+m[2], at+m[4], at+m[5]
-		if quotes := len(line[from:to]) - len(strings.TrimLeft(line[from:to], `\"'`)); quotes > 0 {
-			from, to = from+quotes, max(from+quotes, from+len(strings.TrimRight(line[from:to], `\"'`)))
-		}
+		begin := at + m[2]
+		from, to := insideQuotes(line, at+m[4], at+m[5])
 		at = to
 		if p.named && isReference(line[from:to]) {
 			continue
@@ -161,7 +162,21 @@ func (p pattern) each(line, lower string, found func(from, to int)) {
 	}
 }
 
-// knownHarmless reports whether what follows a name like that of a secret is known to be none.
+// insideQuotes narrows line[from:to] to what is between its quotes, which may be escaped with backslashes. A value
+// that does not begin with a quote stays as it is.
+func insideQuotes(line string, from, to int) (int, int) {
+	const quoteChars = `\"'`
+	value := line[from:to]
+	opening := len(value) - len(strings.TrimLeft(value, quoteChars))
+	if opening == 0 {
+		return from, to
+	}
+	inner := strings.Trim(value, quoteChars)
+	return from + opening, from + opening + len(inner)
+}
+
+// knownHarmless reports whether a value is known to be no secret, although its name looks like that of a secret.
+// before is the part of the line in front of the name.
 func knownHarmless(before, name, value string) bool {
 	namesSecret := name == secrets.Prefix && isReference(name+value)
 	if namesSecret && strings.HasSuffix(strings.TrimRight(before, `\"'`), "=") {
@@ -174,7 +189,7 @@ func knownHarmless(before, name, value string) bool {
 	case strings.Contains(name, "token") && isTime(value): // the token timeout of corosync
 		return true
 	case name == "token":
-		return strings.HasSuffix(before, " for the ")
+		return strings.HasSuffix(before, " for the ") // "... for the token: ..." is a sentence, and not a setting.
 	case name == "credentials":
 		return strings.HasPrefix(value, "/") // the file of mount.cifs(8)
 	}
@@ -435,10 +450,12 @@ func (r *Redactor) line(line string) string {
 	return b.String()
 }
 
-// isTime reports whether the token of corosync stands there, and no secret.
+// isTime reports whether a value is a number with a unit of at most two characters, such as "3000" or "10s". Such a
+// "token" is corosync's token timeout, and no secret.
 func isTime(value string) bool {
 	value = strings.Trim(value, `"'\`)
-	return len(strings.TrimLeft(value, "0123456789")) <= len("ms") && value != strings.TrimLeft(value, "0123456789")
+	unit := strings.TrimLeft(value, "0123456789")
+	return unit != value && len(unit) <= len("ms")
 }
 
 // each calls found with each place of the secret, in any case of its letters: z/VM uses capitals.
@@ -534,6 +551,9 @@ func readSecrets(files platform.FS, name string) ([]byte, error) {
 
 // LoadRedactor returns a Redactor that knows the secrets in a node's files, including the named ones. It runs no
 // script that would tell more: a viewer must not make programs run.
+//
+// Only a failure to read the named secrets is returned, and the Redactor is usable even then. The secrets in any
+// other file that cannot be read are not learned, so they are found only by context.
 func LoadRedactor(files platform.FS) (*Redactor, error) {
 	r := NewRedactor()
 	var elsewhere SecretSources

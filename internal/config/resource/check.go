@@ -36,11 +36,11 @@ type FaultClass uint8
 
 // The kinds of faults.
 const (
-	Lasting    FaultClass = iota // Nothing is known that would.
+	Lasting    FaultClass = iota // No remedy short of a restart is known.
 	Transient                    // Its cause lies outside the resource, and may pass by itself.
 	Repairable                   // The action recover puts it right, and disturbs no other resource.
 	Requested                    // Somebody has stopped it on purpose, or is restarting it. The agent limits that.
-	Updating                     // A package manager has done so, and may disturb later resources too.
+	Updating                     // A package manager has stopped it, and may disturb later resources too.
 	Resumable                    // It was Requested or Updating, and the time for a start has come.
 )
 
@@ -121,14 +121,20 @@ func (n *Node) RepeatFailed() {
 // check runs the deepest status check of n that is due, applies the remedies, and returns the exit status that counts.
 // If no check is due or the result is undecided, that is the last result.
 func (w *walk) check(n *Node) int {
+	earlier := w.visited
+	w.visited = append(w.visited, n)
+	w.afterOutage = w.afterOutage || n.outage.active
+	exit := w.runDueCheck(n, earlier)
+	w.findings.Out = w.findings.Out || n.outage.active
+	return exit
+}
+
+// runDueCheck is the main part of check. earlier has the nodes that the walk has visited before n.
+func (w *walk) runDueCheck(n *Node, earlier []*Node) int {
 	now, best := w.now(), -1
 	if w.mayBeginCheck() {
 		best = n.deepestDue(now)
 	}
-	earlier := w.visited
-	w.afterOutage = w.afterOutage || n.outage.active
-	w.visited = append(w.visited, n)
-	defer func() { w.findings.Out = w.findings.Out || n.outage.active }()
 	if best < 0 {
 		w.findings.Unfinished = w.findings.Unfinished || n.outage.tolerated(w.sh.Tolerance)
 		return n.lastExit
@@ -145,12 +151,7 @@ func (w *walk) check(n *Node) int {
 	if res.Fault.OnPurpose() {
 		return w.awaitOrResume(n, best, res.Fault)
 	}
-	// Resources are checked one after the other. An earlier one, such as an address, may have failed after its own
-	// check had passed, and may be the cause of this failure. If an earlier one has changed, this check is therefore
-	// repeated once, so that the earlier one is checked first.
-	lastingFault := res.Exit != 0 && res.Fault == Lasting
-	mayRepeat := !n.doubted && w.sh.Tolerance > 0
-	n.doubted = lastingFault && mayRepeat && slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
+	n.doubted = w.suspectsEarlier(n, res, earlier)
 	undecided := n.doubted
 	needsRemedy := res.Exit != 0 && res.Fault != Transient
 	if needsRemedy && !undecided {
@@ -173,6 +174,21 @@ func (w *walk) check(n *Node) int {
 	return res.Exit
 }
 
+// suspectsEarlier reports whether a failed check of n is repeated before it counts. Resources are checked one after
+// the other. An earlier resource, such as an address, may have failed after its own check had passed, and may be the
+// cause of the failure of n. If an earlier resource has changed, the next walk therefore checks that one first.
+func (w *walk) suspectsEarlier(n *Node, res Step, earlier []*Node) bool {
+	switch {
+	case res.Exit == 0, res.Fault != Lasting:
+		return false // Other kinds of faults have their own remedies.
+	case n.doubted:
+		return false // This check was the repetition, and there is only one.
+	case w.sh.Tolerance <= 0:
+		return false
+	}
+	return slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
+}
+
 // mayBeginCheck reports whether a further agent may be asked for its status.
 func (w *walk) mayBeginCheck() bool {
 	if w.findings.Unfinished {
@@ -193,8 +209,8 @@ func (n *Node) repeatSoon(check int, now time.Time) {
 }
 
 // awaitOrResume handles a resource that somebody has stopped on purpose, and returns the result that counts. It waits
-// until the agent reports Resumable, and then starts the resource. It does not wait if it has just started an earlier
-// resource of the service, because the stop of that one may have stopped this one too.
+// until the agent reports Resumable, and then starts the resource. There is no wait if the walk has just started an
+// earlier resource of the service, because the stop of the earlier resource may have stopped n too.
 func (w *walk) awaitOrResume(n *Node, check int, fault FaultClass) int {
 	stoppedAlong := w.resumed && fault == Requested
 	due := fault == Resumable || stoppedAlong
@@ -235,7 +251,7 @@ func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res S
 	res = w.ask(n, repair, "recover")
 	if res.Exit == 0 && failed.Fault == Repairable { // The repair counts by its result.
 		res = w.ask(n, check, "status")
-		// If it is lost again already, the next repair counts as one more failure.
+		// If the same fault is back already, the check is repeated. The next repair then counts as one more failure.
 		undecided = res.Exit == ExitUnknown || res.Fault == Repairable
 	}
 	switch {

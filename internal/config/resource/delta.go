@@ -143,7 +143,8 @@ func (s *Set) counterpart(l *Resource) *Resource {
 	return s.index.find(rule, l.Name())
 }
 
-// deltaNodes compares sibling lists.
+// deltaNodes compares two lists of siblings. An old node without a successor has to stop, and a new node without a
+// predecessor has to start.
 func deltaNodes(old, now []*Node) {
 	matched := make(map[*Node]bool, len(now))
 	before, after := siblings(old), siblings(now)
@@ -153,14 +154,7 @@ func deltaNodes(old, now []*Node) {
 			continue
 		}
 		found := false
-		candidates := after.like(l)
-		// If a resource occurs as often as before, its first old occurrence is compared only with its first new one,
-		// and so on. Otherwise the children of one occurrence would seem to be missing from another, and would be
-		// stopped.
-		if twins := before.named(l); len(twins) > 1 && len(twins) == len(after.named(l)) {
-			candidates = after.named(l)[slices.Index(twins, l):][:1]
-		}
-		for _, r := range candidates {
+		for _, r := range successorCandidates(l, before, after) {
 			if r.Resource.NeedStart {
 				r.NeedStart = true
 				if !r.Resource.Reconfig {
@@ -180,7 +174,8 @@ func deltaNodes(old, now []*Node) {
 			}
 			found = true
 			matched[r] = true
-			if r.use == nil && !l.replaced { // equal occurrences pair up
+			// The record of whether an occurrence is in use passes from each old node to only one new node.
+			if r.use == nil && !l.replaced {
 				r.use = l.ownUse()
 				l.replaced = true
 			}
@@ -195,6 +190,19 @@ func deltaNodes(old, now []*Node) {
 			r.NeedStart = true
 		}
 	}
+}
+
+// successorCandidates returns the new siblings that the old node l is compared with.
+//
+// If a resource occurs as often as before, its first old occurrence is compared only with its first new one, and so
+// on. Otherwise the children of one occurrence would seem to be missing from another, and would be stopped.
+func successorCandidates(l *Node, before, after siblingIndex) []*Node {
+	old, now := before.named(l), after.named(l)
+	if len(old) > 1 && len(old) == len(now) {
+		i := slices.Index(old, l)
+		return now[i : i+1]
+	}
+	return after.like(l)
 }
 
 // siblingIndex finds the new siblings that an old node can be equal to, so that

@@ -36,13 +36,13 @@ type handover struct {
 	runAll   func([]Call) []Step
 }
 
-// withHandover returns the function that runs the agents for an operation on the service top. That is w.runAll itself,
+// withHandover returns the function that runs the agents for an operation on the service top. That is runAll itself,
 // unless the operation starts or stops the service that promotes Shell.Database.
-func (w *walk) withHandover(op Op, top *Node) func([]Call) []Step {
+func (w *walk) withHandover(op Op, top *Node, runAll func([]Call) []Step) func([]Call) []Step {
 	if w.sh.Database == "" {
-		return w.runAll
+		return runAll
 	}
-	h := &handover{walk: w, runAll: w.runAll}
+	h := &handover{walk: w, runAll: runAll}
 	top.All(func(n *Node) {
 		switch {
 		case n.Promotes() == w.sh.Database && n.hasAction("stop"):
@@ -59,7 +59,7 @@ func (w *walk) withHandover(op Op, top *Node) func([]Call) []Step {
 	case h.role != nil && op == Stop:
 		return h.stop
 	}
-	return w.runAll
+	return runAll
 }
 
 // start runs the calls. Together with the promotion it runs PrepareStart of each address, and drops those results.

@@ -36,7 +36,7 @@ const (
 
 func (n *Node) lack(marked bool) (l Lack) {
 	var names []string
-	serves := false
+	serves := false // A resource is running that is more than storage or an address.
 	var visit func(x *Node, critical bool)
 	visit = func(x *Node, critical bool) {
 		critical = critical && !x.NonCritical
@@ -121,7 +121,7 @@ func (s *Set) markRoles() {
 // leaveOut stops a subtree whose start has failed. The result is Failure only if that stop fails too.
 func (w *walk) leaveOut(n *Node) Result {
 	w.note(KindWarning, "Subtree "+n.ID()+" did not start, so the service runs without it")
-	delete(w.exits, n) // that was its start
+	delete(w.batchExits, n) // The stop below must not get the exit status of the start.
 	n.Quiesce, n.leftOut = true, true
 	return w.stop(n) & Failure
 }

@@ -5,6 +5,9 @@
 // Children without a level are "loose": they start last, in the order of the file, and stop first. An independent
 // subtree is restarted by itself after a failure, and a non-critical one may stay stopped. [quirk] marks odd behaviour
 // that is copied from rgmanager 3.2 on purpose.
+//
+// A "handover" moves the primary of a replicated database. It is the stop or start of the service whose <promote>
+// resource demotes or promotes that database. The walk is the same then, but handover.go runs some agents earlier.
 
 package resource
 
@@ -37,7 +40,8 @@ const (
 	// Migrate moves a top level resource to another node.
 	Migrate
 	// Validate runs validate-all of a resource and of what is below it, in the order of
-	// a start. It changes nothing.
+	// a start. It changes nothing, and its Result is always success: a caller that
+	// needs the exit statuses collects them in Shell.Run.
 	Validate
 )
 
@@ -92,7 +96,9 @@ type Shell struct {
 	NoStatus func() bool
 	// Target is the node to migrate to.
 	Target string
-	// Database is the synchronous service that this one promotes, if its start or stop is a handover, or "".
+	// Database is the ID of the replicated service that this service promotes, or "". If it is set, a start or stop
+	// through BeginNode is a handover: a start checks the addresses during the promotion, and a stop demotes the
+	// database before it removes the addresses.
 	Database string
 	// LeaveOut lets a start go on without the independent subtrees that fail; see Node.Lack.
 	LeaveOut bool
@@ -201,7 +207,7 @@ func BeginNode(op Op, n *Node, sh Shell) *Operation {
 		// The walk runs as a coroutine, and pauses in yield until the caller has run the agents. After Close, it runs
 		// to its end without pausing, and each remaining call keeps the exit status 1.
 		w, closed := walk{sh: sh, target: n.Resource}, false
-		w.runAll = func(calls []Call) []Step {
+		yieldToCaller := func(calls []Call) []Step {
 			steps := make([]Step, len(calls))
 			for i, c := range calls {
 				steps[i] = Step{Call: c, Exit: 1}
@@ -211,7 +217,7 @@ func BeginNode(op Op, n *Node, sh Shell) *Operation {
 			}
 			return steps
 		}
-		w.runAll = w.withHandover(op, n)
+		w.runAll = w.withHandover(op, n, yieldToCaller)
 		w.sh.Run = func(c Call) int { return w.runAll([]Call{c})[0].Exit }
 		o.result = w.group(n, op)
 		o.recovery, o.findings = w.recovery, w.findings
@@ -241,16 +247,18 @@ type walk struct {
 	inside int // above 0 while the walk is at or below an occurrence of target
 	// runAll runs agents side by side; nil if the caller cannot.
 	runAll func([]Call) []Step
-	// exits holds the results of the batch that has just run.
-	exits map[*Node]int
+	// batchExits holds the exit statuses of siblings that runBatch has just started or stopped side by side. sameType
+	// then visits these siblings one by one with the same action, so that each records its result, and sets the map
+	// to nil again. leaveOut deletes a node's entry before it runs another action on that node.
+	batchExits map[*Node]int
 	// recovery is set once a subtree has passed its failure to the service, past the subtrees around it.
 	recovery Recovery
 	// visited has the nodes that a status check has come by, and findings what it has found there.
 	visited  []*Node
 	findings Findings
-	// afterOutage says that one of those was in an outage, which has kept the later ones from being checked.
+	// afterOutage says that a visited node was in an outage, which has kept the nodes after it from being checked.
 	afterOutage bool
-	// resumed says that one of those was started after a stop on purpose.
+	// resumed says that this status check has started a visited node again, which somebody had stopped on purpose.
 	resumed bool
 }
 
@@ -262,27 +270,37 @@ func (w *walk) note(kind Kind, text string) {
 
 // list applies op to siblings: forward, for Stop backward.
 func (w *walk) list(nodes []*Node, op Op) Result {
-	return w.each(nodes, op, op == Stop, op != Stop)
+	if op == Stop {
+		return w.each(nodes, op, inReverse, pastFailures)
+	}
+	return w.each(nodes, op, inFileOrder, untilFailure)
 }
 
-// These name the boolean arguments of the methods of walk.
-const (
-	inFileOrder, inReverse      = false, true // backward of each
-	pastFailures, untilFailure  = false, true // abort of each
-	keepRestarts, clearRestarts = false, true // fresh of start
-	failureBelow, ownFailure    = false, true // own of markFailed
+// These are the choices that the methods of walk take as arguments.
+type (
+	direction     uint8 // in which order siblings are visited
+	extent        uint8 // whether a Failure keeps the remaining siblings from being visited
+	restartCount  uint8 // what a start does to the restart counter of an independent subtree
+	failureSource uint8 // whose check has failed
 )
 
-// each applies op to the nodes; abort ends the list at the first Failure.
-func (w *walk) each(nodes []*Node, op Op, backward, abort bool) Result {
+const (
+	inFileOrder, inReverse      direction     = 0, 1
+	pastFailures, untilFailure  extent        = 0, 1
+	keepRestarts, clearRestarts restartCount  = 0, 1
+	failureBelow, ownFailure    failureSource = 0, 1
+)
+
+// each applies op to the nodes, one after the other.
+func (w *walk) each(nodes []*Node, op Op, order direction, howFar extent) Result {
 	var res Result
 	for i := range nodes {
 		n := nodes[i]
-		if backward {
+		if order == inReverse {
 			n = nodes[len(nodes)-1-i]
 		}
 		res |= w.node(n, op)
-		if abort && res&Failure != 0 {
+		if howFar == untilFailure && res&Failure != 0 {
 			break
 		}
 	}
@@ -416,13 +434,13 @@ func (w *walk) node(n *Node, op Op) Result {
 	return w.children(n, op)
 }
 
-// start runs the action and, after success, op on the children. fresh clears
-// the restart counter: a start that somebody asked for, not a recovery.
-func (w *walk) start(n *Node, op Op, action string, fresh bool) Result {
+// start runs the action and, after success, op on the children. clearRestarts is for
+// a start that somebody has asked for, and keepRestarts for a recovery or a reload.
+func (w *walk) start(n *Node, op Op, action string, count restartCount) Result {
 	if n.State == Disabled {
 		return 0
 	}
-	if fresh && n.Independent {
+	if count == clearRestarts && n.Independent {
 		n.restarts = nil
 	}
 	res := w.startAll(n, op, action)
@@ -464,13 +482,14 @@ func (w *walk) now() time.Time {
 }
 
 // run runs an agent if the table of the node has the action at that depth;
-// without an entry it is a success.
+// without an entry it is a success. If the agent has just run in a batch, run
+// returns that exit status, and does not run it a second time.
 func (w *walk) run(n *Node, action string, depth int) int {
 	a := findAction(n.Actions, action, depth)
 	if a == nil {
 		return 0
 	}
-	if exit, ran := w.exits[n]; ran {
+	if exit, ran := w.batchExits[n]; ran {
 		return exit
 	}
 	return w.sh.Run(w.call(n, a, action, depth))
@@ -520,6 +539,8 @@ func (w *walk) status(n *Node) Result {
 	}
 	n.State, n.NeedStop = Started, false
 	if n.interrupted {
+		// Somebody has stopped the resource on purpose, for example to update it. That is no failure. The children
+		// may need the resource, so they are not checked until it is back.
 		w.findings.Interrupted = true
 		return 0
 	}
@@ -530,40 +551,34 @@ func (w *walk) status(n *Node) Result {
 	return res
 }
 
-// markFailed handles a failed check of n itself (own), or of a resource below n. There are three outcomes:
+// markFailed handles a failed check of n itself, or of a resource below n. There are three outcomes:
 //
 //   - Failure: the service has to be recovered. n is not independent, or it is critical and may not restart in place.
 //   - Recoverable and Partial: n is non-critical and may not restart. It is marked to be stopped and left stopped.
 //   - Recoverable: n is marked for a restart in place.
-func (w *walk) markFailed(n *Node, own bool) Result {
+func (w *walk) markFailed(n *Node, source failureSource) Result {
 	if !n.Independent {
 		w.recovery = n.Recovery
 		return Failure
 	}
 	now := w.now()
-	counts := n.MaxRestarts > 0 && n.RestartWindow > 0
+	hasCounter := n.MaxRestarts > 0 && n.RestartWindow > 0
 	n.restarts = recent(n.restarts, now, n.RestartWindow)
-	reached := counts && len(n.restarts) >= n.MaxRestarts
-	escalates := reached // The failure of a critical subtree goes to the service.
-	if !counts {
-		escalates = n.Recovery != ""
-	}
-	mayRestart := counts && !reached // A non-critical subtree is started again.
 	switch {
-	case !n.NonCritical && escalates:
-		n.restarts = nil
-		w.recovery = n.Recovery
-		return Failure
-	case n.NonCritical && !mayRestart:
-		if own { // after a failure below it the counter stays. [quirk]
+	case hasCounter && len(n.restarts) < n.MaxRestarts:
+		n.restarts = append(n.restarts, now)
+	case n.NonCritical: // Its restarts are used up, or it has none.
+		if source == ownFailure { // After a failure below n, the counter stays. [quirk]
 			n.restarts = nil
 		}
 		n.All(func(x *Node) { x.State, x.NeedStop, x.Quiesce, x.leftOut = Failed, true, true, false })
 		return Recoverable | Partial
+	case hasCounter, n.Recovery != "": // Its restarts are used up, or its own policy applies at the first failure.
+		n.restarts = nil
+		w.recovery = n.Recovery
+		return Failure
 	}
-	if counts {
-		n.restarts = append(n.restarts, now)
-	}
+	// n has a restart left, or it is critical and has neither a counter nor a policy, and so restarts without limit.
 	n.All(func(x *Node) { x.State, x.NeedStop, x.NeedStart = Failed, true, true })
 	return Recoverable
 }

@@ -39,20 +39,23 @@ func (w *walk) sameType(nodes []*Node, op Op) Result {
 		}
 		batch := nextBatch(nodes, action)
 		nodes = nodes[len(batch):]
-		ran := false
-		if len(batch) > 1 {
-			ran = w.runBatch(batch, action)
+		howFar := pastFailures
+		if op == Start {
+			howFar = untilFailure
 		}
-		// If the batch has run, each only collects the results from w.exits. It must then visit all nodes even after a
-		// failure, or a resource that has started would not be recorded as started.
-		res |= w.each(batch, op, inFileOrder, op == Start && !ran)
-		w.exits = nil
+		if len(batch) > 1 && w.runBatch(batch, action) {
+			// The agents have run, so w.each only collects their results. It must visit all nodes even after a
+			// failure, or a resource that has started would not be recorded as started.
+			howFar = pastFailures
+		}
+		res |= w.each(batch, op, inFileOrder, howFar)
+		w.batchExits = nil
 	}
 	return res
 }
 
 // runBatch runs an action on all nodes at once if their agents agree, and reports
-// whether it did. The walk then finds the results in w.exits.
+// whether it did. The walk then finds the results in w.batchExits.
 func (w *walk) runBatch(batch []*Node, action string) bool {
 	calls := make([]Call, len(batch))
 	for i, n := range batch {
@@ -64,9 +67,9 @@ func (w *walk) runBatch(batch []*Node, action string) bool {
 	for i, n := range batch {
 		calls[i] = w.call(n, findAction(n.Actions, action, 0), action, 0)
 	}
-	w.exits = map[*Node]int{}
+	w.batchExits = map[*Node]int{}
 	for _, s := range w.runAll(calls) {
-		w.exits[s.Node] = s.Exit
+		w.batchExits[s.Node] = s.Exit
 	}
 	return true
 }

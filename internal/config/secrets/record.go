@@ -1,4 +1,8 @@
 // This file has the record, and the rules by which two of them are merged. It does no I/O.
+//
+// The record lists the keys, secrets and files that all nodes share, and each node has a copy of it. Each change of an
+// entry makes a new generation. When two records are merged, the newer generation of each entry wins. To adopt a file
+// means to record a value that was found on the nodes, and that no command has set.
 
 package secrets
 
@@ -218,9 +222,10 @@ func (r *Record) Log(notes ...Note) {
 }
 
 // Merge takes what is newer and intact in the record of another node. used are the secrets that cluster.conf names.
-// The removal of one is undone, because it comes from a node that had another cluster.conf.
+// If the other record removes such a secret, Merge sets it again, because that node had another cluster.conf.
 //
-// key is the one that this node uses. A merge never changes it, because corosync has to switch at the same time.
+// key is corosync's key as this node uses it. An entry with any other key is ignored, because corosync would have to
+// switch to that key at the same time.
 func (r *Record) Merge(theirs Record, used []string, key []byte) {
 	r.Log(theirs.History...)
 	for _, e := range theirs.Entries {
@@ -231,17 +236,7 @@ func (r *Record) Merge(theirs Record, used []string, key []byte) {
 		if e.Kind == Key && !inUse {
 			continue
 		}
-		winner, loser := e, r.Get(e.ID)
-		if loser.newer(winner) {
-			winner, loser = loser, winner
-		}
-		knownConflict := winner.Sum == loser.Sum && loser.Conflict
-		if knownConflict || winner.overrules(loser) {
-			winner.Conflict = true
-		}
-		if winner.Lost() && winner.Sum == winner.sumOf(loser.Value) {
-			winner.Value = loser.Value
-		}
+		winner, loser := chooseGeneration(r.Get(e.ID), e)
 		r.put(winner)
 		removesValue := winner.Removed && len(loser.Value) > 0
 		needed := e.Kind == Secret && slices.Contains(used, e.Name)
@@ -249,6 +244,23 @@ func (r *Record) Merge(theirs Record, used []string, key []byte) {
 			r.Set(e.ID, loser.Value, Origin{Time: winner.Time, Adopted: true})
 		}
 	}
+}
+
+// chooseGeneration decides which of two generations of an entry the merged record keeps. It completes the winner with
+// what only the loser has: the mark of a conflict, or the value.
+func chooseGeneration(ours, theirs Entry) (winner, loser Entry) {
+	winner, loser = theirs, ours
+	if ours.newer(theirs) {
+		winner, loser = ours, theirs
+	}
+	knownConflict := winner.Sum == loser.Sum && loser.Conflict
+	if knownConflict || winner.overrules(loser) {
+		winner.Conflict = true
+	}
+	if winner.Lost() && winner.Sum == winner.sumOf(loser.Value) {
+		winner.Value = loser.Value
+	}
+	return winner, loser
 }
 
 // Adopt records files that people or an earlier release have put on the nodes. found has the result of Unrecorded of
@@ -260,16 +272,9 @@ func (r *Record) Adopt(found [][]Entry, nodes int, now time.Time) {
 	}
 	all := slices.Concat(found...)
 	for i, e := range all {
-		lead := 0
-		for _, o := range all {
-			if o.ID == e.ID && bytes.Equal(o.Value, e.Value) {
-				lead++
-			} else if o.ID == e.ID {
-				lead--
-			}
-		}
+		// all begins with this node's files. A key is adopted only from there, as in Merge.
 		foreignKey := e.Kind == Key && i >= len(found[0])
-		if lead <= 0 || foreignKey {
+		if foreignKey || !hasMajority(e, all) {
 			continue
 		}
 		usable := e.Path() != "" && e.check(e.Value) == nil
@@ -277,6 +282,19 @@ func (r *Record) Adopt(found [][]Entry, nodes int, now time.Time) {
 			r.Set(e.ID, e.Value, Origin{Time: now, Adopted: true})
 		}
 	}
+}
+
+// hasMajority reports whether more than half of the entries with the ID of e have the value of e.
+func hasMajority(e Entry, all []Entry) bool {
+	lead := 0
+	for _, o := range all {
+		if o.ID == e.ID && bytes.Equal(o.Value, e.Value) {
+			lead++
+		} else if o.ID == e.ID {
+			lead--
+		}
+	}
+	return lead > 0
 }
 
 // AdoptEdits records the fence files that all nodes have been given. edits has the result of Entry.Edit of each node

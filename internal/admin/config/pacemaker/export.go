@@ -275,8 +275,15 @@ func (x *exporter) passed(d config.Device, fd config.FenceDevice) config.FenceOp
 // reboot.
 func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevice, again bool) *stonith {
 	options := x.passed(d, fd)
-	plug := options.Plug()
-	var params []config.Arg
+	params := x.stonithParams(d, fd, options, again)
+	return x.addHost(x.sharedResource(d.Name, fd.Agent, params), host{node: n.Name, plug: options.Plug()})
+}
+
+// stonithParams translates the options of a node's device into the parameters of a stonith resource, and adds a note
+// for an option that has no equivalent. again is as for resource.
+func (x *exporter) stonithParams(
+	d config.Device, fd config.FenceDevice, options config.FenceOptions, again bool,
+) (params []config.Arg) {
 	seen := map[string]int{}
 	set := func(name, value string) {
 		if i, ok := seen[name]; ok {
@@ -307,41 +314,53 @@ func (x *exporter) resource(n config.Node, d config.Device, fd config.FenceDevic
 	if onlyOff && !again {
 		set("pcmk_reboot_action", "off")
 	}
-	key := d.Name
+	return params
+}
+
+// sharedResource returns the stonith resource of a fence device with these parameters, and creates it if necessary.
+// The first resource of a device has the device's name, and later ones also have a number.
+func (x *exporter) sharedResource(device, agent string, params []config.Arg) *stonith {
+	key := device
 	for _, p := range params {
 		key += "\x00" + p.Name + "=" + p.Value
 	}
-	r := &stonith{}
-	count := 0
+	found, similarNames := &stonith{}, 0
 	for _, o := range x.all {
 		if o.key == key {
-			r = o
+			found = o
 		}
-		if o.name == d.Name || strings.HasPrefix(o.name, d.Name+"-") {
-			count++
+		if o.name == device || strings.HasPrefix(o.name, device+"-") {
+			similarNames++
 		}
 	}
-	if r.key == "" {
-		r = &stonith{device: d.Name, name: d.Name, agent: base(fd.Agent), key: key, params: x.hide(d.Name, params)}
-		if count > 0 {
-			r.name += "-" + strconv.Itoa(count+1)
-		}
-		x.all = append(x.all, r)
+	if found.key != "" {
+		return found
 	}
-	h := host{node: n.Name, plug: plug}
-	if o := r.host(h.node); o == nil || o.plug != plug {
-		if o != nil {
-			// Another plug of the same device: a resource of its own.
-			r2 := &stonith{
-				device: d.Name, name: r.name + "-" + n.Name + "-" + strconv.Itoa(len(x.all)+1), agent: r.agent,
-				key: key + "\x00" + plug, params: r.params, hosts: []host{h},
-			}
-			x.all = append(x.all, r2)
-			return r2
-		}
-		r.hosts = append(r.hosts, h)
+	r := &stonith{device: device, name: device, agent: base(agent), key: key, params: x.hide(device, params)}
+	if similarNames > 0 {
+		r.name += "-" + strconv.Itoa(similarNames+1)
 	}
+	x.all = append(x.all, r)
 	return r
+}
+
+// addHost lets r fence a node at a plug, and returns r. Here a resource has only one plug for each node. So for a
+// further plug of the same node, as with two power supplies, addHost creates and returns a copy of r.
+func (x *exporter) addHost(r *stonith, h host) *stonith {
+	known := r.host(h.node)
+	if known == nil {
+		r.hosts = append(r.hosts, h)
+		return r
+	}
+	if known.plug == h.plug {
+		return r
+	}
+	further := &stonith{
+		device: r.device, name: r.name + "-" + h.node + "-" + strconv.Itoa(len(x.all)+1), agent: r.agent,
+		key: r.key + "\x00" + h.plug, params: r.params, hosts: []host{h},
+	}
+	x.all = append(x.all, further)
+	return further
 }
 
 // host is the entry of a node, or nil.
@@ -356,7 +375,8 @@ func (r *stonith) host(node string) *host {
 
 func base(agent string) string { return agent[strings.LastIndex(agent, "/")+1:] }
 
-// hide replaces secrets.
+// hide returns the parameters of a fence device with placeholders for the secrets that must not be in the text. It
+// adds the device to x.hidden or x.shown, from which comments makes the warnings about passwords.
 func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 	out := slices.Clone(params)
 	for i, a := range out {
@@ -668,14 +688,16 @@ func (x *exporter) dlm() {
 			x.note("node %s: the delay of its fence element has no equivalent; its devices may have one, "+
 				"if their agents know it", n.Name)
 		}
-		last := -1
+		last := -1 // the highest index in devices that this node has used so far
 		for mi, m := range n.Methods {
 			lines := x.dlmMethod(n, m)
 			for di, l := range lines {
 				name := l.device
 				prefix := fmt.Sprintf("connect %s node=%d", name, n.ID)
 				otherPlug := func(c string) bool { return c != prefix+l.own && strings.HasPrefix(c+" ", prefix+" ") }
-				if len(lines) > 1 { // all of them: the same name with a number
+				// dlm_controld runs devices together if their names differ only after a colon. A single device keeps
+				// its name, unless the node is already connected to it with other arguments.
+				if len(lines) > 1 {
 					name = fmt.Sprintf("%s_%d:%d", n.Name, mi+1, di+1)
 				} else if slices.ContainsFunc(connects, otherPlug) {
 					name = fmt.Sprintf("%s_%d", n.Name, mi+1)
@@ -724,7 +746,7 @@ func (x *exporter) writeDLMDevices(devices, connects, unfence []string) {
 // node.
 type dlmLine struct{ device, agent, args, own string }
 
-// dlmMethod are the lines of a method, none if not all of it can be written.
+// dlmMethod returns the lines of a method. It returns none, and adds a note, if a part of it cannot be written.
 func (x *exporter) dlmMethod(n config.Node, m config.Method) (out []dlmLine) {
 	if !x.checkMethod(n.Name, m) {
 		return nil
@@ -780,7 +802,7 @@ func without(args []config.Arg, names ...string) []config.Arg {
 	return slices.DeleteFunc(slices.Clone(args), func(a config.Arg) bool { return slices.Contains(names, a.Name) })
 }
 
-// dlmWords are arguments as dlm.conf has them; false if it cannot.
+// dlmWords returns arguments as dlm.conf has them. It reports false if a value has white space.
 func (x *exporter) dlmWords(args []config.Arg, device string) (string, bool) {
 	out := ""
 	for _, a := range x.hide(device, args) {

@@ -65,6 +65,7 @@ func stoppedFirst(old, next *config.Config) []string {
 }
 
 func describeEffect(x api.ChangeEffect) string {
+	// The outcome is uncertain if it depends on the order in which the cluster happens to handle several services.
 	const race = "; that depends on which of several services is first"
 	switch {
 	case x.Uncertain && x.From == "":

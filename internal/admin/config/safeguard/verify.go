@@ -24,6 +24,10 @@ import (
 // Verify polls rgmanager's status, and compares each service with its Expectation, which was recorded before the
 // change. The result is a pass, a service that is down, or unknown if no answer comes in time. Package verify judges
 // each service. The type watch decides what follows: a verdict, more waiting, or a request to start a service.
+//
+// Package verify has these states for a service that has neither passed nor failed. Busy: the cluster is working on
+// it. Idle: it is not running, but that may yet change. Unproven: its health is not known yet. Holding: it has to
+// stay healthy for minHealthyTime.
 
 // These times are our choice.
 const (
@@ -93,6 +97,7 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 		// before.
 		_, _ = daemons.WithLimit(requestLimit).Lock(ctx, api.Lock{}) // The loop below handles a failure.
 	}
+	// answered is when rgmanager last gave a usable status, and told is the last line of progress.
 	answered, told := env.Clock.Now(), ""
 	for {
 		st, err := daemons.Status(ctx)
@@ -121,13 +126,19 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 			told = l.waits
 			v.Progress(told)
 		}
-		for _, r := range l.requests {
-			a, err := daemons.WithLimit(requestLimit).Request(limited, r)
-			if err == nil && a.Code == api.ResultAgain { // The owner lacks the configuration so far, so ask again.
-				delete(w.asked, r.Service)
-			}
-		}
+		sendRequests(limited, daemons, w, l.requests)
 		_ = env.Clock.Sleep(limited, pollInterval) // If the limit has ended, the next round notices that.
+	}
+}
+
+// sendRequests sends the requests of an assessment. Their failures are not reported here, because the following
+// statuses show whether a service runs, and rgmanager goes on with a request whose answer has timed out.
+func sendRequests(ctx context.Context, daemons api.Client, w *watch, requests []api.Request) {
+	for _, r := range requests {
+		a, err := daemons.WithLimit(requestLimit).Request(ctx, r)
+		if err == nil && a.Code == api.ResultAgain { // The owner lacks the configuration so far, so ask again.
+			delete(w.asked, r.Service)
+		}
 	}
 }
 
@@ -135,9 +146,10 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 type watch struct {
 	configapply.Verification
 	verifier verify.Watch
-	// asked has the services whose start was requested.
+	// asked has the services for which a request has been made, so that each gets only one.
 	asked map[string]bool
-	// awaitsHealth says that the health of a service has been waited for. That has its own limit.
+	// awaitsHealth says that some status has shown a wait for the health of a service. From then on, Verify gives up
+	// only at its longer limit, which includes the grace periods.
 	awaitsHealth bool
 }
 
@@ -153,6 +165,8 @@ type assessment struct {
 	requests []api.Request
 }
 
+// assess says what follows from a status. It handles the services that need not run or cannot be verified, and leaves
+// the others to assessExpected. It records the requests that it returns in w.asked.
 func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
 	l.verdict.Nodes = map[string]string{}
 	var expected []configapply.Expectation
@@ -165,7 +179,7 @@ func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
 		mustDisable := e.Disabled && w.Restore
 		mustBeVerified := w.altered(e) && !e.MayWait && !w.Forced
 		switch {
-		case mustDisable && !w.asked[s.Name]:
+		case mustDisable && !w.asked[s.Name]: // A rollback disables what was disabled before the change.
 			w.asked[s.Name] = true
 			l.requests = append(l.requests, api.Request{Service: s.Name, Action: "disable"})
 			l.waits = "disabling " + short(s.Name) + " again"
@@ -182,7 +196,7 @@ func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
 			}}
 		case e.Disabled || leftAlone(st, s):
 			continue
-		case e.New && w.Restore:
+		case e.New && w.Restore: // A rollback removes the service, so only wait until the cluster is done with it.
 			if s.Busy() != "" {
 				l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
 			}
@@ -200,6 +214,7 @@ func (w *watch) assessExpected(
 	now time.Time, st *api.Status, l assessment, expected []configapply.Expectation, subjects []verify.Subject,
 ) assessment {
 	verdicts := w.verifier.Judge(now, st, subjects...)
+	// While the cluster is working on any service, another one may be down only because it waits for that one.
 	working := l.waits != "" ||
 		slices.ContainsFunc(verdicts, func(v verify.Verdict) bool { return v.State == verify.Busy })
 	w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(s api.Service) bool {
@@ -208,25 +223,26 @@ func (w *watch) assessExpected(
 	for i, v := range verdicts {
 		e, s := expected[i], subjects[i].Service
 		down := v.State == verify.Idle || v.State == verify.Down
-		failedAsNew := down && e.New && s.Reason != ""
-		mayStayDown := e.MayWait || working
 		action := w.remedy(s)
+		mayStayDown := e.MayWait || working
 		canRequestStart := action != "" && !w.asked[s.Name]
+		failedAsNew := down && e.New && s.Reason != ""
 		if s.Up() && !down {
 			l.verdict.Nodes[short(e.Service)] = s.OwnerName
 		}
 		waits := ""
 		switch {
 		case v.Failed() && !down, failedAsNew:
+			// The service has failed in another way than by being down, or it is new and known not to start.
 			return assessment{verdict: configapply.Verdict{Down: v.Name, Reason: v.Cause}}
 		case v.State == verify.Passed, down && mayStayDown:
 			continue
-		case down && canRequestStart:
+		case down && canRequestStart: // Try once to start it, and then judge it from the beginning.
 			w.asked[s.Name] = true
 			waits = "starting " + v.Name
 			w.verifier.Forget(s.Name)
 			l.requests = append(l.requests, api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"})
-		case v.State == verify.Down && l.verdict.Down == "":
+		case v.State == verify.Down && l.verdict.Down == "": // This verdict counts once nothing else is awaited.
 			l.verdict.Down, l.verdict.Reason = v.Name, v.Cause
 		case v.State == verify.Idle:
 			waits = "waiting for " + v.Name

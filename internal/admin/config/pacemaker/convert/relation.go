@@ -2,7 +2,8 @@
 //
 // An item is a primitive, or the promoted role of a clone. A link relates two items: from runs with to, or starts
 // after it. A service that names another one follows it, which means that the other one, its leader, chooses its node
-// first. Unlike Pacemaker, haobox allows no circle of such relations.
+// first. Unlike Pacemaker, haobox allows no circle of such relations. A dependency is "hard" if the dependent service
+// also has to stop before the service that it depends on.
 //
 // Each constraint goes on a list of the report: m.same, m.differs or m.refuse. m.announce is m.differs with a gap,
 // which tells the comparison with Pacemaker which differences to expect.
@@ -30,16 +31,7 @@ func (m *importer) relate() {
 		}
 	}
 	all := m.orders()
-	for _, t := range m.mandatoryColocations() {
-		m.convertMandatoryColocation(t)
-		from, to := t.from.service, t.to.service
-		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
-		needsCondition := from != to && !from.promotes(t.to)
-		if needsCondition && !slices.ContainsFunc(all, orders) {
-			m.announce(t.elem, gap{anyFailure, to.reliesOn, Restarts},
-				"%s also starts after %s, and restarts with it", from.name, to.name)
-		}
-	}
+	m.convertMandatoryColocations(all)
 	for _, o := range all {
 		if o.mandatory {
 			m.order(o, all)
@@ -47,7 +39,7 @@ func (m *importer) relate() {
 	}
 	m.spread()
 	colocations := slices.Clone(m.Colocations)
-	slices.SortStableFunc(colocations, func(a, b cib.Colocation) int {
+	slices.SortStableFunc(colocations, func(a, b cib.Colocation) int { // the highest absolute score first
 		return max(b.Score, -b.Score) - max(a.Score, -a.Score)
 	})
 	for _, c := range colocations {
@@ -61,6 +53,21 @@ func (m *importer) relate() {
 	for _, o := range m.Orders {
 		if isUpward(o.FirstAction) != isUpward(o.ThenAction) && !m.skipIfLeftOut(o.Elem, o.First, o.Then) {
 			m.handOver(o)
+		}
+	}
+}
+
+// convertMandatoryColocations converts the colocations with an infinite score. A service also starts after one that
+// it has to run with. That is reported as a difference, unless one of all, the orders, asks for the same.
+func (m *importer) convertMandatoryColocations(all []sequence) {
+	for _, t := range m.mandatoryColocations() {
+		m.convertMandatoryColocation(t)
+		from, to := t.from.service, t.to.service
+		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
+		needsCondition := from != to && !from.promotes(t.to)
+		if needsCondition && !slices.ContainsFunc(all, orders) {
+			m.announce(t.elem, gap{anyFailure, to.reliesOn, Restarts},
+				"%s also starts after %s, and restarts with it", from.name, to.name)
 		}
 	}
 }
@@ -98,7 +105,7 @@ func (m *importer) refuseCircle(l link) {
 		l.from.service.name, l.to.service.name)
 }
 
-// require makes a condition of an item one of its service.
+// require lets the whole service of x run only where a condition holds that a constraint puts on x.
 func (m *importer) require(x *item, c resource.Condition, e *xmldoc.Element) {
 	s := x.service
 	s.require = addOnce(s.require, c)
@@ -205,7 +212,7 @@ func (m *importer) colocation(c cib.Colocation) {
 			c.Primary.ID)
 		return
 	case c.Score == cib.Infinity && !unpromoted:
-		return
+		return // convertMandatoryColocations has converted it.
 	case c.DependentRole == cib.Promoted && !c.Dependent.Top().Promotable,
 		c.PrimaryRole == cib.Promoted && role == nil:
 		m.differs(c.Elem, "it names the promoted role of a resource without roles, and now applies to the resource")
@@ -216,7 +223,7 @@ func (m *importer) colocation(c cib.Colocation) {
 		} else {
 			m.convertScoredColocation(l, c.Score)
 		}
-		if unpromoted {
+		if unpromoted { // To be with an unpromoted instance is to be with an instance, and apart from the role.
 			m.convertScoredColocation(link{l.from, role, l.elem}, -c.Score)
 		}
 	}
@@ -239,13 +246,13 @@ func (m *importer) convertScoredColocation(l link, score int) {
 			m.announce(l.elem, gap{anyFailure, either, Restarts | Moves},
 				"%s takes its best node, and %s gives way; Pacemaker may choose a free node", to.name, from.name)
 		}
-	case score == -cib.Infinity:
+	case score == -cib.Infinity: // to follows from already, so it is to that has to keep away.
 		if !slices.Contains(to.require, apart) {
 			m.differs(l.elem, "%s gives way, not %s, because of their other constraints", to.name, from.name)
 		}
 		to.tryFollow(from) // It succeeds: the opposite direction has failed because to already follows from.
 		m.require(l.to, apart, l.elem)
-	default:
+	default: // to follows from already. Only a preference at the start closes no circle.
 		there.Not = score < 0
 		from.preferAtStart = append(from.preferAtStart, locationRule{there, max(score, -score), l.elem})
 		m.differs(l.elem, "it applies only when %s starts, because %s follows that service", from.name, to.name)
@@ -317,13 +324,13 @@ func (m *importer) order(o sequence, all []sequence) {
 		m.orderWithin(o, all)
 	case from.promotes(o.to):
 		m.same(o.elem, "service %s promotes it", from.name)
-	case from.needs(to) && !needsSeveral:
+	case from.needs(to) && !needsSeveral: // A condition of require already implies the order.
 		if o.mandatory && o.stops {
 			o.to.awaited = true
 		}
 		from.comesFrom(o.elem)
 		m.same(o.elem, "require=%q of service %s", to.id(), from.name)
-	case !o.starts && slices.Contains(from.depend, to):
+	case !o.starts && slices.Contains(from.depend, to): // An order of stops makes that dependency hard.
 		from.hard = addOnce(from.hard, to)
 		o.to.awaited = true
 		m.same(o.elem, "depend=%q of service %s", to.name, from.name)
@@ -383,7 +390,8 @@ func minimum(x *item) int {
 	return min(max(cib.Score(x.res.Meta.Get("clone-min")), 1), max(len(x.scores), 1))
 }
 
-// orderBetween makes a service wait for another one.
+// orderBetween makes a service wait for another one: with after for an optional order, and with depend for a mandatory
+// one. If the other service is a clone, the switch decides which of its instances count.
 func (m *importer) orderBetween(o sequence) {
 	from, to := o.from.service, o.to.service
 	from.comesFrom(o.elem)
