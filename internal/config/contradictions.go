@@ -320,7 +320,7 @@ func (v *validator) fencing(c *Config) {
 		if fd.Name != "" && !used[fd.Name] {
 			v.warn(fd.Elem, "", "fence device %s is not used by any node", fd.Name)
 		}
-		// By its second name, it would run as another program's agent, without our checks of the device.
+		// Under its name for Pacemaker, our agent would be treated as a foreign one, without our checks of the device.
 		if usual := UsualAgentName(fd.Agent); usual != fd.Agent {
 			v.err(fd.Elem, "agent", "%s is a name for Pacemaker; use %s, which is the same agent here",
 				fd.Agent, usual)
@@ -384,7 +384,7 @@ func (v *validator) deviceList(c *Config, n Node, list []Device, used map[string
 		used[d.Name] = true
 		fd := c.FenceDevice(d.Name)
 		if fd == nil {
-			continue
+			continue // references reports it.
 		}
 		if size := len(FenceArgs(d, *fd, n.Name)); size > MaxFenceArgs {
 			v.err(d.Elem, "", "the arguments for the agent are %d bytes long, but the limit is %d", size, MaxFenceArgs)
@@ -494,18 +494,23 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 		if n.Resource.Rule.Type == "service" && len(n.Children) == 0 {
 			v.warn(n.Elem, "", "service %s has no resources, so it never fails", n.Resource.Name())
 		}
-		n.All(func(x *resource.Node) {
-			if !x.Traits().RequiresAddress || x.Parent == nil {
-				return
-			}
-			hasAddress := false // The agents take the addresses at any level of the service.
-			n.All(func(y *resource.Node) { hasAddress = hasAddress || y.Resource.Rule.Type == "ip" })
-			if !hasAddress {
-				v.warn(x.Elem, "", "%s listens on the addresses of its service, which has no ip resource",
-					x.Resource.Rule.Type)
-			}
-		})
+		v.serversHaveAddress(n)
 	}
+}
+
+// serversHaveAddress warns of each server that listens on the addresses of its service, if the service top has none.
+func (v *validator) serversHaveAddress(top *resource.Node) {
+	hasAddress := false // The agents take the addresses at any level of the service.
+	top.All(func(x *resource.Node) { hasAddress = hasAddress || x.Resource.Rule.Type == "ip" })
+	if hasAddress {
+		return
+	}
+	top.All(func(x *resource.Node) {
+		if x.Traits().RequiresAddress && x.Parent != nil {
+			v.warn(x.Elem, "", "%s listens on the addresses of its service, which has no ip resource",
+				x.Resource.Rule.Type)
+		}
+	})
 }
 
 // domainHasNode checks that some node can run the group.

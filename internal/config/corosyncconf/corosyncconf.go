@@ -168,9 +168,8 @@ var passedThrough = []string{"token_retransmits_before_loss_const", "hold", "mer
 	"seqno_unchanged_const",
 	"window_size", "max_messages", "miss_count_const", "netmtu"}
 
-func (t *translator) totem() {
-	cman, totem := t.c.Doc.Root.Child("cman"), t.c.Doc.Root.Child("totem")
-	name := t.c.Name
+// noteObsolete adds a note for each setting of <cman> and <totem> that corosync 3 does not have.
+func (t *translator) noteObsolete(cman, totem *xmldoc.Element) {
 	tr := t.c.Cman.Transport
 	isDefault := tr == "" || tr == "udp"
 	switch {
@@ -192,6 +191,11 @@ func (t *translator) totem() {
 	for _, e := range totem.ChildrenNamed("interface") {
 		t.note(e.Pos(), "interface is not used: addresses come from the node names, as with cman")
 	}
+}
+
+func (t *translator) totem() {
+	totem, name := t.c.Doc.Root.Child("totem"), t.c.Name
+	t.noteObsolete(t.c.Doc.Root.Child("cman"), totem)
 	t.section("totem", func() {
 		t.key("version", 2)
 		t.key("cluster_name", name)
@@ -443,23 +447,19 @@ func (t *translator) qdevice(q *config.Qdevice) {
 
 func (t *translator) logging() {
 	l := t.c.Logging("corosync")
-	yes := func(v bool, no, yes string) string {
-		if v {
-			return yes
-		}
-		return no
-	}
+	yesNo := map[bool]string{true: "yes", false: "no"}
+	onOff := map[bool]string{true: "on", false: "off"}
 	t.section("logging", func() {
 		t.key("to_stderr", "no")
-		t.key("to_syslog", yes(l.ToSyslog, "no", "yes"))
-		t.key("to_logfile", yes(l.ToLogfile, "no", "yes"))
+		t.key("to_syslog", yesNo[l.ToSyslog])
+		t.key("to_logfile", yesNo[l.ToLogfile])
 		if l.ToLogfile {
 			t.key("logfile", l.Logfile)
 			t.key("logfile_priority", l.LogfilePriority)
 		}
 		t.key("syslog_facility", l.Facility)
 		t.key("syslog_priority", l.SyslogPriority)
-		t.key("debug", yes(l.Debug, "off", "on"))
+		t.key("debug", onOff[l.Debug])
 		t.key("timestamp", "on")
 		for _, e := range t.c.Doc.Root.Child("logging").ChildrenNamed("logging_daemon") {
 			if e.Get("name") != "corosync" || e.Get("subsys") == "" {

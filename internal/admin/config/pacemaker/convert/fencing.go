@@ -26,7 +26,8 @@ const defaultFenceTimeout = 60 * time.Second
 // actionTimeouts are Pacemaker's timeouts for the actions that fenced runs too.
 var actionTimeouts = []string{"pcmk_reboot_timeout", "pcmk_off_timeout", "pcmk_on_timeout", "pcmk_status_timeout"}
 
-// fenceOptions are the parameters of a fence device that Pacemaker reads itself.
+// fenceOptions are the parameters of a fence device that Pacemaker reads itself. Each has the values that work as
+// before ("*" for all), and the difference to report for any other value.
 var fenceOptions = func() map[string]fixedOption {
 	all := map[string]fixedOption{
 		"pcmk_delay_max": {"false",
@@ -172,15 +173,11 @@ func duration(text string) time.Duration {
 // waits before each device, but fenced only before the first method. So only the delays of the first level count. If
 // that level has fence_kdump, which cannot fence a node that is alive, those of the next level count too.
 func (m *importer) delay(n *cib.Node, levels [][]*cib.Resource) (sum time.Duration) {
-	counts := true
+	counts := true // Each earlier level has fence_kdump.
 	for i, level := range levels {
 		for _, r := range level {
 			for _, v := range r.Params.Effective() {
-				text, found := perNode(v.Value, n)
-				if !found && !strings.Contains(v.Value, ":") {
-					text = v.Value
-				}
-				switch d := duration(text); {
+				switch d := delayOf(n, v.Value); {
 				case v.Name != "pcmk_delay_base" || d == 0:
 					continue
 				case !counts:
@@ -196,6 +193,15 @@ func (m *importer) delay(n *cib.Node, levels [][]*cib.Resource) (sum time.Durati
 		counts = counts && slices.ContainsFunc(level, awaitsDump)
 	}
 	return sum
+}
+
+// delayOf reads a value of pcmk_delay_base, which is one time for all nodes, or a list such as "n1:0s;n2:10s".
+func delayOf(n *cib.Node, value string) time.Duration {
+	text, found := perNode(value, n)
+	if !found && !strings.Contains(value, ":") {
+		text = value
+	}
+	return duration(text)
 }
 
 // In a list of perNode, a backslash makes the next character an ordinary one.
@@ -224,8 +230,9 @@ func reaches(r *cib.Resource, n *cib.Node) bool {
 	return listed || hasNoList || r.Params.Get("pcmk_host_check") == "none"
 }
 
-// levels returns the devices of each fencing level of a node. Without levels, each device that reaches it is one.
-func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Resource) {
+// levelElements returns the fencing levels whose target is a node, sorted by index, and reports the differences that
+// follow from their targets.
+func (m *importer) levelElements(n *cib.Node) []*xmldoc.Element {
 	levels := m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level")
 	levels = slices.DeleteFunc(levels, func(e *xmldoc.Element) bool {
 		if pattern, has := e.Attr("target-pattern"); has {
@@ -247,6 +254,13 @@ func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Re
 	slices.SortStableFunc(levels, func(a, b *xmldoc.Element) int {
 		return cib.Score(a.Get("index")) - cib.Score(b.Get("index"))
 	})
+	return levels
+}
+
+// levels returns the devices of each fencing level of a node. Without levels, each device that reaches it is one.
+func (m *importer) levels(n *cib.Node, devices []*cib.Resource) (all [][]*cib.Resource) {
+	levels := m.levelElements(n)
+	// Each round takes the levels that share the lowest index that is left. They become one method.
 	for rest := levels; len(rest) > 0; {
 		count := 1
 		for count < len(rest) && cib.Score(rest[count].Get("index")) == cib.Score(rest[0].Get("index")) {
@@ -335,7 +349,7 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
 	// These agents read nodename, which fenced always sends.
 	byName := awaitsDump(r) || r.IsSBD() || !strings.HasPrefix(r.Type, "fence_")
-	fixed := r.Params.Get(argument)
+	fixed := r.Params.Get(argument)               // If the device itself has a value for it, that value holds for all nodes.
 	if argument == "port" || argument == "plug" { // two names of one parameter
 		fixed = r.Params.Get("port", "plug")
 	}

@@ -82,8 +82,8 @@ func (m *importer) locations() {
 	m.exclusive()
 }
 
-// exclusive bans the nodes that only vote, and those that resource-discovery="exclusive" does not name. That counts
-// only for a resource at the top.
+// exclusive bans the nodes that only vote, and those that resource-discovery="exclusive" does not name. That setting
+// counts only for a resource that is in no group or clone, or for the outermost group or clone.
 func (m *importer) exclusive() {
 	only := map[*cib.Resource][]cib.Location{}
 	for _, l := range m.Locations {
@@ -148,14 +148,18 @@ func subjects(r cib.Rule) []string {
 	return slices.Compact(names)
 }
 
-// locate applies one rule of a constraint to an item.
+// locate applies one rule of a constraint to an item. It takes the first way that fits:
+//
+//  1. A rule on one attribute becomes a simple condition.
+//  2. A ban, or a rule on attributes that may change, becomes a combination of conditions.
+//  3. The rule is evaluated now for each node, and added to the scores. That is refused if an attribute may change.
 func (m *importer) locate(x *item, l cib.Location, rule cib.Rule) {
 	names := subjects(rule)
 	if m.bansUnscored(x, l, rule) {
 		m.same(l.Elem, "not needed: an instance without a promotion score is never promoted")
 		return
 	}
-	m.weighed(x, l)
+	m.reportUnweighed(x, l)
 	if l.ScoreAttribute != "" && !slices.Contains(names, l.ScoreAttribute) {
 		names = append(names, l.ScoreAttribute)
 	}
@@ -199,9 +203,9 @@ func (m *importer) bansUnscored(x *item, l cib.Location, rule cib.Rule) bool {
 	return !rule.Holds(withValue(names[0], "0")) && !rule.Holds(withValue(names[0], "1"))
 }
 
-// weighed lists a difference for a finite negative score, which Pacemaker weighs against a stickiness or a promotion
-// score, and haobox does not.
-func (m *importer) weighed(x *item, l cib.Location) {
+// reportUnweighed lists a difference for a finite negative score, which Pacemaker weighs against a stickiness or a
+// promotion score, and haobox does not.
+func (m *importer) reportUnweighed(x *item, l cib.Location) {
 	switch {
 	case l.Score >= 0 || l.Score == -cib.Infinity:
 		return
@@ -270,6 +274,8 @@ func (m *importer) convertSimpleRule(x *item, l cib.Location, rule cib.Rule, nam
 // To haobox, an attribute that is 0 is not set, and to Pacemaker it is. If no condition fits, the search is repeated
 // without the sample "not set", and then without "0". except names the sample that had to be skipped.
 func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Condition, except string, found bool) {
+	// candidates are the values that a condition may ask for; "" asks whether the attribute is set. For the attribute
+	// of a ping resource, the samples are only the values that can occur.
 	candidates, samples := []string{""}, m.pingValues(name)
 	pinged := samples != nil
 	if !pinged {
@@ -291,10 +297,7 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 		for _, value := range candidates {
 			for _, not := range []bool{false, true} {
 				condition := resource.Condition{Not: not, Attribute: name, Value: value}
-				if !slices.ContainsFunc(append([]string{"", "0"}, samples...), func(v string) bool {
-					holds := condition.Holds(func(string) (string, bool) { return v, v != "" })
-					return v != skipped && holds != rule.Holds(withValue(name, v))
-				}) {
+				if agrees(condition, rule, samples, skipped) {
 					except = map[string]string{"": "not set", "0": "0"}[skipped]
 					return condition, except, true
 				}
@@ -302,6 +305,18 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 		}
 	}
 	return c, "", false
+}
+
+// agrees reports whether a condition on one attribute and a rule give the same answer for "not set" (the value ""),
+// for "0" and for each of the samples. The value skipped is not tried.
+func agrees(c resource.Condition, rule cib.Rule, samples []string, skipped string) bool {
+	for _, v := range append([]string{"", "0"}, samples...) {
+		holds := c.Holds(func(string) (string, bool) { return v, v != "" })
+		if v != skipped && holds != rule.Holds(withValue(c.Attribute, v)) {
+			return false
+		}
+	}
+	return true
 }
 
 // pingValues returns the values but 0 that a ping resource gives an attribute, or nil if none sets it.

@@ -63,8 +63,8 @@ func (x *item) policy() string {
 	return "restart"
 }
 
-// concernsService reports whether an item cannot be restarted without its service: other services or a role must
-// notice that, or that of an item inside it.
+// concernsService reports whether an item cannot be restarted without its service. That is so if another service or a
+// promoted role must notice the restart of the item, or the restart of an item inside it.
 func (x *item) concernsService() bool {
 	hasRoles := x.role || x.res.Top().Promotable
 	if x.awaited || hasRoles {
@@ -92,6 +92,8 @@ func (m *importer) recovery(t *xmldoc.Element, s *service, roots []*item) {
 		s.recovery = roots[0].policy()
 		t.Set(resource.AttrRecovery, s.recovery)
 	}
+	// counted are the items whose failures restart the whole service, a limited number of times. The service has only
+	// one counter for them, which gets the lowest limit.
 	counted := slices.DeleteFunc(slices.Clone(s.items), func(x *item) bool {
 		countsRestarts := x.limited() && x.policy() == "restart"
 		restartsService := x.concernsService() || slices.Equal(roots, []*item{x})

@@ -60,6 +60,7 @@ func (s *service) stickiness() (sum int) {
 	return sum
 }
 
+// comesFrom adds the ID of a constraint to s.sources. It ignores other elements, such as groups.
 func (s *service) comesFrom(e *xmldoc.Element) {
 	if id := e.Get("id"); strings.HasPrefix(e.Name, "rsc_") && !slices.Contains(s.sources, id) {
 		s.sources = append(s.sources, id)
@@ -102,6 +103,7 @@ func (m *importer) mandatoryColocations() []link {
 	return all
 }
 
+// colocated returns the links between the items that a colocation names.
 func (m *importer) colocated(c cib.Colocation) (all []link) {
 	which := end(c.Score < cib.Infinity) // only a mandatory colocation needs all of a group
 	for _, from := range m.named(c.Dependent, c.DependentRole == cib.Promoted, head) {
@@ -124,19 +126,7 @@ func (m *importer) formServices() {
 			m.differs(x.res.Elem, `no node may run %s, so its service has autostart="0"`, x)
 		}
 	}
-	// An item that must run with a stopped one is stopped too. Repeat until that has spread along all chains.
-	for again := true; again; {
-		again = false
-		for _, t := range colocations {
-			if !t.to.stopped || t.from.stopped {
-				continue
-			}
-			if !t.touchesClone() || t.elem.Name == "group" {
-				t.from.stopped = true
-				again = true
-			}
-		}
-	}
+	spreadStops(colocations)
 	// Merge the services of the items that belong together.
 	for _, t := range colocations {
 		if a, b := t.from.service, t.to.service; a != b && belongTogether(t) {
@@ -159,12 +149,29 @@ func (m *importer) formServices() {
 	}
 }
 
+// spreadStops marks each item as stopped that must run with a stopped one. A colocation with a clone does not count,
+// unless it stands for a group. The loop repeats until the mark has spread along all chains.
+func spreadStops(colocations []link) {
+	for again := true; again; {
+		again = false
+		for _, t := range colocations {
+			if !t.to.stopped || t.from.stopped {
+				continue
+			}
+			if !t.touchesClone() || t.elem.Name == "group" {
+				t.from.stopped = true
+				again = true
+			}
+		}
+	}
+}
+
 // touchesClone reports whether one of the two items runs on several nodes.
 func (t link) touchesClone() bool { return t.from.copies != "" || t.to.copies != "" }
 
 // belongTogether reports whether the items of a mandatory colocation can share a service.
 func belongTogether(t link) bool {
-	ofOneClone := t.elem.Name == "group" && t.from.copies != ""
+	ofOneClone := t.elem.Name == "group" && t.from.copies != "" // Both are members of a cloned group.
 	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen {
 		return false
 	}
@@ -175,7 +182,7 @@ func belongTogether(t link) bool {
 	if !ofOneClone && !cib.Bool(t.elem.Get("influence"), t.from.res.Meta.Bool("critical", true)) {
 		return false
 	}
-	if ofOneClone && t.from.res.Top().Promotable { // a <promote> reaches one service
+	if ofOneClone && t.from.res.Top().Promotable { // A <promote> names only one service, so that must have them all.
 		return true
 	}
 	// A shared service can use only the nodes that both items may use. own counts the nodes of t.to, and both counts
@@ -213,6 +220,7 @@ func (m *importer) newName(s *service) string {
 	return m.uniqueName(name)
 }
 
+// uniqueName makes a valid name of a service that no other has, and reserves it.
 func (m *importer) uniqueName(name string) string {
 	name = strings.NewReplacer(":", "-", "@", "-", " ", "-", "=", "-").Replace(name)
 	name = strings.ToValidUTF8(name[:min(len(name), maxName)], "")
@@ -387,6 +395,7 @@ func (m *importer) writeUses(t *xmldoc.Element, s *service) {
 // unless an equal one is there already.
 func (m *importer) domain(list *xmldoc.Element, s *service) string {
 	scores := s.scores()
+	// ranks has the different scores of the nodes that are not banned, the best first.
 	ranks := slices.DeleteFunc(slices.Clone(scores), func(score int) bool { return score < 0 })
 	restricted := len(ranks) < len(scores)
 	slices.SortFunc(ranks, func(a, b int) int { return b - a })
@@ -396,16 +405,9 @@ func (m *importer) domain(list *xmldoc.Element, s *service) string {
 	if len(ranks) == 0 || !needed {
 		return ""
 	}
-	for _, l := range m.Locations {
-		if slices.ContainsFunc(m.named(l.Resource, l.Role == cib.Promoted, head), s.has) {
-			s.comesFrom(l.Elem)
-			prefersNodes := l.Score > 0 && len(subjects(l.Rule)) == 0
-			if s.hasRole() && prefersNodes {
-				m.differs(l.Elem, afterScores)
-			}
-		}
-	}
+	m.traceLocations(s)
 	d, stickiness := xmldoc.NewElement("failoverdomain"), s.stickiness()
+	// The service never fails back if its stickiness outweighs the difference between its best and its worst node.
 	stays := stickiness >= ranks[0]-ranks[len(ranks)-1]
 	d.Set("name", s.name, "ordered", xmldoc.Flag(ordered), "restricted", xmldoc.Flag(restricted),
 		"nofailback", xmldoc.Flag(ordered && stays))
@@ -424,6 +426,11 @@ func (m *importer) domain(list *xmldoc.Element, s *service) string {
 			m.differs(s.items[0].res.Elem, "it moves to every better node, even where its stickiness kept it in place")
 		}
 	}
+	return addDomain(list, d)
+}
+
+// addDomain adds the failover domain d to list unless an equal one is there, and returns the name to use.
+func addDomain(list, d *xmldoc.Element) string {
 	// All attributes but the first, which is the name, must be the same.
 	sameNode := func(a, b *xmldoc.Element) bool { return slices.Equal(a.Attrs, b.Attrs) }
 	for _, other := range list.Elements() {
@@ -432,7 +439,21 @@ func (m *importer) domain(list *xmldoc.Element, s *service) string {
 		}
 	}
 	list.Append(d)
-	return s.name
+	return d.Get("name")
+}
+
+// traceLocations records the location constraints that the failover domain of a service comes from. It reports those
+// that work differently for a promoted role.
+func (m *importer) traceLocations(s *service) {
+	for _, l := range m.Locations {
+		if slices.ContainsFunc(m.named(l.Resource, l.Role == cib.Promoted, head), s.has) {
+			s.comesFrom(l.Elem)
+			prefersNodes := l.Score > 0 && len(subjects(l.Rule)) == 0
+			if s.hasRole() && prefersNodes {
+				m.differs(l.Elem, afterScores)
+			}
+		}
+	}
 }
 
 func (s *service) has(x *item) bool { return x.service == s }
