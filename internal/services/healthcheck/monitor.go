@@ -56,7 +56,7 @@ type Target struct {
 	Page  string
 	// PageOK says that Page did not answer with an error before this start or change, so it must not now.
 	PageOK bool
-	// Relearn says that the service may have given those up on purpose.
+	// Relearn says that the service may have given up Ports and Page on purpose.
 	Relearn bool
 }
 
@@ -131,9 +131,9 @@ type watch struct {
 	// failures counts the attempts in a row that have not passed. faults counts those in a row that have shown a fault
 	// of the application, as opposed to one of the check or of this node.
 	failures, faults int
-	// answered says for how many more attempts the last wrong answer counts. A server that has answered within the
-	// threshold is not taken for one that hangs.
-	answered int
+	// rejectedFor says for how many more attempts the last wrong answer counts. A server that has answered within
+	// the threshold is not taken for one that hangs.
+	rejectedFor int
 	// unanswered says that the last attempt has got no answer.
 	unanswered bool
 	// firstFaultAt is when the first of those faults began.
@@ -187,7 +187,7 @@ func (w *watch) count(a attempt, res Result) {
 	r := &w.report
 	w.m.Tick()
 	if res.Outcome == Passed || w.paused != w.m.paused {
-		w.failures, w.faults, w.answered = 0, 0, 0
+		w.failures, w.faults, w.rejectedFor = 0, 0, 0
 		w.paused = w.m.paused
 	}
 	if res.Outcome == Passed {
@@ -205,9 +205,9 @@ func (w *watch) count(a attempt, res Result) {
 	if res.Outcome == Unknown || res.Outcome == Invalid {
 		w.faults = 0
 	}
-	w.answered = max(w.answered-1, 0)
+	w.rejectedFor = max(w.rejectedFor-1, 0)
 	if res.Outcome == Rejected {
-		w.answered = w.Check.Threshold
+		w.rejectedFor = w.Check.Threshold
 	}
 	age := a.at.Sub(w.beganAt)
 	graceOver := w.decided() || age >= w.Check.Grace
@@ -221,7 +221,7 @@ func (w *watch) count(a attempt, res Result) {
 	default:
 		r.State = api.HealthPending
 	}
-	r.Text, r.Output, r.Rejected = res.Text, res.Output, w.answered > 0
+	r.Text, r.Output, r.Rejected = res.Text, res.Output, w.rejectedFor > 0
 }
 
 // publish delivers the report if it is news.
@@ -235,48 +235,56 @@ func (w *watch) publish() {
 // check makes an attempt of the configured check. The kernel completes connections for a hung server too, so a TCP
 // check passes only while the server also accepts them.
 func (w *watch) check(done func(Result)) {
-	withFrontPage := w.askFrontPage()
+	front := w.askFrontPage()
 	w.m.world.Check(w.Check, func(res Result) {
 		onlyKernelAnswers := w.sockets.stuck && strings.HasPrefix(w.Check.URL, "tcp:")
 		if res.Outcome == Passed && onlyKernelAnswers {
 			res = notAccepting(w.Check.Port())
 		}
 		w.unanswered = res.Outcome == Silent
-		withFrontPage(res, done)
+		front.combine(res, done)
 	})
 }
 
-// askFrontPage tells a server that hangs from one whose checked page only waits for a database. If the last attempt
-// has got no answer, it asks for the front page, in parallel with the next attempt.
-//
-// The caller passes the result of that attempt to the returned function, which hands it on to done. If the result is
-// Silent, the function first waits for the front page. An answer there turns Silent into Rejected, which causes no
-// restart.
-func (w *watch) askFrontPage() func(Result, func(Result)) {
+// frontPageRequest is a request for the front page of a web server, in parallel with an attempt. It tells a server
+// that hangs from one whose checked page only waits for a database. The zero value means that there is no request.
+type frontPageRequest struct {
+	// pending says that the request is under way, and answered that the server has answered it.
+	pending, answered bool
+	// onEnd is set if the attempt has ended first, and waits for the request.
+	onEnd func()
+}
+
+// askFrontPage starts a request for the front page if the last attempt has got no answer.
+func (w *watch) askFrontPage() *frontPageRequest {
 	front, isOther := w.Check.FrontPage()
-	waiting := w.unanswered && isOther && !w.Check.Liveness
-	answers := false
-	then := func() {} // It is replaced if the attempt ends first, and has to wait for the front page.
-	if waiting {
-		w.m.world.Check(front, func(res Result) {
-			waiting = false
-			answers = res.Outcome == Passed || res.Outcome == Rejected
-			then()
-		})
+	request := &frontPageRequest{pending: w.unanswered && isOther && !w.Check.Liveness}
+	if request.pending {
+		w.m.world.Check(front, request.end)
 	}
-	return func(res Result, done func(Result)) {
-		finish := func() {
-			if res.Outcome == Silent && answers {
-				res.Outcome, res.Text = Rejected, res.Text+", but the front page answers"
-			}
-			done(res)
-		}
-		if waiting && res.Outcome == Silent {
-			then = finish
-			return
-		}
-		finish()
+	return request
+}
+
+// end takes the result of the request.
+func (f *frontPageRequest) end(res Result) {
+	f.pending = false
+	f.answered = res.Outcome == Passed || res.Outcome == Rejected
+	if f.onEnd != nil {
+		f.onEnd()
 	}
+}
+
+// combine hands the result of the attempt on to done. A Silent result first waits for the request. An answer there
+// turns Silent into Rejected, which causes no restart.
+func (f *frontPageRequest) combine(res Result, done func(Result)) {
+	if res.Outcome == Silent && f.pending {
+		f.onEnd = func() { f.combine(res, done) }
+		return
+	}
+	if res.Outcome == Silent && f.answered {
+		res.Outcome, res.Text = Rejected, res.Text+", but the front page answers"
+	}
+	done(res)
 }
 
 // reach tries the ports at the addresses of a service on another node. One that answers is enough, because the others
@@ -293,9 +301,8 @@ func (w *watch) reach(done func(Result)) {
 		}
 	}
 	all = all[:min(len(all), 2*MaxPorts)]
-	// done is called once: for the first pass, or with the first result after all have failed. A pass sets left to 0,
-	// so that later results make it negative and match no case.
-	left := len(all)
+	// done is called once: for the first pass, or with the result of the first port after all have failed.
+	left, passed := len(all), false
 	var first Result
 	for i, at := range all {
 		w.m.world.Reach(at, w.Check.Timeout, func(res Result) {
@@ -304,8 +311,10 @@ func (w *watch) reach(done func(Result)) {
 			}
 			left--
 			switch {
-			case left >= 0 && res.Outcome == Passed:
-				left = 0
+			case passed:
+				return
+			case res.Outcome == Passed:
+				passed = true
 				done(res)
 			case left == 0:
 				done(first)

@@ -138,7 +138,9 @@ type archiveWatch struct {
 	// oldest is the next file to be archived, and has been so from the time since. conflict is a file that the archive
 	// already has with different contents.
 	oldest, conflict string
-	since, asked     time.Time
+	since            time.Time
+	// asked is when the archive was last asked for its timelines.
+	asked time.Time
 	// reconciled is the postmaster that has already checked which files of the old primary are in the archive.
 	reconciled int
 
@@ -182,6 +184,7 @@ const archiveUsedSQL = `SELECT current_setting('archive_mode') <> 'off'
 
 // inspectArchive reports what the last check of a primary's archive has found, and starts another one.
 func (ar archive) inspectArchive(ctx context.Context, standby bool, found *resource.Health) {
+	// A query that fails returns empty fields, so this status check skips the archive.
 	if used, _ := ar.sql.routineRow(ctx, 1, archiveUsedSQL); used[0] != "t" {
 		return
 	}
@@ -239,29 +242,37 @@ func (ar archive) check(ctx context.Context, w *archiveWatch) error {
 	case row[0] == "t":
 		return ar.copyArchiveState(ctx)
 	}
-	s, err := ar.recordArchived(ctx)
+	return ar.checkOnPrimary(ctx, w, server)
+}
+
+// checkOnPrimary is the part of check for a primary whose main process is server.
+func (ar archive) checkOnPrimary(ctx context.Context, w *archiveWatch, server int) error {
+	s, recordErr := ar.recordArchived(ctx)
 	// Known problems are published before the archive is queried, because that may hang.
-	failed, unknown := ar.evaluateArchiver(ctx, w, server)
-	if err = cmp.Or(err, unknown); err != nil {
+	failed, publishErr := ar.publishProblems(ctx, w, server)
+	if err := cmp.Or(recordErr, publishErr); err != nil {
 		return err
 	}
+	// The remaining steps do not depend on each other, so each is tried. The first error is the result.
+	var unblockErr error
 	if failed != "" {
-		err = ar.unblockArchiver(ctx, w, failed, s.now.primary)
+		unblockErr = ar.unblockArchiver(ctx, w, failed, s.now.primary)
 	}
-	gapErr := ar.recheckGap(ctx) // The gap does not depend on the archiver.
-	err = cmp.Or(err, gapErr)
+	gapErr := ar.recheckGap(ctx)
 	w.reconciled = server
-	_, unknown = ar.evaluateArchiver(ctx, w, server)
+	_, publishErr = ar.publishProblems(ctx, w, server)
+	err := cmp.Or(unblockErr, gapErr, publishErr)
 	if ar.call.Env.Clock.Now().Sub(w.asked) < timelineInterval {
-		return cmp.Or(err, unknown)
+		return err
 	}
 	w.asked = ar.call.Env.Clock.Now()
-	s.now.taken, _ = ar.wal.lastTaken(ctx, max(s.now.primary, s.now.taken)) // a promotion asks again
+	// After an error, this is the highest timeline found so far. A promotion asks the archive again.
+	s.now.taken, _ = ar.wal.lastTaken(ctx, max(s.now.primary, s.now.taken))
 	if ar.procs.postmaster() != server {
-		return nil
+		return nil // The server has stopped or restarted meanwhile, so the results are out of date.
 	}
-	saveErr := ar.saveArchived(ctx, s.now) // What was found out holds, even if another step has failed.
-	return cmp.Or(err, unknown, saveErr)
+	saveErr := ar.saveArchived(ctx, s.now)
+	return cmp.Or(err, saveErr)
 }
 
 // forgetArchive removes the slot and the records of a server that no longer archives. Each step is tried, because
@@ -338,35 +349,41 @@ func (ar archive) keepWAL(ctx context.Context, from lsn) error {
 // recordArchived notes how far the archiver of a primary has got. A new primary first gives it what the old one has
 // left.
 func (ar archive) recordArchived(ctx context.Context) (archiveState, error) {
-	for tookOver := false; ; tookOver = true {
-		row, err := ar.sql.row(ctx, archiveColumns, archiveSQL)
-		if err != nil {
-			return archiveState{}, err
-		}
-		s, err := parseArchiveState(row)
-		if err != nil {
-			return s, err
-		}
-		ofOldPrimary := s.saved.primary != 0 && s.saved.primary != s.now.primary
-		if tookOver || !ofOldPrimary {
-			return s, ar.saveArchived(ctx, s.now)
-		}
+	s, err := ar.readArchiveState(ctx)
+	if err != nil {
+		return s, err
+	}
+	ofOldPrimary := s.saved.primary != 0 && s.saved.primary != s.now.primary
+	if ofOldPrimary {
 		if err := ar.takeOverArchive(ctx, s); err != nil {
 			return s, fmt.Errorf("give the archiver the old primary's WAL: %w", err)
 		}
+		// More files may be waiting for the archiver now.
+		if s, err = ar.readArchiveState(ctx); err != nil {
+			return s, err
+		}
 	}
+	return s, ar.saveArchived(ctx, s.now)
 }
 
-// takeOverArchive marks the files of earlier timelines as ready unless they are known to be archived, and all others
-// as done. That is necessary because a standby marks every file that it receives as done.
-func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
+// readArchiveState asks the primary on this node.
+func (ar archive) readArchiveState(ctx context.Context) (archiveState, error) {
+	row, err := ar.sql.row(ctx, archiveColumns, archiveSQL)
+	if err != nil {
+		return archiveState{}, err
+	}
+	return parseArchiveState(row)
+}
+
+// unarchivedFiles returns the sorted names of the files of earlier timelines that the archive may lack, including the
+// known gap. from is where the old primary's record ends, or where this server has left that primary's WAL.
+func (ar archive) unarchivedFiles(ctx context.Context, s archiveState) (wanted []string, from lsn) {
 	own := parseHistory(s.now.primary, ar.dir.readData("pg_wal/"+historyName(s.now.primary)))
 	fork := own[len(own)-1].begin
-	from := min(s.saved.next, fork)
+	from = min(s.saved.next, fork)
 	if i := slices.IndexFunc(own, func(t timeline) bool { return t.id == s.saved.primary }); i >= 0 {
 		from = min(from, own.end(i))
 	}
-	var wanted, missing []string
 	for _, id := range ar.wal.historyFiles() {
 		mayBeUnarchived := id > s.saved.history && id < s.now.primary
 		if mayBeUnarchived && !ar.wal.isPlaceholder(id) {
@@ -379,6 +396,13 @@ func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
 	}
 	wanted = slices.Concat(ar.withoutArchived(ctx, wanted), strings.Fields(s.gap))
 	slices.Sort(wanted)
+	return wanted, from
+}
+
+// takeOverArchive marks the files of earlier timelines as ready unless they are known to be archived, and all others
+// as done. That is necessary because a standby marks every file that it receives as done.
+func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
+	wanted, from := ar.unarchivedFiles(ctx, s)
 	files := ar.wal.walFiles()
 	for _, name := range files {
 		status := archiveDone
@@ -392,6 +416,7 @@ func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
 			}
 		}
 	}
+	var missing []string
 	for _, name := range slices.Compact(wanted) {
 		if _, found := slices.BinarySearch(files, name); !found {
 			missing = append(missing, name)
@@ -429,8 +454,8 @@ func isInherited(name string, present uint64) bool {
 	return err == nil && len(name) > timelineDigits && id < present
 }
 
-// evaluateArchiver sets the problems of a primary, and returns the file on which its archiver fails, or "".
-func (ar archive) evaluateArchiver(ctx context.Context, w *archiveWatch, server int) (failed string, err error) {
+// publishProblems sets the problems of a primary, and returns the file on which its archiver fails, or "".
+func (ar archive) publishProblems(ctx context.Context, w *archiveWatch, server int) (failed string, err error) {
 	row, err := ar.sql.row(ctx, 1, "SELECT last_failed_wal FROM pg_stat_archiver")
 	if err != nil {
 		return "", err
@@ -513,6 +538,7 @@ func (ar archive) skipRefused(name string, present uint64) error {
 	return ar.wal.setArchiveStatus(name, archiveDone)
 }
 
+// saveGap writes gapFile. Of too many names it keeps the first ones and the last, so that both ends are known.
 func (ar archive) saveGap(names []string) error {
 	slices.Sort(names)
 	if len(names) > maxGap {

@@ -87,7 +87,7 @@ type observations struct {
 	commit, slots, locked standstill
 	// idleAt is the end of the WAL at the time when idle began to count.
 	idleAt lsn
-	// silentAt is the end of the WAL at the time when stillCommits last found new WAL.
+	// silentAt is the end of the WAL at the time when excuseSilence last found new WAL.
 	silentAt lsn
 	// blockedSenders has the logins of standbys that wait for a lock, by process ID.
 	blockedSenders map[int]standstill
@@ -134,12 +134,14 @@ func newMonitor(sql session) monitor {
 	return monitor{action: a, watch: sql.watch, procs: processes{a}, sql: sql}
 }
 
+// startDiskProbe writes to the file systems of the data, the tablespaces and the WAL in the background.
 func (mo monitor) startDiskProbe() *attempt[diskProbe] {
 	return mo.watch.probe.start(func(x *diskProbe) {
+		// This fails only if the probe cannot act as the server's user, which says nothing about the disk.
 		_ = mo.asOwner(func() error {
 			done := map[string]bool{}
 			touch := func(dir string) {
-				x.at.Store(&probeTarget{dir: dir})
+				x.at.Store(&probeTarget{dir: dir}) // Finding the device may hang already.
 				device := volume.Device(mo.call.Env.FS.Path(dir))
 				x.at.Store(&probeTarget{dir, device})
 				if done[device] {
@@ -155,7 +157,7 @@ func (mo monitor) startDiskProbe() *attempt[diskProbe] {
 				}
 			}
 			touch(mo.data)
-			tablespaces, _ := mo.call.Env.FS.ReadDir(mo.data + "/pg_tblspc")
+			tablespaces, _ := mo.call.Env.FS.ReadDir(mo.data + "/pg_tblspc") // The rest is probed anyway.
 			for _, e := range tablespaces {
 				touch(mo.data + "/pg_tblspc/" + e.Name())
 			}
@@ -263,14 +265,19 @@ func (mo monitor) whileAlive(ctx context.Context, main int) (context.Context, fu
 	go func() {
 		defer close(ended)
 		defer cancel()
-		for hung := mo.call.Sleep(ctx, round) != nil; !hung; {
+		if mo.call.Sleep(ctx, round) != nil {
+			return
+		}
+		for {
 			before, probe := mo.beginRound(ctx, main), mo.startDiskProbe()
 			if mo.call.Sleep(ctx, round) != nil {
 				return
 			}
 			mo.evaluateDisk(probe, before)
-			_, hung = mo.evaluatePostmaster(main, before, probe.ended())
-			hung = hung || mo.diskStall() != ""
+			_, hung := mo.evaluatePostmaster(main, before, probe.ended())
+			if hung || mo.diskStall() != "" {
+				return
+			}
 		}
 	}()
 	return ctx, func() { cancel(); <-ended }
@@ -341,28 +348,46 @@ func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult
 		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), agents.ActionLimit)
 		defer cancel()
 		defer mo.sql.close()
-		row, err := mo.sql.row(ctx, probeColumns, probeSQL)
-		// The first try may have failed only because an administrator was terminating all sessions.
-		for again := err != nil; again && agents.Alive(mo.call, main); {
-			row, err = mo.sql.row(ctx, probeColumns, probeSQL)
-			allBlocked := errors.Is(err, errBlocked) && mo.watch.logins[spareDatabase].running() != nil
-			mustWait := queueIsFull(err) || allBlocked
-			again = mustWait && mo.call.Sleep(ctx, pollInterval) == nil
-		}
-		*v = parseProbe(row, onNewConnection)
-		v.err, v.known = err, err == nil
-		v.usedUp = v.usedUp || isFull(err)
-		v.locked = mo.sql.cache.spare != nil || errors.Is(err, errBlocked)
-		if errors.Is(err, errBlocked) {
-			p := mo.sql.phase(ctx)
-			v.known, v.standby = p.isPrimary() || p.control == inArchiveRecovery, !p.isPrimary()
-		} else if errors.Is(err, errNotReady) {
-			_, v.stopping, _ = mo.sql.findSocket(ctx) // An error does not say that it is stopping.
-		} else if err != nil { // a promotion removes this file before the first write
-			_, err := mo.call.Env.FS.Stat(mo.data + "/standby.signal")
-			v.known, v.standby = err == nil || errors.Is(err, syscall.ENOENT), err == nil
-		}
+		*v = mo.logIn(ctx, main)
 	})
+}
+
+// logIn is the work of a login probe.
+func (mo monitor) logIn(ctx context.Context, main int) loginResult {
+	row, err := mo.queryPatiently(ctx, main)
+	v := parseProbe(row, onNewConnection)
+	v.err, v.known = err, err == nil
+	v.usedUp = v.usedUp || isFull(err)
+	v.locked = mo.sql.cache.spare != nil || errors.Is(err, errBlocked)
+	switch {
+	case errors.Is(err, errBlocked): // A lock keeps the probe out, but the files tell the role of the server.
+		p := mo.sql.phase(ctx)
+		v.known, v.standby = p.isPrimary() || p.control == inArchiveRecovery, !p.isPrimary()
+	case errors.Is(err, errNotReady):
+		_, v.stopping, _ = mo.sql.findSocket(ctx) // An error does not say that it is stopping.
+	case err != nil: // A promotion removes this file before the first write, so the file tells the role.
+		_, err := mo.call.Env.FS.Stat(mo.data + "/standby.signal")
+		v.known, v.standby = err == nil || errors.Is(err, syscall.ENOENT), err == nil
+	}
+	return v
+}
+
+// queryPatiently runs probeSQL. After a failure it tries once more, because an administrator may have been terminating
+// all sessions. It goes on trying while the postmaster's queue is full, or while locks block all logins.
+func (mo monitor) queryPatiently(ctx context.Context, main int) ([]string, error) {
+	row, err := mo.sql.row(ctx, probeColumns, probeSQL)
+	if err == nil {
+		return row, nil
+	}
+	for agents.Alive(mo.call, main) {
+		row, err = mo.sql.row(ctx, probeColumns, probeSQL)
+		allBlocked := errors.Is(err, errBlocked) && mo.watch.logins[spareDatabase].running() != nil
+		mustWait := queueIsFull(err) || allBlocked
+		if !mustWait || mo.call.Sleep(ctx, pollInterval) != nil {
+			break
+		}
+	}
+	return row, err
 }
 
 // examine probes the server and its disk until both have answered, show progress, or count as hung. If main is 0, it
@@ -479,7 +504,7 @@ func (mo monitor) probeWithoutLogin(ctx, thisRound context.Context) (v loginResu
 func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, diskAnswers bool) (bool, string) {
 	silent, tooLong := mo.evaluatePostmaster(main, before, diskAnswers)
 	suspect := silent || tooLong // A round that counts only in part can also reach the limit.
-	if suspect && mo.stillCommits(ctx, main) {
+	if suspect && mo.excuseSilence(ctx, main) {
 		silent, tooLong = false, false
 	}
 	if tooLong {
@@ -492,16 +517,16 @@ func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, di
 	if waitExplained {
 		return silent, ""
 	}
-	if mo.staysIdle(ctx) && !mo.directoryIsDown(ctx) {
+	if mo.countIdleRound(ctx) && !mo.directoryIsDown(ctx) {
 		return silent, "logins hang, although it is idle"
 	}
 	return silent, ""
 }
 
-// stillCommits reports whether a primary with a silent postmaster has written WAL since the last look. If so, its
-// clients are still being served, and stillCommits resets the time of silence. That does not excuse a postmaster that
-// a signal has stopped, because it never continues by itself.
-func (mo monitor) stillCommits(ctx context.Context, main int) bool {
+// excuseSilence resets the time of silence if a primary has written WAL since the last look, because its clients
+// are then still being served. It reports whether it has done so. A postmaster that a signal has stopped is not
+// excused, because it never continues by itself.
+func (mo monitor) excuseSilence(ctx context.Context, main int) bool {
 	if mo.state() != statePromoted || mo.procs.activityOf(main).stopped() {
 		return false
 	}
@@ -517,9 +542,10 @@ func (mo monitor) stillCommits(ctx context.Context, main int) bool {
 	return true
 }
 
-// staysIdle counts a round in which no process has been seen to work. It reports whether that has lasted for
-// loginLimit, and no WAL was written meanwhile. Short transactions are rarely seen at work.
-func (mo monitor) staysIdle(ctx context.Context) (long bool) {
+// countIdleRound counts a round in which no process has been seen to work. It reports whether that has lasted for
+// loginLimit, and no WAL was written meanwhile. The WAL is needed because short transactions are rarely seen at work.
+// It is read in the first idle round and at the limit. If it has grown, or cannot be read, the count begins again.
+func (mo monitor) countIdleRound(ctx context.Context) (long bool) {
 	var idle time.Duration
 	mo.watch.with(func() { mo.watch.idle += round; idle = mo.watch.idle })
 	if idle > round && idle < loginLimit {
@@ -535,23 +561,24 @@ func (mo monitor) staysIdle(ctx context.Context) (long bool) {
 	return long
 }
 
-// stuckFlush returns why the commits of a primary do not end although its disk answers, or "".
-func (mo monitor) stuckFlush(v liveness) (why string) {
+// trackFlush returns why the commits of a primary do not end although its disk answers, or "".
+func (mo monitor) trackFlush(v liveness) (why string) {
 	commitsWait := v.answered && v.flushAwaited && !v.standby
 	awaited := commitsWait && mo.watch.probe.running() == nil
-	if mo.isStuck(&mo.watch.flush, v.flushed, awaited) {
+	if mo.trackWaiting(&mo.watch.flush, v.flushed, awaited) {
 		return "the server in " + mo.data + " has stopped writing its WAL"
 	}
 	return ""
 }
 
-// isStuck reports whether all checks for stuckLimit have found work waiting at the same position.
-func (mo monitor) isStuck(last *standstill, at lsn, waiting bool) bool {
-	return mo.standsFor(stuckLimit, last, at, waiting)
+// trackWaiting records in last whether work is waiting at a position. It reports whether all checks for stuckLimit
+// have found work waiting at the same position.
+func (mo monitor) trackWaiting(last *standstill, at lsn, waiting bool) bool {
+	return mo.trackWaitingFor(stuckLimit, last, at, waiting)
 }
 
-// standsFor is isStuck with another limit. It updates last, so each check must call it.
-func (mo monitor) standsFor(limit time.Duration, last *standstill, at lsn, waiting bool) (long bool) {
+// trackWaitingFor is trackWaiting with another limit. It updates last, so each check must call it.
+func (mo monitor) trackWaitingFor(limit time.Duration, last *standstill, at lsn, waiting bool) (long bool) {
 	mo.watch.with(func() {
 		if !waiting {
 			*last = standstill{}

@@ -38,7 +38,7 @@ func (ck checker) inspectPromotable(ctx context.Context, standby bool, found *re
 	stopped := ck.procs.activityOf(pid).stopped()
 	lacksWAL := strings.EqualFold(event, "RecoveryWalStream") || event == "RecoveryRetrieveRetryInterval"
 	hasWork := parseLSN(row[1]) > replayed && !lacksWAL
-	still := ck.monitor.isStuck(&ck.watch.replay, replayed, stopped || hasWork)
+	still := ck.monitor.trackWaiting(&ck.watch.replay, replayed, stopped || hasWork)
 	// A promotion ends the queries that hold the replay up.
 	forQuery := kind == "Lock" || strings.HasPrefix(kind, "Buffer") || strings.HasPrefix(event, "RecoveryConflict")
 	endsWithPromotion := forQuery && !stopped

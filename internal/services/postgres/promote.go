@@ -89,19 +89,26 @@ func (pr primary) promote(ctx context.Context) error {
 	if err != nil && !noSession {
 		return err
 	}
+	return pr.promoteStandby(ctx, set)
+}
+
+// promoteStandby runs the three steps on a running standby.
+func (pr primary) promoteStandby(ctx context.Context, set runSettings) error {
 	own, held, err := pr.readyForPromotion(ctx, set)
-	if err == nil {
-		err = pr.leaveRecovery(ctx, own)
-	}
-	if err == nil && held {
-		err = pr.releaseCommits(ctx, set)
-	}
 	if err != nil {
 		return err
 	}
+	if err := pr.leaveRecovery(ctx, own); err != nil {
+		return err
+	}
+	if held {
+		if err := pr.releaseCommits(ctx, set); err != nil {
+			return err
+		}
+	}
 	pr.call.Noticef("The server in %s is the primary", pr.data)
 	pr.call.Warn(pr.conf.configure(set)) // a primary ignores primary_conninfo, so this needs no reload
-	// The next action uses pr.sql.
+	// The background work needs a session of its own, because the next action uses pr.sql.
 	go pr.afterPromotion(context.WithoutCancel(ctx), pr.sql.fork(pr.detached()))
 	return nil
 }
@@ -225,7 +232,8 @@ func (pr primary) endPromotion(ctx context.Context) error {
 // cannot confirm that, it verifies the WAL files instead and blocks commits. held is then true, and the caller must
 // apply set after the promotion.
 func (pr primary) readyForPromotion(ctx context.Context, set runSettings) (own walExtent, held bool, err error) {
-	why := pr.replay.awaitStandby(ctx)
+	// obstacle is why the standby cannot confirm its replay, or nil. One that does not answer can still be promoted.
+	obstacle := pr.replay.awaitStandby(ctx)
 	own, err = pr.replay.extent(ctx)
 	if err == nil {
 		err = pr.wal.checkIntact(own)
@@ -233,26 +241,35 @@ func (pr primary) readyForPromotion(ctx context.Context, set runSettings) (own w
 	if err != nil {
 		return own, false, err
 	}
-	if why == nil {
-		why = pr.replay.awaitReplay(ctx, own.end, untilReplayed)
-		if why == nil {
-			why = pr.prepareForPromotion(ctx, set)
+	if obstacle == nil {
+		obstacle = pr.confirmReplay(ctx, own, set)
+		if obstacle == nil {
+			return own, false, nil
 		}
-		if !isHeldBySetting(why) && !errors.Is(why, errBlocked) {
-			return own, false, why
+		// Holding commits gets past a setting that stops the replay, and past a lock. Any other failure is final.
+		if !isHeldBySetting(obstacle) && !errors.Is(obstacle, errBlocked) {
+			return own, false, obstacle
 		}
 	}
 	if err := pr.wal.readAll(ctx, own); err != nil {
 		return own, false, err
 	}
-	return own, true, pr.holdCommits(ctx, set, why)
+	return own, true, pr.holdCommits(ctx, set, obstacle)
+}
+
+// confirmReplay waits until the standby has replayed all WAL of own, and then makes the settings take effect.
+func (pr primary) confirmReplay(ctx context.Context, own walExtent, set runSettings) error {
+	if err := pr.replay.awaitReplay(ctx, own.end, untilReplayed); err != nil {
+		return err
+	}
+	return pr.prepareForPromotion(ctx, set)
 }
 
 // holdCommits makes the first commits after a promotion wait. why says why the replay is not known to be complete.
 func (pr primary) holdCommits(ctx context.Context, set runSettings, why error) error {
 	hold := runSettings{standbys: `"` + noStandby + `"`}
 	switch {
-	case errors.Is(why, errDelay):
+	case errors.Is(why, errDelay): // The server only delays its replay, and can confirm a reload.
 		return pr.prepareForPromotion(ctx, hold)
 	case errors.Is(why, errNotReady) && set.standbys == pr.waitingFor(""):
 		// Without a session we cannot confirm that the reload has taken effect. That is acceptable here, because the

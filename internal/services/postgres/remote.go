@@ -1,4 +1,5 @@
-// This file is how a standby talks to the primary on another node.
+// This file is how a standby talks to the primary on another node. An error from retryLater says that the caller
+// should try again later, and one from needsRebuild that only a new copy of the data can help.
 
 package postgres
 
@@ -73,7 +74,8 @@ func (pc primaryClient) queryWith(ctx context.Context, to *upstream, kind, sql s
 	return strings.Split(out[strings.LastIndex(out, "\n")+1:], "|"), nil
 }
 
-// run returns all that psql prints for some statements.
+// run returns all that psql prints for some statements. kind is the part of a conninfo that chooses the kind of
+// connection.
 func (pc primaryClient) run(ctx context.Context, to *upstream, kind, sql string) (string, error) {
 	cmd, err := pc.dir.command(pc.dir.version(), "psql", "-XAtqw", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose",
 		"-d", pc.conninfo(to.host)+" dbname=postgres options='-c search_path=pg_catalog' "+kind)
@@ -84,38 +86,65 @@ func (pc primaryClient) run(ctx context.Context, to *upstream, kind, sql string)
 	if kind != physicalConnection {
 		sql = "SET lock_timeout = '" + connectLimit.String() + "';\n" + sql
 	}
-	const noConnection, noPrivilege, noLock = 2, " 42501: ", " 55P03: " // the exit status of psql(1), and SQLSTATEs
-	var o agents.Output
-	refused, slow := false, false
-	for range platform.Poll(ctx, pc.call.Env.Clock, time.Second, passwordGrace) {
-		cmd.Stdin = strings.NewReader(sql)
-		began := pc.call.Env.Clock.Now()
-		o, err = pc.call.Run(ctx, cmd)
-		// A login that times out is not refused. libpq counts that limit in whole seconds.
-		slow = pc.call.Env.Clock.Now().Sub(began) >= connectLimit-time.Second
-		failedAtOnce := err == nil && o.ExitCode == noConnection && !slow
-		// An ordinary connection also fails while clients hold all others.
-		refused = failedAtOnce && kind != ordinaryConnection && pc.takesLogins(ctx, to)
-		// The password may be changing, and either node may get it first.
-		if !refused || pc.writePassword() != nil {
-			break
-		}
-	}
+	try, err := pc.runUntilAdmitted(ctx, to, kind, cmd, sql)
 	switch {
 	case err != nil || ctx.Err() != nil:
 		return "", cmp.Or(err, ctx.Err())
-	case o.OK():
-		return strings.TrimSuffix(o.Stdout, "\n"), nil
+	case try.OK():
+		return strings.TrimSuffix(try.Stdout, "\n"), nil
 	}
-	why := append(o.Lines(), o.ExitText())[0]
-	if refused || strings.Contains(o.Text, noPrivilege) {
-		return "", fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", to.node, Login, why)
+	return "", try.failure(to.node)
+}
+
+const (
+	// psqlNoConnection is the exit status of psql(1) if the connection has failed.
+	psqlNoConnection = 2
+	// These are the SQLSTATEs insufficient_privilege and lock_not_available, as psql prints them.
+	psqlNoPrivilege = " 42501: "
+	psqlNoLock      = " 55P03: "
+)
+
+// psqlRun is the result of one run of psql.
+type psqlRun struct {
+	agents.Output
+	// slow says that it has taken as long as a login may.
+	slow bool
+	// refused says that the login has failed at once, although the primary is ready for a standby.
+	refused bool
+}
+
+// runUntilAdmitted runs psql with sql as its input, and returns the last run. It repeats a refused login for
+// passwordGrace, because the password may be changing, and either node may get the new one first.
+func (pc primaryClient) runUntilAdmitted(
+	ctx context.Context, to *upstream, kind string, cmd platform.Cmd, sql string,
+) (try psqlRun, err error) {
+	for range platform.Poll(ctx, pc.call.Env.Clock, time.Second, passwordGrace) {
+		cmd.Stdin = strings.NewReader(sql)
+		began := pc.call.Env.Clock.Now()
+		try.Output, err = pc.call.Run(ctx, cmd)
+		// A login that times out is not refused. libpq counts that limit in whole seconds.
+		try.slow = pc.call.Env.Clock.Now().Sub(began) >= connectLimit-time.Second
+		failedAtOnce := err == nil && try.ExitCode == psqlNoConnection && !try.slow
+		// An ordinary connection also fails while clients hold all others.
+		try.refused = failedAtOnce && kind != ordinaryConnection && pc.takesLogins(ctx, to)
+		if !try.refused || pc.writePassword() != nil { // If the password cannot be renewed, the refusal stands.
+			break
+		}
 	}
-	loginTimedOut := slow && o.ExitCode == noConnection
-	if loginTimedOut || strings.Contains(o.Text, noLock) {
-		return "", retryLater("ask %s: %w: %s", to.node, errPrimaryWaits, why)
+	return try, err
+}
+
+// failure returns the error for a run that has failed on a node. Only a refusal is final.
+func (r psqlRun) failure(node string) error {
+	why := append(r.Lines(), r.ExitText())[0]
+	loginTimedOut := r.slow && r.ExitCode == psqlNoConnection
+	switch {
+	case r.refused, strings.Contains(r.Text, psqlNoPrivilege):
+		return fmt.Errorf("%s refuses the login %s: %s; postgres.sh(8) shows what it needs", node, Login, why)
+	case loginTimedOut, strings.Contains(r.Text, psqlNoLock):
+		return retryLater("ask %s: %w: %s", node, errPrimaryWaits, why)
 	}
-	return "", retryLater("ask %s: %s", to.node, why)
+	return retryLater("ask %s: %s", node, why)
 }
 
 // takesLogins reports whether the primary is ready for a standby, so that a failed login is a refusal. psql has one

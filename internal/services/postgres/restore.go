@@ -131,12 +131,14 @@ type RestoreRecord struct {
 
 // Restore is a point-in-time recovery of the instance on this node. Only one may be at work for a resource.
 type Restore struct {
-	// tools owns the processes of the recovery.
+	// live is the instance with the present data. tools is the same resource under another name, which owns the
+	// processes of the recovery, so that a stop of the resource does not end them.
 	live, tools instance
-	backup      *recovery
-	request     RestoreRequest
-	state       *RestoreState
-	persist     func() error
+	// backup acts on the folder in which the backup is recovered.
+	backup  *recovery
+	request RestoreRequest
+	state   *RestoreState
+	persist func() error
 }
 
 // NewRestore returns the recovery for the resource of that name.
@@ -277,7 +279,7 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 	if err := r.persist(); err != nil {
 		return err
 	}
-	err := r.Abandon(ctx)
+	err := r.Abandon(ctx) // An earlier attempt may have left processes and files.
 	if err == nil {
 		err = b.dir.makeFolder(r.folder())
 	}
@@ -300,6 +302,7 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 	return r.save(phaseRecovered)
 }
 
+// recover replays the restored backup to the target, and prepares the result for Install.
 func (r *Restore) recover(ctx context.Context) error {
 	b := r.backup
 	control, err := b.examine(ctx)
@@ -330,8 +333,9 @@ func (r *Restore) recover(ctx context.Context) error {
 		return err
 	}
 	if !related || r.request.Timeline != 0 {
-		end = 0
+		end = 0 // The present data do not tell how far the WAL of another database or timeline goes.
 	}
+	// A size that cannot be read is 0. The lower bound of 1 only prevents a division by zero.
 	segment, _ := strconv.ParseUint(control["Bytes per WAL segment"], 10, 31)
 	if err := r.checkEnd(ctx, reader, end, lsn(max(segment, 1))); err != nil {
 		return err
@@ -346,28 +350,43 @@ func (r *Restore) checkAge(ctx context.Context, control map[string]string) error
 	if b.call.Exists(b.data+"/standby.signal") && control["Database cluster state"] == "shut down" {
 		return fmt.Errorf("the recovery in %s has already finished; restore the backup again", b.data)
 	}
-	late := target.Kind == "lsn" && parseLSN(target.Value) < parseLSN(control["Latest checkpoint location"])
-	begin := control["Latest checkpoint location"]
-	if target.Kind == "time" {
-		cmd, err := b.dir.command(b.dir.version(), "pg_controldata", b.call.Env.FS.Path(b.data))
-		if err != nil {
-			return err
-		}
-		cmd.Env = append(cmd.Env, "TZ=UTC")
-		o, err := b.call.Run(ctx, cmd)
-		_, text, _ := strings.Cut(o.Stdout, "Time of latest checkpoint:")
-		text, _, _ = strings.Cut(text, "\n")
-		made, unread := time.Parse(time.ANSIC, strings.TrimSpace(text))
-		if err = cmp.Or(err, unread); err != nil {
-			return fmt.Errorf("read the time of the backup in %s: %w", b.data, err)
-		}
-		late, begin = target.time.Before(made.Add(time.Second)), made.In(target.time.Location()).Format(targetLayout)
-	}
-	if late {
+	tooNew := func(begin string) error {
 		return fmt.Errorf("the backup in %s is from %s, which is not before %v; restore an older one", b.data, begin,
 			target)
 	}
+	switch target.Kind {
+	case "lsn":
+		if begin := control["Latest checkpoint location"]; parseLSN(target.Value) < parseLSN(begin) {
+			return tooNew(begin)
+		}
+	case "time":
+		made, err := r.backupTime(ctx)
+		if err != nil {
+			return err
+		}
+		if target.time.Before(made.Add(time.Second)) { // made has only whole seconds.
+			return tooNew(made.In(target.time.Location()).Format(targetLayout))
+		}
+	}
 	return nil
+}
+
+// backupTime returns the time of the backup's last checkpoint. pg_controldata prints it without a zone.
+func (r *Restore) backupTime(ctx context.Context) (time.Time, error) {
+	b := r.backup
+	cmd, err := b.dir.command(b.dir.version(), "pg_controldata", b.call.Env.FS.Path(b.data))
+	if err != nil {
+		return time.Time{}, err
+	}
+	cmd.Env = append(cmd.Env, "TZ=UTC")
+	o, runErr := b.call.Run(ctx, cmd)
+	_, text, _ := strings.Cut(o.Stdout, "Time of latest checkpoint:")
+	text, _, _ = strings.Cut(text, "\n")
+	made, parseErr := time.Parse(time.ANSIC, strings.TrimSpace(text))
+	if err := cmp.Or(runErr, parseErr); err != nil {
+		return time.Time{}, fmt.Errorf("read the time of the backup in %s: %w", b.data, err)
+	}
+	return made, nil
 }
 
 // targetSettings returns the settings that lead to the target. related says that the present data are of the same
@@ -378,7 +397,7 @@ func (r *Restore) targetSettings(reader string, related bool) (string, error) {
 		id = cmp.Or(id, r.state.Present)
 		wal := strings.ReplaceAll(shell.Quote(r.live.call.Env.FS.Path(r.live.data+"/pg_wal/")), "%", "%%")
 		command += " || { test -f " + wal + "%f && cp " + wal + "%f %p; }"
-		// In case the archive does not answer.
+		// The new timeline must not take a number that the archive has, even if the archive does not answer.
 		taken := parseArchived(r.live.dir.readData(archivedFile)).taken
 		if err := r.backup.wal.addPlaceholders(r.state.Present+1, taken); err != nil {
 			return "", err
@@ -434,14 +453,15 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 	return err
 }
 
-// checkEnd proves that the recovery has ended at its target. present is where the WAL is known to go on to, or 0.
-// A recovery to the end of the WAL ends at a gap in the archive without an error.
+// checkEnd records in the state where the recovery has ended, and fails unless that is its target. A recovery to the
+// end of the WAL also ends without an error at a gap in the archive, so checkEnd looks for later WAL. present is where
+// the WAL is known to go on to, or 0. reader is the command that fetches a file from the archive.
 func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment lsn) error {
 	b := r.backup
 	own := b.wal.ownHistory()
 	last := own[len(own)-1]
 	r.state.Timeline, r.state.Fork = last.id, last.begin.String()
-	// Its last line says why the timeline before has ended.
+	// The last line of the history file says why the timeline before has ended.
 	reason := strings.TrimSpace(b.dir.readData("pg_wal/" + historyName(last.id)))
 	ranToEnd := strings.HasSuffix(reason, "no recovery target specified")
 	wantsEnd := r.request.Target.Kind == ""
@@ -454,6 +474,7 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 	more := last.begin < present
 	if present == 0 { // Only the archive can tell.
 		for i := lsn(1); i <= gapSearch && !more; i++ {
+			// Only a file that can be fetched proves a gap, so an error counts as a missing file.
 			more, _ = b.wal.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
 		}
 	}
@@ -518,7 +539,7 @@ func (r *Restore) CheckInstall() error {
 		return fmt.Errorf("a server is still running in %s; stop it", p.data)
 	case r.backup.dir.readData("global/pg_control") == "":
 		return fmt.Errorf("the recovered data in %s is gone; restore the backup again", r.backup.data)
-	case !whole:
+	case !whole: // The present data are gone, or have begun to move aside.
 		return nil
 	case r.state.Phase != phaseRecovered:
 		return fmt.Errorf("%s has since been filled with other data; restore the backup again", p.data)

@@ -117,10 +117,11 @@ func (ck checker) reportClientView(v liveness, standby bool, found *resource.Hea
 		return
 	}
 	oldest, _ := strconv.ParseUint(v.waitingCommit, 10, 64)
-	if ck.monitor.standsFor(commitWaitLimit, &ck.watch.commit, lsn(oldest), v.answered && v.waitingCommit != "") {
+	commitWaits := v.answered && v.waitingCommit != ""
+	if ck.monitor.trackWaitingFor(commitWaitLimit, &ck.watch.commit, lsn(oldest), commitWaits) {
 		c.waitsFor = v.standbys
 	}
-	c.usedUp = ck.monitor.isStuck(&ck.watch.slots, 0, v.usedUp)
+	c.usedUp = ck.monitor.trackWaiting(&ck.watch.slots, 0, v.usedUp)
 	c.reportAsPrimary(found)
 }
 

@@ -124,7 +124,7 @@ func TestReal_PostgresLockOutlastsPromotion(t *testing.T) {
 
 	// A server is idle only if it writes no WAL.
 	mo := newMonitor(newSession(a.action()))
-	isIdle := func() bool { mo.watch.idle = loginLimit; return mo.staysIdle(t.Context()) }
+	isIdle := func() bool { mo.watch.idle = loginLimit; return mo.countIdleRound(t.Context()) }
 	until(t, "it is idle", isIdle)
 	ask("INSERT INTO t VALUES (1)")
 	if isIdle() {

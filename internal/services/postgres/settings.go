@@ -150,7 +150,7 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	if err != nil {
 		return err
 	}
-	cmd.StartInGroup, cmd.Limit = false, dryRunLimit // a check must not take it for a rest of the resource
+	cmd.StartInGroup, cmd.Limit = false, dryRunLimit // A check must not take it for a leftover of the resource.
 	o, err := cf.call.Run(ctx, cmd)
 	// The server always fails in the end. It has accepted the settings if it got far enough to create that folder.
 	unaccepted := cf.asOwner(func() error { _, err := os.Stat(dir + "/" + statusFolder); return err })
@@ -228,6 +228,7 @@ func (cf settings) reload(ctx context.Context) error {
 	before, err := cf.sql.row(asking, 1, "SELECT pg_conf_load_time()")
 	cf.call.Warn(cf.m.Kill(main, agents.SIGHUP))
 	if err == nil {
+		// The wait only lets the next check see the new settings.
 		_, _ = cf.sql.await(asking, reloadLimit, "pg_conf_load_time() <> "+pgsql.Literal(before[0]))
 	}
 	return nil
@@ -247,6 +248,8 @@ func (cf settings) applyShared(ctx context.Context) {
 	cf.call.Warn(cf.call.WriteText(cf.appliedFile(), cf.sharedSum()+"\n"+why, 0o644))
 }
 
+// applySettings writes the settings that a server accepts. The error says why others are left out, or why it has
+// written nothing.
 func (cf settings) applySettings(ctx context.Context) error {
 	settings, unread := ParseSettings(cf.call.Param("settings"))
 	var refusal error
@@ -255,7 +258,7 @@ func (cf settings) applySettings(ctx context.Context) error {
 	}
 	switch {
 	case platform.Unknown(refusal) && cf.call.Exists(cf.sharedFile()):
-		return refusal
+		return refusal // The test has no result, so the earlier settings stay.
 	// The test has no result, and no earlier settings exist, as after a boot. The server may need the settings to
 	// start, so it gets them untested.
 	case platform.Unknown(refusal):
@@ -296,32 +299,9 @@ func (cf settings) applyRules(ctx context.Context) error {
 		return err
 	}
 	file := cf.dir.hbaFile()
-	// edit reports whether the file has other rules than these. If write is set, it also replaces them.
-	edit := func(write bool) (differs bool, err error) {
-		hbaLock.Lock()
-		defer hbaLock.Unlock()
-		err = cf.asOwner(func() error {
-			old, err := agents.ReadLimited(cf.call, file, maxConf)
-			if err != nil {
-				return err
-			}
-			text, err := withRules(string(old), rules)
-			differs = text != string(old)
-			if err != nil {
-				return err
-			}
-			if !differs || !write {
-				return nil
-			}
-			return cf.call.Env.FS.WriteFile(file, []byte(text), 0o640)
-		})
-		if err != nil {
-			err = fmt.Errorf("write the rules to %s: %w", file, err)
-		}
-		return differs, err
-	}
-	const compareOnly, write = false, true
-	differs, err := edit(compareOnly)
+	// The test takes long, so it runs without hbaLock, and the file is read again for the write.
+	differs := false
+	err = cf.withHBA(file, rules, func(string) error { differs = true; return nil })
 	if err != nil || !differs {
 		return err
 	}
@@ -331,8 +311,31 @@ func (cf settings) applyRules(ctx context.Context) error {
 		}
 	}
 	cf.call.Noticef("Writing the rules of cluster.conf to %s", file)
-	_, err = edit(write)
-	return err
+	return cf.withHBA(file, rules, func(text string) error {
+		return cf.call.Env.FS.WriteFile(file, []byte(text), 0o640)
+	})
+}
+
+// withHBA reads pg_hba.conf. If the file has other shared rules than these, withHBA calls ifChanged with the text that
+// it should have. The call runs under hbaLock, as the server's user.
+func (cf settings) withHBA(file string, rules []string, ifChanged func(text string) error) error {
+	hbaLock.Lock()
+	defer hbaLock.Unlock()
+	err := cf.asOwner(func() error {
+		old, err := agents.ReadLimited(cf.call, file, maxConf)
+		if err != nil {
+			return err
+		}
+		text, err := withRules(string(old), rules)
+		if err != nil || text == string(old) {
+			return err
+		}
+		return ifChanged(text)
+	})
+	if err != nil {
+		return fmt.Errorf("write the rules to %s: %w", file, err)
+	}
+	return nil
 }
 
 // withRules returns the text of pg_hba.conf with these shared rules. They stay where they are, or go to the end: there

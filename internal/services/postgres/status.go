@@ -85,7 +85,7 @@ func (ck checker) status(ctx context.Context) error {
 	if v.locked {
 		ck.monitor.endAbandonedLogins()
 	}
-	v.stalled = cmp.Or(v.stalled, v.broken, ck.monitor.stuckFlush(v))
+	v.stalled = cmp.Or(v.stalled, v.broken, ck.monitor.trackFlush(v))
 	failure := ck.failure(v, state)
 	knownToFail := failure != nil && !platform.Unknown(failure)
 	ck.watch.with(func() { ck.watch.failed = v.stalled != "" || knownToFail })
@@ -151,7 +151,7 @@ func meetsEveryClient(refusal *pgsql.Error) bool {
 // reportHealth sets Report.Health. If the server is too slow to be inspected, it reports the results of the last
 // inspection.
 func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
-	locked := ck.monitor.isStuck(&ck.watch.locked, 0, v.locked)
+	locked := ck.monitor.trackWaiting(&ck.watch.locked, 0, v.locked)
 	loginFailed := v.answered && v.err != nil && !errors.Is(v.err, errNotReady)
 	// While clients use all connections, the agent goes on with the session that it has.
 	keepsItsSession := isFull(v.err) && ck.sql.isOpen()

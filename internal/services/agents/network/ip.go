@@ -63,7 +63,8 @@ func IP(open func() (agents.Net, error), kill agents.Kill) *agents.Agent {
 type ipAgent struct {
 	open func() (agents.Net, error)
 	kill agents.Kill
-	// virtual has the netip.Addr of each resource on this node as a key.
+	// virtual has the netip.Addr of each resource on this node as a key. A start or a check adds an address, and a
+	// stop deletes it. reorderAddresses needs it to tell those addresses from the interface's own one.
 	virtual sync.Map
 	// vacant maps a netip.Addr to its last vacancy. Only a manager that runs the agent in
 	// its own process finds one here, when it restarts a service in place or has prepared the start.
@@ -279,7 +280,6 @@ func (ip *ipAgent) afterAdd(
 func awaitInterface(
 	ctx context.Context, c *agents.Call, net agents.Net, a address,
 ) (n *platform.Network, l *platform.Link, p netip.Prefix, err error) {
-	monitor := monitorLink(c)
 	look := func(needsLink bool) func() error {
 		return func() error {
 			var err error
@@ -291,10 +291,11 @@ func awaitInterface(
 		}
 	}
 	err = c.Await(ctx, min(addressWait, c.Budget(addressWait)), look(ignoreLink))
-	if err == nil && monitor {
-		err = c.Await(ctx, linkWait, look(requireLink))
+	if err != nil || !monitorLink(c) {
+		return n, l, p, err
 	}
-	if err == nil && monitor {
+	err = c.Await(ctx, linkWait, look(requireLink))
+	if err == nil {
 		c.Debugf("Link for %s: Detected", l.Name)
 	}
 	return n, l, p, err
@@ -320,6 +321,7 @@ func (ip *ipAgent) announceAddress(
 		go func() {
 			ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), announceLimit)
 			defer cancel()
+			// The start has returned, so nobody can take an error. The address works without further announcements.
 			_ = repeatAnnouncements(ctx, c, net, l, p)
 		}()
 		return nil
@@ -610,6 +612,7 @@ func (ip *ipAgent) reorderAddresses(
 		"reordering them", have.Prefix.Addr(), own)
 	ip.reordering.Lock()
 	defer ip.reordering.Unlock()
+	// A stop may have removed one of the addresses before this call got the lock. That address must not come back.
 	before = slices.DeleteFunc(before, func(p netip.Prefix) bool {
 		_, started := ip.virtual.Load(p.Addr())
 		return !started

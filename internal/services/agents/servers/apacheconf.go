@@ -19,6 +19,9 @@ import (
 // Debian's default has about 60.
 const maxIncludes = 1000
 
+// maxIncludeDepth bounds the nesting of included files. Our choice; httpd itself stops at 128.
+const maxIncludeDepth = 16
+
 // envvars reads the variables that Debian's configuration uses from
 // SERVER_ROOT/envvars, a shell script there: lines "export NAME=VALUE", with
 // $SUFFIX as that script makes it and other variables of the file. Nothing is
@@ -244,8 +247,8 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 		pattern = path.Join(r.root, pattern)
 	}
 	names, err := r.glob(pattern)
-	if err != nil || depth > 16 { // 16: ours; httpd itself stops at 128
-		return false, nil // httpd says what is wrong with it, with the line
+	if err != nil || depth > maxIncludeDepth {
+		return false, nil // The directive stays as it is. If it is wrong, httpd reports that with the line.
 	}
 	texts := make([]string, len(names))
 	found := false
@@ -284,8 +287,8 @@ func (r *rewriter) needsRewrite(text string) bool {
 	return false
 }
 
-// glob lists the files of a pattern: * and ? in any element, sorted; a folder
-// stands for all files below it, as httpd does.
+// glob lists the files of a pattern: * and ? in any element, sorted. A folder among them is an error, so that
+// include leaves the directive to httpd.
 func (r *rewriter) glob(pattern string) ([]string, error) {
 	names := []string{"/"}
 	for _, elem := range strings.Split(strings.Trim(path.Clean(pattern), "/"), "/") {

@@ -39,7 +39,8 @@ type server struct {
 	programs []string
 	// pidFile is the path of its pid file.
 	pidFile string
-	// paired says that it is one of two daemons. Their agent logs the start and stop for both.
+	// paired says that it is one of two daemons of a resource. Their agent logs the start and stop for both. The stop
+	// of one daemon does not end all other processes of the resource, because the second daemon is among them.
 	paired bool
 	// wrapped says that the program is configured and may start one of another name.
 	wrapped bool
@@ -304,14 +305,7 @@ func (s *server) stop(ctx context.Context, c *agents.Call, steps ...stopStep) er
 	if err := s.escalate(ctx, c, main, steps); err != nil {
 		return err
 	}
-	gone := !agents.Alive(c, main)
-	if gone {
-		gone = s.endLeftovers(ctx, c, pid)
-	}
-	if gone && !s.paired {
-		gone = c.EndLeftovers(ctx, s.kill, agents.SignalWait)
-	}
-	if !gone {
+	if agents.Alive(c, main) || !s.endRemainder(ctx, c, pid) {
 		c.Errorf("Stopping Service %s > Failed - Timeout Error", inst)
 		return agents.Quiet(agents.Generic)
 	}
@@ -324,6 +318,15 @@ func (s *server) stop(ctx context.Context, c *agents.Call, steps ...stopStep) er
 		c.Infof("Stopping Service %s > Succeed", inst)
 	}
 	return nil
+}
+
+// endRemainder runs after the main process has ended. It ends the leftovers of the server, and then all other
+// processes of the resource unless the server is paired. It reports whether they are gone.
+func (s *server) endRemainder(ctx context.Context, c *agents.Call, leader int) bool {
+	if !s.endLeftovers(ctx, c, leader) {
+		return false
+	}
+	return s.paired || c.EndLeftovers(ctx, s.kill, agents.SignalWait)
 }
 
 // processToStop returns the number in the pid file, and the main process or 0.
@@ -360,7 +363,7 @@ func (s *server) escalate(ctx context.Context, c *agents.Call, main int, steps [
 		ended := c.Poll(ctx, agents.PollInterval, st.wait, func() bool {
 			if now := c.Env.Clock.Now(); st.signal == agents.SIGTERM && now.After(again) {
 				// A server that was just starting may have lost the first one.
-				_ = s.kill(main, st.signal)
+				_ = s.kill(main, st.signal) // What counts is whether it ends.
 				again = now.Add(agents.SignalWait)
 			}
 			return !agents.Alive(c, main)

@@ -5,6 +5,9 @@
 // other mounts, loop devices, swap files and exports that depend on it. Then it asks the kernel whether the device is
 // still in use.
 //
+// A start writes a record of each device that it mounts (recordMount). A stop releases the recorded devices, because
+// the configured name may lead to another disk by then.
+//
 // A look into a file system can hang, so a status check does that in a child process (checkAccess).
 
 package storage
@@ -190,29 +193,35 @@ func (m mounter) isOurMount(c *agents.Call, x *agents.Mount, device, point strin
 	return sameDevice(c, x, device)
 }
 
-// findMount looks for the device in the mount table. here is its mount on the configured mount point, or nil. If here
-// is nil, elsewhere is another place where the device is mounted, or "", and inUse says that something else is mounted
-// on the mount point.
-func (m mounter) findMount(
-	c *agents.Call, device string,
-) (here *agents.Mount, elsewhere string, inUse bool, err error) {
+// mountState is what the mount table says about a device and the configured mount point.
+type mountState struct {
+	// here is the mount of the device on the mount point, or nil. If it is set, the other fields are not.
+	here *agents.Mount
+	// elsewhere is another place where the device is mounted, or "".
+	elsewhere string
+	// occupied says that something else is mounted on the mount point.
+	occupied bool
+}
+
+// findMount looks for the device in the mount table.
+func (m mounter) findMount(c *agents.Call, device string) (mountState, error) {
 	mounts, err := agents.Mounts(c)
 	if err != nil {
-		return nil, "", false, err
+		return mountState{}, err
 	}
 	point := m.mountPoint(c, mounts)
-	if x := agents.MountAt(mounts, point); x != nil {
-		if m.isOurMount(c, x, device, point) {
-			return x, "", false, nil
-		}
-		inUse = true
+	top := agents.MountAt(mounts, point)
+	if top != nil && m.isOurMount(c, top, device, point) {
+		return mountState{here: top}, nil
 	}
+	state := mountState{occupied: top != nil}
 	for i := range mounts {
 		if m.isOurMount(c, &mounts[i], device, point) {
-			return nil, mounts[i].Point, inUse, nil
+			state.elsewhere = mounts[i].Point
+			break
 		}
 	}
-	return nil, "", inUse, nil
+	return state, nil
 }
 
 // mountPoint is the mount point as the kernel has it. What is mounted there is not
@@ -241,6 +250,7 @@ func (m mounter) start(ctx context.Context, c *agents.Call) error {
 	return err
 }
 
+// mount is one try of a start. It finds the device and mounts it, unless it is mounted already.
 func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 	mounts, err := agents.Mounts(c)
 	if err != nil {
@@ -263,27 +273,34 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
+	return m.mountDevice(ctx, c, device, place)
+}
+
+// mountDevice mounts a device on the configured mount point. place is that folder with its links resolved, as the
+// mount table and the records have it.
+func (m mounter) mountDevice(ctx context.Context, c *agents.Call, device, place string) error {
 	point := path.Clean(c.Param("mountpoint"))
 	// This comes before any access to the folder, which would hang if a dead file system is mounted there.
-	here, elsewhere, inUse, err := m.findMount(c, device)
+	state, err := m.findMount(c, device)
 	switch {
 	case err != nil:
 		return err
-	case here != nil:
+	case state.here != nil:
 		c.Debugf("%s already mounted on %s", device, point)
 		m.recordMount(c, device, place)
-		return m.checkWritable(c, here)
-	case elsewhere == "/" && m.kind == "fs":
+		return m.checkWritable(c, state.here)
+	case state.elsewhere == "/" && m.kind == "fs":
 		return agents.Fail(agents.BadArguments,
 			"%s: device %s holds the root file system of this node; a service needs one of its own",
 			c.Instance(), device)
-	case elsewhere != "" && m.kind == "fs":
+	case state.elsewhere != "" && m.kind == "fs":
 		// The service needs its files at the configured mount point. And even if this start fails, no other node may
 		// mount the device until this node has released it.
-		c.Warnf("Device %s is mounted on %s; stopping %s will unmount it there too", device, elsewhere, c.Instance())
+		c.Warnf("Device %s is mounted on %s; stopping %s will unmount it there too", device, state.elsewhere,
+			c.Instance())
 		m.recordMount(c, device, place)
 	}
-	if inUse {
+	if state.occupied {
 		return agents.Fail(agents.BadArguments, "Cannot mount %s on %s, the device or mount point is already in use!",
 			device, point)
 	}
@@ -291,7 +308,7 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	// Only fs needs the device for itself. Several nodes may mount a clusterfs or a netfs at once.
-	if elsewhere == "" && m.kind == "fs" {
+	if state.elsewhere == "" && m.kind == "fs" {
 		if err := m.ensureUnused(ctx, c, device, place); err != nil {
 			return err
 		}
@@ -427,7 +444,7 @@ func fsck(ctx context.Context, c *agents.Call, device, fstype string) error {
 		return agents.Fail(agents.Generic, "'fsck -p %s' failed, error=%d; check %s for errors", device, o.ExitCode,
 			log)
 	}
-	_ = c.Env.FS.Remove(log)
+	_ = c.Env.FS.Remove(log) // It exists only if an earlier check has failed.
 	return nil
 }
 
@@ -583,40 +600,44 @@ func (m mounter) unmountAll(ctx context.Context, c *agents.Call, v userFinder, p
 	}
 }
 
-// removeBlockers removes blockers until there is none, or one stays. It returns that one, with the
-// result of its command. logged has the blockers that the log has named.
+// blockerKey tells blockers apart. Mounts on top of each other have the same description, but different IDs.
+type blockerKey struct {
+	description string
+	mountID     int
+}
+
+func (b blocker) key() blockerKey {
+	if b.mount == nil {
+		return blockerKey{description: b.description}
+	}
+	return blockerKey{b.description, b.mount.ID}
+}
+
+// removeBlockers tries once to remove each blocker; without force_unmount, only the resource's own mounts and those
+// that cover them. It returns a blocker that has stayed, or nil, and the result of the last command.
+//
+// It adds the description of each blocker to logged, so that repeated calls announce a blocker only once.
 func (m mounter) removeBlockers(
 	ctx context.Context, c *agents.Call, v userFinder, logged map[string]bool,
 ) (stuck *blocker, o agents.Output, err error) {
-	type key struct {
-		what  string
-		mount int
-	}
-	tried := map[key]bool{}
+	// A successful command proves nothing: a busy loop device stays, although losetup succeeds.
+	tried := map[blockerKey]bool{}
 	for {
 		// One unmount can remove other mounts too, and uncover a mount that does not belong to this resource.
 		list, err := v.blockers(c)
 		if err != nil {
 			return nil, o, err
 		}
-		var next *blocker
-		stuck = nil
-		for i := range list {
-			b, k := &list[i], key{what: list[i].description}
-			if b.mount != nil {
-				k.mount = b.mount.ID
-			}
-			if b.own || c.Bool("force_unmount") {
-				stuck = b
-				if !tried[k] { // a busy loop device stays, although losetup succeeds
-					next, tried[k] = b, true
-					break
-				}
-			}
+		list = slices.DeleteFunc(list, func(b blocker) bool { return !b.own && !c.Bool("force_unmount") })
+		if len(list) == 0 {
+			return nil, o, nil
 		}
-		if next == nil {
-			return stuck, o, nil
+		i := slices.IndexFunc(list, func(b blocker) bool { return !tried[b.key()] })
+		if i < 0 {
+			return &list[len(list)-1], o, nil
 		}
+		next := &list[i]
+		tried[next.key()] = true
 		first := !logged[next.description]
 		logged[next.description] = true
 		o, err = next.remove(ctx, c, first)
@@ -657,26 +678,40 @@ func (m mounter) ensureUnused(ctx context.Context, c *agents.Call, device, point
 	if c.Param("fstype") == "tmpfs" {
 		return nil
 	}
-	here, elsewhere, _, err := m.findMount(c, device)
-	mounted := elsewhere != "" || here != nil
+	state, err := m.findMount(c, device)
+	mounted := state.elsewhere != "" || state.here != nil
 	switch {
 	case err != nil:
 		return err
-	case elsewhere == "/", mounted && m.kind != "fs":
-		return nil // the node's own disk, or another resource's mount of the same
-	case elsewhere != "":
+	case state.elsewhere == "/", mounted && m.kind != "fs":
+		return nil // the node's own disk, or another resource's mount of the same file system
+	case state.elsewhere != "":
 		return agents.Fail(agents.Generic, "%s: %s is mounted on %s as well; unmount it there", c.Instance(), device,
-			elsewhere)
+			state.elsewhere)
 	}
-	v := m.newUserFinder(c, device, point, m.kind != "netfs")
+	return m.awaitRelease(ctx, c, m.newHolderFinder(c, device, point), device, point)
+}
+
+// newHolderFinder returns a finder for the processes that keep a file system after its unmount. For a device, that
+// includes the users of an overlay file system with a layer on it.
+func (m mounter) newHolderFinder(c *agents.Call, device, point string) userFinder {
+	hasDevice := m.kind != "netfs"
+	v := m.newUserFinder(c, device, point, hasDevice)
 	v.includeCopies = true
-	if m.kind != "netfs" {
+	if hasDevice {
 		ours := v.matches
 		v.matches = func(x *agents.Mount, foreign bool) bool {
 			return ours(x, foreign) ||
 				slices.ContainsFunc(layers(x), func(dir string) bool { return isUnder(point, dir) })
 		}
 	}
+	return v
+}
+
+// awaitRelease waits until the kernel has let go of a device that is not mounted. With force_unmount, it kills the
+// processes that v finds and removes the blockers. It fails if the device stays in use, or if the kernel cannot tell.
+func (m mounter) awaitRelease(ctx context.Context, c *agents.Call, v userFinder, device, point string) error {
+	// If the kernel cannot tell, checkInUse returns false with an error. That ends the wait, and is the result.
 	var failure error
 	free := func() bool {
 		if m.kind == "netfs" {
@@ -814,6 +849,11 @@ func (m mounter) status(ctx context.Context, c *agents.Call) error {
 	if c.Bool("quick_status") {
 		return nil
 	}
+	return m.checkAccessInChild(ctx, c, here, device)
+}
+
+// checkAccessInChild runs checkAccess in a child process with a time limit, and turns its exit status into an error.
+func (m mounter) checkAccessInChild(ctx context.Context, c *agents.Call, here *agents.Mount, device string) error {
 	depth := c.Depth
 	if here.ReadOnly {
 		depth = min(depth, writeDepth-1) // checkWritable has seen that read-only is what the options ask for.
@@ -876,7 +916,7 @@ func (m mounter) checkWritable(c *agents.Call, here *agents.Mount) error {
 		c.Instance(), here.Point, here.Source)
 }
 
-// checkAccess is the action of the program that status starts: it looks into the
+// checkAccess is the action of the program that checkAccessInChild starts. It looks into the
 // file system, as deep as the check level says, and may hang.
 func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 	point := c.Param("mountpoint")

@@ -182,13 +182,16 @@ func udevDevices(c *agents.Call, link string) (found []string) {
 	return found
 }
 
-// chooseDisk returns the one file system that the disks show, and refuses a choice between two.
+// chooseDisk returns the device to mount from those that have the configured name; found must not be empty. Several
+// devices may show one file system, and count as one. It fails if there are two file systems, because one of them may
+// be an old copy.
 func (m mounter) chooseDisk(c *agents.Call, found []disk) (string, error) {
 	// The paths of a multipath disk show its names, too. So does what is below DRBD.
 	top := slices.DeleteFunc(slices.Clone(found), func(d disk) bool {
 		above := devicesAbove(c, kernelName(c, d.path))
 		return slices.ContainsFunc(found, func(o disk) bool { return slices.Contains(above, kernelName(c, o.path)) })
 	})
+	// Without multipath, each path to a disk is a device of its own. They have the same world wide name.
 	var distinct []disk
 	for _, d := range top {
 		wwid := worldWideName(c, d.path)
@@ -266,7 +269,7 @@ func worldWideName(c *agents.Call, device string) string {
 func (m mounter) checkUnambiguous(ctx context.Context, c *agents.Call) error {
 	found, err := m.findDisks(ctx, c, agents.NotInstalled)
 	if err != nil {
-		return nil
+		return nil // Only disks that were found can make the name ambiguous.
 	}
 	_, err = m.chooseDisk(c, found)
 	return err
@@ -282,7 +285,8 @@ type mountRecord struct {
 
 func mountRecordFile(device string) string { return mountRecordFolder + url.PathEscape(device) }
 
-// recordMount writes the record for a device.
+// recordMount writes the record for a device. Its four lines are the resource, the mount point, the configured name
+// and the diskIdentity.
 func (m mounter) recordMount(c *agents.Call, device, point string) mountRecord {
 	n := mountRecord{device, point, m.source(c)}
 	text := strings.Join([]string{c.Instance(), n.point, n.source, diskIdentity(c, device), ""}, "\n")
@@ -308,17 +312,20 @@ func (m mounter) mountRecords(c *agents.Call, mounts []agents.Mount) (out []moun
 	for _, file := range c.ListFolder(mountRecordFolder) {
 		device, err := url.PathUnescape(file)
 		lines := strings.Split(c.ReadText(mountRecordFolder+file), "\n")
-		readable := err == nil && len(lines) >= 4
-		if !readable || lines[0] != c.Instance() {
+		if err != nil || len(lines) < 4 {
+			continue // recordMount has not written this file, or it has just been removed.
+		}
+		instance, identity := lines[0], lines[3]
+		if instance != c.Instance() {
 			continue
 		}
-		n := mountRecord{device, lines[1], lines[2]}
+		n := mountRecord{device: device, point: lines[1], source: lines[2]}
 		if n.point != point && n.source != m.source(c) {
 			continue
 		}
 		// The kernel may have given the name to another disk since, which a stop must leave alone.
 		now := diskIdentity(c, device)
-		mayBeSameDisk := now == lines[3] || now == ""
+		mayBeSameDisk := now == identity || now == ""
 		if mayBeSameDisk || m.mountedOn(c, mounts, device, n.point) {
 			out = append(out, n)
 		}
@@ -404,21 +411,18 @@ func (m mounter) mountsToStop(ctx context.Context, c *agents.Call) ([]mountRecor
 		slices.ContainsFunc(records, func(n mountRecord) bool { return m.mountedOn(c, mounts, n.device, point) }) {
 		return records, nil
 	}
-	device, err := m.identifyDevice(ctx, c, mounts, point, agents.NotInstalled)
-	if platform.Unknown(err) {
-		return nil, err
+	device, searchErr := m.identifyDevice(ctx, c, mounts, point, agents.NotInstalled)
+	if platform.Unknown(searchErr) {
+		return nil, searchErr
 	}
-	// If the configured name was not found, its disk may have vanished while it was mounted. A mount whose device no
-	// longer exists is then taken to be that of the resource.
 	source := c.RealPath(x.Source)
 	fromDisk := m.onDisk(c) && path.IsAbs(source)
-	if device == "" && fromDisk {
-		diskGone := err != nil && checkBlockDevice(c, source, agents.NotInstalled) != nil
-		if diskGone {
-			device = source
-		} else if err != nil && len(records) == 0 {
-			device, err = m.confirmByTag(ctx, c, source)
-			if err != nil {
+	if searchErr != nil && fromDisk { // No disk has the configured name, but a disk is mounted.
+		switch {
+		case checkBlockDevice(c, source, agents.NotInstalled) != nil:
+			device = source // The disk has vanished while it was mounted, so it is taken to be that of the resource.
+		case len(records) == 0:
+			if device, err = m.confirmByTag(ctx, c, source); err != nil {
 				return nil, err
 			}
 		}

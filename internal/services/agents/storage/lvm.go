@@ -84,7 +84,15 @@ func (g *volumeGroup) change(ctx context.Context, c *agents.Call, program string
 	return c.ExecChecked(ctx, agents.ActionLimit, program, g.arguments(args...)...)
 }
 
-// volume is a logical volume. lvs(8), "Notes", explains attr.
+// These are the positions of the characters in lv_attr; see lvs(8), "Notes".
+const (
+	attrType           = 0
+	attrState          = 4
+	attrHealth         = 8
+	attrSkipActivation = 9
+)
+
+// volume is a logical volume. attr is its lv_attr, padded so that it has all those positions.
 type volume struct {
 	name, attr, layout string
 	// snapshot says that its origin is a volume of the service. attr does not tell that of a thin one.
@@ -92,20 +100,22 @@ type volume struct {
 }
 
 // active also holds for a volume that is suspended, as it is while a snapshot is taken.
-func (v volume) active() bool { return v.attr[4] != '-' }
+func (v volume) active() bool { return v.attr[attrState] != '-' }
 
 // needed reports whether the volume must be active for a service. Pools and snapshots
 // follow the volumes that use them, and LVM itself skips some volumes.
 func (v volume) needed() bool {
-	followsOthers := v.snapshot || strings.Contains("tdsS", v.attr[:1]) || slices.Contains(splitList(v.layout), "pool")
-	skipped := v.attr[9] == 'k'
+	const poolAndSnapshotTypes = "tdsS"
+	followsOthers := v.snapshot || strings.IndexByte(poolAndSnapshotTypes, v.attr[attrType]) >= 0 ||
+		slices.Contains(splitList(v.layout), "pool")
+	skipped := v.attr[attrSkipActivation] == 'k'
 	return !followsOthers && !skipped
 }
 
 // broken reports whether the volume has no live table, or its pool has failed.
 func (v volume) broken() bool {
-	noTable := v.attr[4] == 'd' || v.attr[4] == 'i'
-	return noTable || v.attr[8] == 'F'
+	noTable := v.attr[attrState] == 'd' || v.attr[attrState] == 'i'
+	return noTable || v.attr[attrHealth] == 'F'
 }
 
 // hasLockManager reports whether lvmlockd or clvmd guards the group, so that it needs no mark.
@@ -237,21 +247,22 @@ func (l lvmAgent) readVolumes(ctx context.Context, c *agents.Call, g *volumeGrou
 		return err
 	}
 	lv := c.Param("lv_name")
-	parse := func(f []string) volume { return volume{name: f[0], attr: f[1] + "----------", layout: f[3]} }
+	const name, attr, tags, layout, origin = 0, 1, 2, 3, 4 // the fields of a row
+	parse := func(f []string) volume { return volume{name: f[name], attr: f[attr] + "----------", layout: f[layout]} }
 	for _, f := range rows {
 		v := parse(f)
 		v.snapshot = slices.ContainsFunc(rows, func(o []string) bool {
-			if o[0] != f[4] { // It is not the origin.
+			if o[name] != f[origin] {
 				return false
 			}
 			neededInGroup := lv == "" && parse(o).needed()
-			return o[0] == lv || neededInGroup
+			return o[name] == lv || neededInGroup
 		})
 		switch {
 		case lv == "":
 			g.volumes = append(g.volumes, v)
 		case lv == v.name:
-			g.volumes, g.tags = append(g.volumes, v), splitList(f[2])
+			g.volumes, g.tags = append(g.volumes, v), splitList(f[tags])
 		default:
 			g.others = append(g.others, v)
 		}
@@ -531,29 +542,43 @@ func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 		c.Warn(l.recordClaim(c, g))
 		err = l.deactivate(ctx, c, g)
 	}
-	why := "LVM did not deactivate them"
-	// notFound is set if LVM is missing or does not find the resource. The kernel may still have its volumes.
-	var notFound error
 	if agents.Code(err) == agents.NotInstalled {
-		notFound, why = err, err.Error()
-		if err := checkKernelReadable(c); err != nil {
-			return err
-		}
-	} else if err != nil {
+		return l.stopWithoutLVM(ctx, c, err)
+	}
+	if err != nil {
 		return err
 	}
+	if err := l.unmapAndDropClaim(ctx, c, "LVM did not deactivate them"); err != nil {
+		return err
+	}
+	if err := l.release(ctx, c, g); err != nil {
+		c.Warnf("%v; %s is still marked as owned by this node", err, l.name(c))
+		c.SetStoppedAttribute(ctx)
+	}
+	return nil
+}
+
+// stopWithoutLVM ends a stop if LVM is missing or does not find the resource, as notFound says. The kernel may still
+// have the volumes. This node's mark cannot be removed.
+func (l lvmAgent) stopWithoutLVM(ctx context.Context, c *agents.Call, notFound error) error {
+	if err := checkKernelReadable(c); err != nil {
+		return err
+	}
+	if err := l.unmapAndDropClaim(ctx, c, notFound.Error()); err != nil {
+		return err
+	}
+	c.Infof("%v; none of its volumes is active", notFound)
+	c.SetStoppedAttribute(ctx)
+	return nil
+}
+
+// unmapAndDropClaim calls unmap. Once no volume is left, it removes the resource's file in claimedDir.
+func (l lvmAgent) unmapAndDropClaim(ctx context.Context, c *agents.Call, why string) error {
 	if err := l.unmap(ctx, c, why); err != nil {
 		return err
 	}
 	if err := c.Env.FS.Remove(claimedFile(c)); !errors.Is(err, fs.ErrNotExist) {
 		c.Warn(err)
-	}
-	if notFound != nil {
-		c.Infof("%v; none of its volumes is active", notFound)
-		c.SetStoppedAttribute(ctx)
-	} else if err := l.release(ctx, c, g); err != nil {
-		c.Warnf("%v; %s is still marked as owned by this node", err, l.name(c))
-		c.SetStoppedAttribute(ctx)
 	}
 	return nil
 }

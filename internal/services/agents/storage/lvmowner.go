@@ -159,15 +159,17 @@ func (l lvmAgent) claim(ctx context.Context, c *agents.Call, g *volumeGroup) err
 		changes = append(changes, "--deltag", other)
 	}
 	c.ClearStoppedAttribute(ctx)
-	if id == "" && !slices.Contains(holders, node) {
+	usesTags := id == ""
+	if usesTags && !slices.Contains(holders, node) {
 		changes = append(changes, "--addtag", node)
 	}
+	// The holders are tags only while the group has no system ID. Otherwise claimByID replaces the mark.
 	if g.systemID == "" && len(changes) > 0 {
 		if err := g.change(ctx, c, l.changeProgram(c), append(changes, what)...); err != nil {
 			return err
 		}
 	}
-	if id == "" {
+	if usesTags {
 		return nil
 	}
 	return l.claimByID(ctx, c, g, node, id)
@@ -310,17 +312,29 @@ func ExamineLVM(
 	if err != nil {
 		return "", err
 	}
-	entries, set, err := l.lvmList(ctx, c, "volume_list")
 	if id != "" {
-		if set && !l.isListed(c, entries) {
-			err = errors.New("activation/volume_list in lvm.conf forbids it; " +
-				"a group with a system ID needs no such list")
-		}
-		if g.systemID == "" && err == nil {
-			return "nothing yet: its first start gives it a system ID", nil
-		}
-		return "its system ID", err
+		return l.examineSystemID(ctx, c, g)
 	}
+	return l.examineTags(ctx, c, g, node, nodes)
+}
+
+// examineSystemID is the part of ExamineLVM for a group that has or will get a system ID.
+func (l lvmAgent) examineSystemID(ctx context.Context, c *agents.Call, g *volumeGroup) (guard string, err error) {
+	entries, set, err := l.lvmList(ctx, c, "volume_list")
+	if set && !l.isListed(c, entries) {
+		err = errors.New("activation/volume_list in lvm.conf forbids it; a group with a system ID needs no such list")
+	}
+	if g.systemID == "" && err == nil {
+		return "nothing yet: its first start gives it a system ID", nil
+	}
+	return "its system ID", err
+}
+
+// examineTags is the part of ExamineLVM for a group whose mark is a tag. node is the name of this node.
+func (l lvmAgent) examineTags(
+	ctx context.Context, c *agents.Call, g *volumeGroup, node string, nodes []string,
+) (guard string, err error) {
+	entries, _, err := l.lvmList(ctx, c, "volume_list") // A wrong tag is reported even if this fails.
 	for _, other := range nodes {
 		if other != node && slices.Contains(entries, "@"+other) {
 			return "", fmt.Errorf(`this node can activate it while %s uses it; `+
