@@ -164,8 +164,9 @@ func obstacle(p *statuspage.Page) *api.Problem {
 	return nil
 }
 
-// healthy returns the page of a cluster that has no problem. It waits only for problems that pass by themselves.
-func (d *drill) healthy(ctx context.Context) (p *statuspage.Page, err error) {
+// awaitHealthy returns the page of "haobox status" once it shows no obstacle. It waits only for problems that pass by
+// themselves, and fails at once after a serious problem, or one that only an administrator can end.
+func (d *drill) awaitHealthy(ctx context.Context) (p *statuspage.Page, err error) {
 	const thorough = true
 	setByOperator := []api.ProblemKind{statuspage.KindNodeStandby, statuspage.KindServiceFrozen, statuspage.KindLocked}
 	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
@@ -176,8 +177,8 @@ func (d *drill) healthy(ctx context.Context) (p *statuspage.Page, err error) {
 		if x == nil {
 			return true, nil
 		}
-		return x.Level == api.LevelBad || slices.Contains(setByOperator, x.Kind),
-			fmt.Errorf("the cluster is not healthy: %s", x.Line())
+		lasting := x.Level == api.LevelBad || slices.Contains(setByOperator, x.Kind)
+		return lasting, fmt.Errorf("the cluster is not healthy: %s", x.Line())
 	})
 	return p, err
 }
@@ -202,7 +203,7 @@ func (d *drill) warnOfOthers(ctx context.Context) error {
 		if step == api.DrillKill {
 			event = "fail " + d.FullName
 		} else if step == api.DrillFence && d.Victim == d.Home {
-			continue
+			continue // No move precedes this fencing. The loss of the victim is predicted below.
 		}
 		p, err := d.daemons.Plan(ctx, event)
 		if err != nil {
@@ -233,7 +234,7 @@ func (d *drill) warnOfOthers(ctx context.Context) error {
 
 // planService chooses the nodes, the steps and the client.
 func (d *drill) planService(ctx context.Context) error {
-	page, err := d.healthy(ctx)
+	page, err := d.awaitHealthy(ctx)
 	if err != nil {
 		return err
 	}
@@ -258,6 +259,8 @@ func (d *drill) planService(ctx context.Context) error {
 			return err
 		}
 	}
+	// The move goes to the victim, where the fencing needs the service. Without a victim, or if the service is running
+	// there already, it goes to the best other node.
 	d.away = cmp.Or(d.Victim, d.Home)
 	if d.away == d.Home {
 		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.Home })]
@@ -408,39 +411,51 @@ func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Servic
 	return st, g, err
 }
 
-// chooseSteps leaves out the kill where it does not fit, unless a person has asked for it by name.
-func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTargets) error {
-	addStep := func(step api.DrillStep, format string, args ...any) {
-		d.Faults = append(d.Faults, step)
-		d.Plan = append(d.Plan, fmt.Sprintf(format, args...))
+// addStep adds a step to the drill, and the sentence that describes it to the plan.
+func (d *drill) addStep(step api.DrillStep, format string, args ...any) {
+	d.Faults = append(d.Faults, step)
+	d.Plan = append(d.Plan, fmt.Sprintf(format, args...))
+}
+
+// planKill adds the step that kills t, the processes or addresses of the service. If a kill cannot work, the plan says
+// why it is left out. That is an error instead if the user has asked for the step by name.
+func (d *drill) planKill(ctx context.Context, t api.KillTargets) error {
+	after, err := d.forecast(ctx, "fail "+d.FullName)
+	if err != nil {
+		return err
 	}
+	var unfit string
+	switch {
+	case len(t.Processes) == 0 && len(t.Addresses) == 0:
+		unfit = "the cluster knows of no process or address that belongs to it"
+	case after != nil && after.State != api.ServiceStarted:
+		unfit = "its recovery policy would leave it " + after.State.String()
+	case len(t.Processes) > 0:
+		d.addStep(api.DrillKill, "Kill %s, and wait until the cluster has recovered the service.", victims(t))
+		return nil
+	default:
+		d.addStep(api.DrillKill, "Remove %s, and wait until the cluster has recovered the service.", victims(t))
+		return nil
+	}
+	if len(d.request.Steps) > 0 {
+		return fmt.Errorf("%s cannot be killed: %s; leave that step out", d.Service, unfit)
+	}
+	d.Plan = append(d.Plan, fmt.Sprintf("Do not kill %s: %s.", d.Service, unfit))
+	return nil
+}
+
+// chooseSteps fills in d.Faults, and describes the whole drill in d.Plan. t is what a kill would end.
+func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTargets) error {
 	if d.asked(api.DrillMove) {
-		addStep(api.DrillMove, "Move %s from %s to %s.", d.Service, d.Home, d.away)
+		d.addStep(api.DrillMove, "Move %s from %s to %s.", d.Service, d.Home, d.away)
 	}
 	if d.asked(api.DrillKill) {
-		after, err := d.forecast(ctx, "fail "+d.FullName)
-		if err != nil {
+		if err := d.planKill(ctx, t); err != nil {
 			return err
-		}
-		unfit := ""
-		if len(t.Processes) == 0 && len(t.Addresses) == 0 {
-			unfit = "the cluster knows of no process or address that belongs to it"
-		} else if after != nil && after.State != api.ServiceStarted {
-			unfit = "its recovery policy would leave it " + after.State.String()
-		}
-		switch {
-		case unfit == "" && len(t.Processes) > 0:
-			addStep(api.DrillKill, "Kill %s, and wait until the cluster has recovered the service.", victims(t))
-		case unfit == "":
-			addStep(api.DrillKill, "Remove %s, and wait until the cluster has recovered the service.", victims(t))
-		case len(d.request.Steps) > 0:
-			return fmt.Errorf("%s cannot be killed: %s; leave that step out", d.Service, unfit)
-		default:
-			d.Plan = append(d.Plan, fmt.Sprintf("Do not kill %s: %s.", d.Service, unfit))
 		}
 	}
 	if d.Victim != "" {
-		addStep(api.DrillFence,
+		d.addStep(api.DrillFence,
 			"Fence %s while it runs %s. It is powered off, and everything on it stops immediately.",
 			d.Victim, d.Service)
 		if others := d.bystanders(st, d.Victim); len(others) > 0 {

@@ -102,7 +102,7 @@ func (d *drill) undo(ctx context.Context) error {
 
 // runStep does one step while the client watches, and records its result.
 func (d *drill) runStep(ctx context.Context, step api.DrillStep) error {
-	if _, err := d.healthy(ctx); err != nil {
+	if _, err := d.awaitHealthy(ctx); err != nil {
 		return err
 	}
 	lingering, release := d.linger(ctx)
@@ -112,7 +112,7 @@ func (d *drill) runStep(ctx context.Context, step api.DrillStep) error {
 	case api.DrillKill:
 		do = d.kill
 	case api.DrillFence:
-		if err := d.aim(ctx, lingering); err != nil {
+		if err := d.prepareFencing(ctx, lingering); err != nil {
 			return err
 		}
 		do = d.fence
@@ -148,7 +148,8 @@ func clientText(c *api.DrillClient) string {
 	return text
 }
 
-// record gives all nodes the result of a step, unless that is unknown. It returns what ends the drill.
+// record gives all nodes the result of a step. outcome is nil if the step has passed, and a failure if it has failed.
+// After any other error the result is unknown, and nothing is recorded. The returned error ends the drill.
 func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) error {
 	if outcome != nil && !errors.As(outcome, new(failure)) {
 		return outcome
@@ -172,7 +173,10 @@ func pauseAfter(look time.Duration) time.Duration {
 	return min(max(pausePerLook*look, lookEvery), longestPause)
 }
 
-// await calls check until that is done, and returns its last error. An error without done says what is missing.
+// await polls check, whose two results mean:
+//   - done: the wait ends with err, which is nil for success.
+//   - not done, with an error: the error says what is still missing. After limit, await fails with that error.
+//   - not done, without an error: all is well, but has to last for longer. The limit does not end such a wait.
 func (d *drill) await(ctx context.Context, limit time.Duration, check func() (done bool, err error)) error {
 	reminder := remindEvery
 	var began time.Duration
@@ -201,10 +205,15 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 func failed(format string, args ...any) error { return failure{fmt.Errorf(format, args...)} }
 
 // awaitWell waits until the service has been serving on one node for steadyTime, and returns that node. If c is not
-// nil, that client must be served too. If lacks is not nil, it is a further check of the service on its node.
-func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner string) error) (owner string, err error) {
+// nil, that client must be served too.
+//
+// checkRepair is nil except after a kill. It returns an error while the service's node has not yet replaced what was
+// killed.
+func (d *drill) awaitWell(
+	ctx context.Context, c *Client, checkRepair func(owner string) error,
+) (owner string, err error) {
 	var watch verify.Watch
-	err = d.await(ctx, d.Limit, func() (bool, error) {
+	err = d.await(ctx, d.Limit, func() (done bool, _ error) {
 		now := d.env.Clock.Now()
 		st, g, err := d.serviceStatus(ctx)
 		if err != nil {
@@ -214,28 +223,22 @@ func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner strin
 			return true, err
 		}
 		owner = g.OwnerName
-		terms := verify.Terms{Hold: steadyTime, DownLimit: verify.Forever}
+		doubt := findDoubt(st, g, checkRepair)
+		// A service that is down gets all of d.Limit to recover, unless it is disabled: nothing would start it then.
+		terms := verify.Terms{Hold: steadyTime, DownLimit: verify.Forever, Doubted: doubt != nil}
 		if g.State == api.ServiceDisabled {
 			terms.DownLimit = 0
 		}
-		var doubt error
-		if lacks != nil { // After a kill, the health fails until the cluster has noticed and repaired that.
+		if checkRepair != nil { // After a kill, the health fails until the cluster has noticed and repaired that.
 			terms.Patience = verify.Forever
-			if serves(g) == nil {
-				doubt = lacks(owner)
-			}
 		}
-		if err := verify.AllServe(st); err != nil && doubt == nil { // A step may have restarted or moved others too.
-			doubt = failure{err}
-		}
-		terms.Doubted = doubt != nil
 		switch v := watch.Judge(now, st, verify.Subject{Service: g, Terms: terms})[0]; {
-		case v.State == verify.Holding:
+		case v.State == verify.Holding: // The service serves, but not yet for steadyTime.
 			return false, doubt
-		case v.State == verify.Passed && doubt != nil:
-			return false, doubt
-		case v.State != verify.Passed:
+		case v.State != verify.Passed: // Only a final verdict ends the wait.
 			return v.Failed(), failure{v.Err()}
+		case doubt != nil:
+			return false, doubt
 		case c == nil:
 			return true, nil
 		}
@@ -245,6 +248,20 @@ func (d *drill) awaitWell(ctx context.Context, c *Client, lacks func(owner strin
 		return true, nil
 	})
 	return owner, err
+}
+
+// findDoubt returns why a step has not passed yet even if the drilled service g looks well, or nil. Either checkRepair
+// objects, or some service does not serve: a step may have restarted or moved other services too.
+func findDoubt(st *api.Status, g *api.Service, checkRepair func(owner string) error) error {
+	if checkRepair != nil && serves(g) == nil {
+		if err := checkRepair(g.OwnerName); err != nil {
+			return err
+		}
+	}
+	if err := verify.AllServe(st); err != nil {
+		return failure{err}
+	}
+	return nil
 }
 
 // relocate has the cluster move the service to a node.
@@ -322,8 +339,9 @@ func repaired(killed, now api.KillTargets, sameNode bool) bool {
 	return len(now.Addresses) >= len(killed.Addresses)
 }
 
-// aim brings the service to the victim, and makes sure once more that the cluster can lose that.
-func (d *drill) aim(ctx, lingering context.Context) error {
+// prepareFencing brings the service to the victim, and makes sure once more that the cluster can lose that node. A
+// cancel ends ctx, and so the checks. The move uses lingering (see linger), so that it is not abandoned halfway.
+func (d *drill) prepareFencing(ctx, lingering context.Context) error {
 	_, g, err := d.serviceStatus(ctx)
 	if err != nil {
 		return err
@@ -346,7 +364,7 @@ func (d *drill) aim(ctx, lingering context.Context) error {
 	if owner != d.Victim {
 		return fmt.Errorf("%s has left %s, so no node is fenced", d.Service, d.Victim)
 	}
-	page, err := d.healthy(ctx)
+	page, err := d.awaitHealthy(ctx)
 	if err != nil {
 		return err
 	}
@@ -370,6 +388,8 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	if err := d.runAgents(ctx, ondemand.NodeRequest{Node: d.Victim}, "fenced"); err != nil {
 		return "", err
 	}
+	// Until corosync misses the victim, the status still shows the service as it was. Wait for a change first, or
+	// awaitWell would judge that old status.
 	limit := min(d.Limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
 	err = d.await(ctx, limit, func() (bool, error) {
 		_, g, err := d.serviceStatus(ctx)
@@ -410,7 +430,7 @@ func (d *drill) awaitReturn(ctx context.Context, victims ...string) error {
 	})
 }
 
-// putBack brings the service to where it was. What fails here has failed as a move.
+// putBack moves the service back to d.Home. If the move fails, that is recorded as a failure of the step "move".
 func (d *drill) putBack(ctx context.Context) error {
 	d.returned = true
 	st, g, err := d.serviceStatus(ctx)

@@ -56,7 +56,7 @@ func (d siteDrill) steps() []longop.Step {
 // loadPromise asks what status predicts for the loss of the site now, and stores that in d.Site. It refuses unless the
 // cluster survives the loss.
 func (d siteDrill) loadPromise(ctx context.Context) (*api.Status, error) {
-	if _, err := d.healthy(ctx); err != nil {
+	if _, err := d.awaitHealthy(ctx); err != nil {
 		return nil, err
 	}
 	a, st, err := status.WhatIf(ctx, d.env, "kill "+d.Service)
@@ -139,7 +139,7 @@ func (d siteDrill) chooseTargets(ctx context.Context, st *api.Status) error {
 // lose takes the site out and brings it back. It switches the nodes on by itself, whatever happens: an undo needs
 // quorum, which the fault may have cost.
 func (d siteDrill) lose(ctx context.Context) error {
-	agreed := d.Site
+	agreed := d.Site // loadPromise replaces d.Site with a new prediction, which must match the confirmed one.
 	if _, err := d.loadPromise(ctx); err != nil {
 		return err
 	}
@@ -223,9 +223,8 @@ func (d siteDrill) watch(ctx context.Context, limit time.Duration, check func(*a
 func (d siteDrill) awaitProofs(ctx context.Context, earlier []api.FenceOp) error {
 	limit := d.conf.Totem.Token + d.conf.Totem.Consensus + max(0, d.conf.FenceDaemon.PostFailDelay) + goneMargin
 	wait := method.DefaultAgentLimit
-	if q := d.conf.Quorumd; q != nil && !slices.ContainsFunc(d.Site.Promise.Fencings, func(f whatif.Fencing) bool {
-		return f.Agent != config.AgentQdisk
-	}) {
+	usesOtherAgent := func(f whatif.Fencing) bool { return f.Agent != config.AgentQdisk }
+	if q := d.conf.Quorumd; q != nil && !slices.ContainsFunc(d.Site.Promise.Fencings, usesOtherAgent) {
 		wait = config.QdiskFenceLimit(q.WatchdogTimeout)
 	}
 	return d.watch(ctx, min(d.Limit, limit+wait), func(*api.Status) (bool, error) {
@@ -349,34 +348,40 @@ func (d siteDrill) restore(ctx context.Context) error {
 	return d.putAllBack(ctx)
 }
 
-// putAllBack makes two rounds, because a service may have to wait for another one to move. One that still cannot go
-// back keeps serving where it is.
+// putAllBack moves the services back to where they were. It makes two rounds, because a service may have to wait for
+// another one to move. One that still cannot go back keeps serving where it is.
 func (d siteDrill) putAllBack(ctx context.Context) error {
-	for i, p := range slices.Concat(d.Site.Before, d.Site.Before) {
-		if p.IsInstance || d.Site.effect(p.Service) == nil {
-			continue
-		}
-		one := *d.drill
-		one.FullName, one.Service, one.Home = p.Service, status.Short(p.Service), p.Node
-		_, g, err := one.serviceStatus(ctx)
-		if err != nil {
-			return err
-		}
-		if g.OwnerName == p.Node {
-			continue
-		}
-		after, err := one.forecast(ctx, "relocate "+p.Service+" "+p.Node)
-		canGoBack := err == nil && after != nil && after.OwnerName == p.Node
-		if canGoBack {
-			err = one.putBack(ctx)
-		} else if i >= len(d.Site.Before) {
-			sayf(ctx, `%s stays on %s: "haobox plan relocate %[1]s %[3]s" says why.`, one.Service, g.OwnerName, p.Node)
-		}
-		if err != nil {
-			return err
+	for _, lastRound := range []bool{false, true} {
+		for _, p := range d.Site.Before {
+			if p.IsInstance || d.Site.effect(p.Service) == nil {
+				continue
+			}
+			one := *d.drill // This is the drill as if it were about this service alone.
+			one.FullName, one.Service, one.Home = p.Service, status.Short(p.Service), p.Node
+			if err := one.putBackIfPossible(ctx, lastRound); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
+}
+
+// putBackIfPossible is putBack, unless rgmanager predicts that the service would not get to d.Home. In the last round,
+// it tells the user of such a service.
+func (d *drill) putBackIfPossible(ctx context.Context, lastRound bool) error {
+	_, g, err := d.serviceStatus(ctx)
+	if err != nil || g.OwnerName == d.Home {
+		return err
+	}
+	after, err := d.forecast(ctx, "relocate "+d.FullName+" "+d.Home)
+	canGoBack := err == nil && after != nil && after.OwnerName == d.Home
+	if canGoBack {
+		return d.putBack(ctx)
+	}
+	if lastRound {
+		sayf(ctx, `%s stays on %s: "haobox plan relocate %[1]s %[3]s" says why.`, d.Service, g.OwnerName, d.Home)
+	}
+	return err
 }
 
 // runAgents runs the fence agents of a node. Nothing interrupts them, which could leave the node off; they have

@@ -6,6 +6,10 @@
 // They run on the leader, which is another node. The leader records each step before it acts, so that a stopped roll
 // can be resumed. A node is "done" when its turn is over. A move has "held" when the service has kept working for a
 // while.
+//
+// Most steps are built on leader.await, which repeats a check on new snapshots of the cluster until the check returns
+// nil or the time is up. An error of the type fatal ends that wait at once. The "clients" belong to the leader: they
+// send requests to the services, to see whether those serve.
 
 package roll
 
@@ -63,7 +67,7 @@ func (l *leader) past(step Step) bool {
 	return slices.Index(steps, l.roll.Current().Step) > slices.Index(steps, step)
 }
 
-// ask sends a node a request of this roll. A refusal is fatal, and any other error may pass.
+// ask sends a node a request of this roll. A refusal is fatal. Other errors may be temporary, so await retries.
 func (l *leader) ask(ctx context.Context, node string, v verb) (Report, error) {
 	q := l.order(v)
 	q.BootID = l.roll.Current().BootID
@@ -220,7 +224,7 @@ func (l *leader) drain(ctx context.Context, node string) error {
 		l.roll.Services[i].Home = g.Owner
 	}
 	err = l.commit(ctx, func(n *Node) {
-		n.Standby = n.Standby || !member.Standby
+		n.Standby = n.Standby || !member.Standby // The roll owns the standby, unless a person has set it before.
 		if n.Step == StepPending {
 			n.Step = StepDrain
 		}
@@ -291,11 +295,13 @@ func (l *leader) requestMove(ctx context.Context, action, service string, to *ap
 	return fmt.Errorf("move %s to %s: %w", status.Short(service), to.Name, err)
 }
 
-// nextMove returns the next move of steer, or no service.
+// nextMove returns the next move of steer, or no service. It chooses a service on node that:
+//   - the standby would send to a node whose turn is still to come;
+//   - can move cleanly to a node that is done;
+//   - is not affected by the move of another service, and has not been tried.
 func (l *leader) nextMove(
 	ctx context.Context, st *api.Status, node string, tried map[string]bool,
 ) (service, to string, err error) {
-	r := l.roll
 	standby, err := l.daemons.Plan(ctx, "standby "+node)
 	if err != nil {
 		return "", "", fmt.Errorf("ask rgmanager what would move: %w", err)
@@ -303,26 +309,24 @@ func (l *leader) nextMove(
 	dependents, targets := map[string]bool{}, map[string]string{}
 	for _, g := range movable(st, node) {
 		after := (&api.Status{Services: standby.After}).Service(g.Name)
-		for _, to := range destinations(r, st) {
-			move, err := l.daemons.Plan(ctx, moveAction(g.Name)+" "+g.Name+" "+to)
+		wouldMoveTwice := after != nil && awaitsTurn(l.roll, after.OwnerName)
+		for _, to := range destinations(l.roll, st) {
+			plan, err := l.daemons.Plan(ctx, moveAction(g.Name)+" "+g.Name+" "+to)
 			if err != nil {
 				return "", "", fmt.Errorf("ask rgmanager where %s could run: %w", status.Short(g.Name), err)
 			}
-			for _, other := range move.Others {
+			for _, other := range plan.Others {
 				dependents[other.Service] = true
 			}
-			wouldMoveTwice := after != nil && awaitsTurn(r, after.OwnerName)
-			if wouldMoveTwice && movesCleanly(move, g.Name, node, to) {
+			if wouldMoveTwice && movesCleanly(plan, g.Name, node, to) {
 				targets[g.Name] = to
 				break
 			}
 		}
 	}
 	for _, g := range movable(st, node) {
-		if dependents[g.Name] || tried[g.Name] {
-			continue
-		}
-		if targets[g.Name] != "" {
+		eligible := !dependents[g.Name] && !tried[g.Name]
+		if eligible && targets[g.Name] != "" {
 			return g.Name, targets[g.Name], nil
 		}
 	}
@@ -358,17 +362,8 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 		return err
 	}
 	hold := time.Duration(l.roll.SettleSeconds) * time.Second
-	held := func() error {
-		switch quiet := l.env.Clock.Now().Sub(l.lastMove); {
-		case l.roll.Adaptive && quiet >= quietFor:
-			return l.found.holding
-		case quiet < hold:
-			return settling{quiet, hold}
-		}
-		return nil
-	}
 	switch missing := l.found.holding; {
-	case held() == nil:
+	case l.checkHeld(hold) == nil:
 		return nil
 	case !l.roll.Adaptive:
 		l.run.Sayf("  Watching the services for %v.", phrase.Duration(hold))
@@ -376,11 +371,24 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 		l.run.Sayf("  Watching the services: %v.", missing)
 	}
 	return l.await(ctx, l.limit+hold, func(s snapshot) error {
-		if err := held(); err != nil {
+		if err := l.checkHeld(hold); err != nil {
 			return err
 		}
 		return well(s)
 	})
+}
+
+// checkHeld returns nil if the last move has held, and otherwise what is still awaited. A move has held after the time
+// hold. An adaptive roll goes by evidence instead, once quietFor has passed: it waits only while some service has yet
+// to show that it works on its node.
+func (l *leader) checkHeld(hold time.Duration) error {
+	switch quiet := l.env.Clock.Now().Sub(l.lastMove); {
+	case l.roll.Adaptive && quiet >= quietFor:
+		return l.found.holding
+	case quiet < hold:
+		return settling{quiet, hold}
+	}
+	return nil
 }
 
 // runCommand has the node run the command, and waits for the result. It never ends the command: a package manager
@@ -451,6 +459,8 @@ func (l *leader) reboot(ctx context.Context, node string) error {
 	}
 	l.run.Sayf("  Rebooting %s.", node)
 	l.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionReboot, Node: node})
+	// Repeat the order until the node acknowledges it, but only while the node is still drained. The order names the
+	// boot ID, so a node that has rebooted ignores a repetition.
 	acknowledged := false
 	return l.await(ctx, l.limit, func(s snapshot) error {
 		if !acknowledged && s.drained(l.roll, node) == nil {

@@ -1,4 +1,6 @@
-// This file adds, changes and removes services. Each command has the nodes check its edit before anything stops.
+// This file adds, changes and removes services. Each command has the nodes check its edit before anything stops, so an
+// edit function may run several times, each time on a fresh copy of cluster.conf. To "prove" a service is to poll the
+// status until that shows it running. A "trial" runs a new service once on each other node.
 
 package service
 
@@ -98,28 +100,13 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	result := resultOf(s, change.Changed)
-	stoppedByPerson := s.State == api.ServiceDisabled && s.Reason == ""
-	switch {
-	case s.State == api.ServiceStopped && !added.settings().Autostart:
-		o.Progress("with autostart=0 the cluster does not start it automatically")
-	case stoppedByPerson && !change.Changed:
-		err = fmt.Errorf(`%s already exists, but an administrator has stopped it; run "haobox service start %[1]s"`,
-			name)
-	case s.Up(), s.State == api.ServiceFailed, change.Changed && s.Reason != "":
-		result, err = o.proveNew(ctx, added, change.Changed)
-	default:
-		err = o.enable(ctx, s.Name, anyNode)
-		if err == nil {
-			result, err = o.proveNew(ctx, added, didChange)
-		}
-	}
+	result, err := o.startAdded(ctx, name, added, s, change.Changed)
 	if err == nil {
 		o.warnOfLocalState(ctx, added, result.Node, change.Notes)
 		err = o.offerPorts(ctx, added, spec, nil, &result)
 	}
 	result.Change = &change
-	if err != nil && result.Offer == nil {
+	if err != nil && result.Offer == nil { // An error that comes with an offer does not prevent the trial.
 		return result, err
 	}
 	if !change.Changed || in.NoTrial { // A repeated command must not interrupt a service that has clients by now.
@@ -130,6 +117,28 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		return result, errors.Join(failure, err)
 	}
 	return result, err
+}
+
+// startAdded sees to it that the service of an Add is running. s is its state at rest. isNew is false if the service
+// was in cluster.conf before, because the user has repeated the command.
+func (o Operator) startAdded(
+	ctx context.Context, name string, added definition, s *api.Service, isNew bool,
+) (Result, error) {
+	stoppedByPerson := s.State == api.ServiceDisabled && s.Reason == ""
+	switch {
+	case s.State == api.ServiceStopped && !added.settings().Autostart:
+		o.Progress("with autostart=0 the cluster does not start it automatically")
+		return resultOf(s, isNew), nil
+	case stoppedByPerson && !isNew:
+		return resultOf(s, isNew), fmt.Errorf(
+			`%s already exists, but an administrator has stopped it; run "haobox service start %[1]s"`, name)
+	case s.Up(), s.State == api.ServiceFailed, isNew && s.Reason != "":
+		return o.proveNew(ctx, added, isNew) // The cluster has acted by itself, so only the outcome is checked.
+	}
+	if err := o.enable(ctx, s.Name, anyNode); err != nil {
+		return resultOf(s, isNew), err
+	}
+	return o.proveNew(ctx, added, didChange)
 }
 
 // proveNew is proveRunning for a service that has just been added. That other nodes cannot reach it is no error: its
@@ -218,7 +227,9 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 			return Result{}, err
 		}
 	}
+	// These are the ports that the service had before the change.
 	before := slices.AppendSeq(learnedPorts(st, s.Name), maps.Keys(reportsOn(st, s.Name)))
+	// A change can repair an unhealthy service only if it restarts something, or changes the health check.
 	mayRepair := plan.Interruptions != nil || spec.health != nil
 	result, change, err := r.carryOutWithPorts(ctx, mayRepair, before)
 	mayChangePorts := mayRepair || spec.choosesPorts()
@@ -268,6 +279,7 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	// Each run of edit sets ids to the service and the clones that go with it, and left to the notes on what remains.
 	var ids, left []string
 	edit := func(doc *xmldoc.Document) error {
 		d, err := find(doc, name)
@@ -298,23 +310,13 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 		return Result{}, err
 	}
 	stopped := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return st.Summary(id) == nil })
-	unclean := false
-	for _, id := range stopped {
-		_, err = o.stop(ctx, id)
-		overruled := o.Options.Force && !errors.Is(err, errStillBusy)
-		if err != nil && !overruled {
-			return Result{}, err
-		}
-		unclean = unclean || err != nil
+	unclean, err := o.stopForRemoval(ctx, stopped)
+	if err != nil {
+		return Result{}, err
 	}
 	change, err = o.change(ctx, new(Spec), applyChange, edit)
-	// If the removal has failed, start again what was running.
-	for _, id := range slices.Backward(stopped) {
-		if was := st.Summary(id); err != nil && was.State.Running() {
-			o.Progress("starting " + shortName(id) + " again")
-			_, failure := o.bringUp(context.WithoutCancel(ctx), id)
-			err = errors.Join(err, failure)
-		}
+	if err != nil {
+		err = o.startAgain(ctx, st, stopped, err)
 	}
 	if unclean {
 		left = []string{"warning: " + result.Name + " could not be stopped, so its servers may still be running, " +
@@ -328,6 +330,33 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	}
 	result.State = "removed"
 	return result, err
+}
+
+// stopForRemoval stops services in order. With --force it goes on after a stop that has failed, and reports that as
+// unclean. It never goes on while the cluster is still working on a stop.
+func (o Operator) stopForRemoval(ctx context.Context, ids []string) (unclean bool, err error) {
+	for _, id := range ids {
+		_, err := o.stop(ctx, id)
+		overruled := o.Options.Force && !errors.Is(err, errStillBusy)
+		if err != nil && !overruled {
+			return false, err
+		}
+		unclean = unclean || err != nil
+	}
+	return unclean, nil
+}
+
+// startAgain undoes stopForRemoval after the removal has failed with err. It starts the services that were running in
+// the status before, and returns err with the errors of those starts.
+func (o Operator) startAgain(ctx context.Context, before *api.Status, stopped []string, err error) error {
+	for _, id := range slices.Backward(stopped) {
+		if before.Summary(id).State.Running() {
+			o.Progress("starting " + shortName(id) + " again")
+			_, failure := o.bringUp(context.WithoutCancel(ctx), id)
+			err = errors.Join(err, failure)
+		}
+	}
+	return err
 }
 
 // awaitRelease returns when the members have given back the data of a replicated database that a version of the

@@ -29,6 +29,8 @@ const (
 	DefaultWait = 5 * time.Minute
 	// lookPause is the time between two looks at a service. Our choice.
 	lookPause = 100 * time.Millisecond
+	// repeatPause is the time until a request that came too early is repeated. Our choice.
+	repeatPause = time.Second
 	// quietTime is how long a command waits for the health of a service before it says so. Our choice.
 	quietTime = 2 * time.Second
 )
@@ -180,52 +182,62 @@ func (o Operator) timedOut(id, what string) error {
 		phrase.Duration(o.Wait), shortName(id), what, errStillBusy)
 }
 
-// request sends a request, and repeats it while the cluster is not ready for it. The error says why it has failed.
+// request sends a request to rgmanager, and returns nil if rgmanager has carried it out. It repeats the request for up
+// to o.Wait while the cluster is not ready for it.
 func (o Operator) request(ctx context.Context, r api.Request) error {
 	if o.dryRun {
 		return errWouldAct
 	}
 	limited, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
-	told := api.ResultOK
+	reported := api.ResultOK // The user hears of a reason for waiting only when it changes.
 	for {
 		a, err := o.send(limited, r)
-		early := a.Code == api.ResultAgain || a.Code == api.ResultDeadlock || a.Code == api.ResultFencePending
-		if err == nil && early {
-			if a.Code != told {
+		if err == nil && isTooEarly(a) {
+			if a.Code != reported {
 				o.Progress(fmt.Sprintf("waiting until the cluster can act on %s (%s)", shortName(r.Service), a.Text))
 			}
-			told = a.Code
-			err = o.Clock.Sleep(limited, 10*lookPause)
+			reported = a.Code
+			if err = o.Clock.Sleep(limited, repeatPause); err == nil {
+				continue
+			}
 		}
-		expired := limited.Err() != nil && ctx.Err() == nil
+		cutShort := limited.Err() != nil || ctx.Err() != nil // The time is up, or the user has interrupted the wait.
 		switch {
-		case err != nil && expired:
-			return o.timedOut(r.Service, "has not finished")
-		case err != nil && ctx.Err() != nil:
+		case err != nil && cutShort:
 			return o.gaveUp(ctx, r.Service, "has not finished")
 		case err != nil:
 			return err
-		case early:
-			continue
 		case a.Code == api.ResultFail && a.Reason == api.ReasonOwnerGone:
 			// The service's node left during the request. Wait for the recovery, and then send the request again.
 			_, err = o.settle(ctx, r.Service)
 			if err != nil || slices.Contains([]string{"relocate", "migrate", "restart"}, r.Action) {
 				return err // These actions must not be done twice. The caller checks their result.
 			}
-			continue
-		case a.Code == api.ResultWarning && r.Force:
-			o.Progress(fmt.Sprintf("warning: %s could not be stopped: %s", shortName(r.Service),
-				cmp.Or(a.Reason, a.Text)))
-		case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
-			return o.refusal(ctx, r, a)
+		default:
+			return o.conclude(ctx, r, a)
 		}
-		if a.Unsaved != "" {
-			return errors.New(a.Unsaved)
-		}
-		return nil
 	}
+}
+
+// isTooEarly reports whether rgmanager cannot act on a request yet, so that the request should be repeated.
+func isTooEarly(a api.Answer) bool {
+	return a.Code == api.ResultAgain || a.Code == api.ResultDeadlock || a.Code == api.ResultFencePending
+}
+
+// conclude returns the error for rgmanager's final answer to a request, or nil. A forced request succeeds even if the
+// service could not be stopped; conclude then warns the user.
+func (o Operator) conclude(ctx context.Context, r api.Request, a api.Answer) error {
+	switch {
+	case a.Code == api.ResultWarning && r.Force:
+		o.Progress(fmt.Sprintf("warning: %s could not be stopped: %s", shortName(r.Service), cmp.Or(a.Reason, a.Text)))
+	case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
+		return o.refusal(ctx, r, a)
+	}
+	if a.Unsaved != "" {
+		return errors.New(a.Unsaved)
+	}
+	return nil
 }
 
 // send sends a request once. While its answer waits for the health of the service, the person hears why.
@@ -249,17 +261,19 @@ func (o Operator) send(ctx context.Context, r api.Request) (api.Answer, error) {
 	return o.Cluster.Request(ctx, r)
 }
 
-// refusal says why a request has failed, and how the service is now.
+// refusal returns the error for a request that rgmanager has refused, or that has failed. It only chooses the words:
+// each case tells the user in which state the service is now, and what to do next.
 func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) error {
 	why := strings.Replace(cmp.Or(a.Reason, a.Text), "clusvcadm --force", "--force", 1)
 	_, s, err := o.serviceStatus(ctx, r.Service)
 	if err != nil {
 		return fmt.Errorf("%s %s: %s", r.Action, shortName(r.Service), why)
 	}
+	// A service is restored if its move has failed, and rgmanager has left it on its old node or brought it back.
 	restored := s.State == api.ServiceStarted && a.Code == api.ResultRestored
 	blockedByFailedStop := r.Action == "enable" && a.Code == api.ResultFail && s.StopFailed()
 	ruledOut := a.Code == api.ResultNoNode || a.Code == api.ResultDepend
-	targetRuledOut := r.Target != 0 && a.Reason != "" && ruledOut
+	targetRuledOut := r.Target != anyNode && a.Reason != "" && ruledOut
 	switch {
 	case s.Unhealthy() != "" && a.Code == api.ResultFail:
 		return unhealthy(s, a.Reason)
@@ -372,7 +386,7 @@ func (o Operator) proveRunning(ctx context.Context, id string, node cluster.Node
 		return Result{}, err
 	case verify.Check(s).Failed():
 		return Result{}, unhealthy(s, "")
-	case node != 0 && s.Owner != node:
+	case node != anyNode && s.Owner != node:
 		return Result{}, fmt.Errorf("%s is running on %s, not on the node that you asked for; "+
 			`"haobox why %[1]s" says why`,
 			shortName(id), s.OwnerName)
@@ -402,13 +416,13 @@ func undecided(s *api.Service) string {
 
 // enable has a service started on node, which may be anyNode.
 func (o Operator) enable(ctx context.Context, id string, node cluster.NodeID) error {
-	return o.request(ctx, api.Request{Service: id, Action: "enable", Target: node, ByDomain: node == 0})
+	return o.request(ctx, api.Request{Service: id, Action: "enable", Target: node, ByDomain: node == anyNode})
 }
 
-// nodeID returns the ID of a node, or 0 for no name.
+// nodeID returns the ID of a node, or anyNode for no name.
 func nodeID(st *api.Status, name string) (cluster.NodeID, error) {
 	if name == "" {
-		return 0, nil
+		return anyNode, nil
 	}
 	if n := st.Node(name); n != nil && !n.QDisk {
 		return n.ID, nil
@@ -437,7 +451,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	}
 	name = shortName(s.Name)
 	runs, partial := s.Up(), s.Flags&api.FlagPartial != 0
-	elsewhere := target != 0 && s.Owner != target
+	elsewhere := target != anyNode && s.Owner != target
 	switch {
 	case runs && elsewhere:
 		err = fmt.Errorf(`%s is running on %s; to move it, run "haobox service move %[1]s %[3]s"`,
@@ -602,7 +616,7 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	if r.Target, err = nodeID(st, node); err != nil {
 		return Result{}, err
 	}
-	migrates := strings.HasPrefix(s.Name, "vm:") && r.Target != 0 && !o.NoMigration
+	migrates := strings.HasPrefix(s.Name, "vm:") && r.Target != anyNode && !o.NoMigration
 	if migrates {
 		r.Action = "migrate"
 	}

@@ -19,7 +19,7 @@ type Action struct {
 	Name
 	// Verb is "start", "stop", "restart" or "move".
 	Verb string `json:"verb"`
-	// Node is that of a Placement.
+	// Node is where a start or a move is to bring the service. With "", the cluster chooses.
 	Node string `json:"node,omitempty"`
 }
 

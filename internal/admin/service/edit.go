@@ -154,7 +154,7 @@ func (s *Spec) add(doc *xmldoc.Document, name string) error {
 	return nil
 }
 
-// edit makes a service what the Spec says.
+// edit makes a service what the Spec says. It also stores d in s.edited, for the checks that follow the edit.
 func (s *Spec) edit(d definition) error {
 	if d.elem.Has("ref") {
 		return fmt.Errorf(`%s is defined under <resources>; change it with "haobox config edit"`, d.name())
@@ -217,11 +217,10 @@ func (s *Spec) editDependencies(d definition) error {
 	return nil
 }
 
-// replace makes the resources in have those in wanted. Each keeps its name, other attributes and children.
-func (d definition) replace(have, wanted []*xmldoc.Element) error {
-	// Pair each wanted resource with an existing one: first with one that has the same key, such as its address, and
-	// then with any that is left of its type. Existing resources without a partner are removed.
-	partners := make([]*xmldoc.Element, len(wanted))
+// pair finds for each wanted resource the existing one that is to become it, or nil. It prefers one with the same key,
+// such as the address, and then takes any that is left of the type. unpaired are the other existing resources.
+func (d definition) pair(have, wanted []*xmldoc.Element) (partners, unpaired []*xmldoc.Element) {
+	partners = make([]*xmldoc.Element, len(wanted))
 	for _, sameKey := range []bool{true, false} {
 		for i, w := range wanted {
 			at := slices.IndexFunc(have, func(use *xmldoc.Element) bool {
@@ -236,7 +235,14 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 			}
 		}
 	}
-	for _, use := range have {
+	return partners, have
+}
+
+// replace turns the existing resources in have into those in wanted. One that stays keeps its name, its other
+// attributes and its children.
+func (d definition) replace(have, wanted []*xmldoc.Element) error {
+	partners, unpaired := d.pair(have, wanted)
+	for _, use := range unpaired {
 		if err := d.removeLeaf(use); err != nil {
 			return err
 		}
@@ -251,7 +257,7 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 			continue // "nginx" is "nginx.service".
 		}
 		if w.Name == "fs" && old.Get("device") != w.Get("device") {
-			attrs = append(attrs, xmldoc.Attr{Name: "fstype"}) // That was the type of the other disk.
+			attrs = append(attrs, xmldoc.Attr{Name: "fstype"}) // The empty value removes the old disk's type.
 		}
 		if err := d.update(partners[i], attrs); err != nil {
 			return err
@@ -260,8 +266,9 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 	return nil
 }
 
-// change alters the resource that e names, and returns its element. Without a name that is the only one of its type,
-// unless that is in touched. If there is none, it is added.
+// change gives one of the service's resources the attributes of e, and returns its use. It chooses among the resources
+// of the type of e: by name if e has one, and otherwise among those that this command has not touched yet. If none
+// fits, it adds e. It fails if several fit, and the key of e (see keyOf) does not tell them apart.
 func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldoc.Element, error) {
 	all := d.uses(e.Name)
 	matches := slices.DeleteFunc(slices.Clone(all), func(use *xmldoc.Element) bool {
@@ -271,11 +278,11 @@ func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldo
 		return slices.Contains(touched, use)
 	})
 	// A command that is repeated must find the resources that it has made.
-	isSo := func(use *xmldoc.Element) bool {
+	isAsWanted := func(use *xmldoc.Element) bool {
 		differs := func(a xmldoc.Attr) bool { return a.Value == "" || d.resolve(use).Get(a.Name) != a.Value }
 		return !slices.ContainsFunc(e.Attrs, differs)
 	}
-	if i := slices.IndexFunc(matches, isSo); i >= 0 {
+	if i := slices.IndexFunc(matches, isAsWanted); i >= 0 {
 		return matches[i], nil
 	}
 	if len(matches) > 1 && keyOf(e) != "" {
@@ -303,7 +310,7 @@ func (d definition) answersTo(use *xmldoc.Element, word string) bool {
 func (d definition) update(use *xmldoc.Element, attrs []xmldoc.Attr) error {
 	target := d.resolve(use)
 	for _, a := range attrs {
-		if strings.HasPrefix(a.Name, "__") { // These belong to the place in the tree.
+		if strings.HasPrefix(a.Name, "__") { // Such an attribute belongs to the use, and not to a shared definition.
 			setAttrs(use, []xmldoc.Attr{a})
 			continue
 		}

@@ -60,7 +60,7 @@ func (a *adoption) secret() string { return "postgres-" + strings.ReplaceAll(a.n
 
 // AddPostgres replicates the server that runs in a data folder of this node. The service is its primary, with
 // the given resources. It returns when all standbys stream, and one of them can take over. After a failure, the
-// same call goes on where that one has ended.
+// same call can be repeated, and continues the work.
 func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result, error) {
 	spec, err := in.newSpec()
 	if err != nil {
@@ -92,7 +92,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 			`run "haobox security key" first`)
 	}
 	exists := st.Service(a.id()) != nil
-	if err := a.findServer(ctx, exists); err != nil {
+	if err := a.openServer(ctx, exists); err != nil {
 		return Result{}, err
 	}
 	defer a.server.Close()
@@ -100,15 +100,22 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	if err != nil || o.Options.Check {
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
+	return a.carryOut(ctx, change)
+}
+
+// carryOut does the steps of AddPostgres that change something. change is what the check of the edit has predicted.
+// Each step skips what an earlier call has done.
+func (a *adoption) carryOut(ctx context.Context, change api.Change) (Result, error) {
+	var err error
 	if change.Changed {
-		err = o.Confirm(fmt.Sprintf("This restarts the server in %s, "+
+		err = a.Confirm(fmt.Sprintf("This restarts the server in %s, "+
 			"and copies its data to the other nodes. Continue?", a.data))
 	}
 	if err == nil && !a.server.Standby {
 		err = a.prepareLogin(ctx)
 	}
 	if err == nil && change.Changed {
-		change, err = o.change(ctx, spec, applyChange, a.edit)
+		change, err = a.change(ctx, a.spec, applyChange, a.edit)
 	}
 	if err == nil {
 		err = a.promoteFirst(ctx)
@@ -122,7 +129,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	if err != nil {
 		return Result{Offer: a.offer}, err
 	}
-	result, err := o.proveRunning(ctx, a.id(), anyNode, change.Changed || a.acted)
+	result, err := a.proveRunning(ctx, a.id(), anyNode, change.Changed || a.acted)
 	result.Change, result.Offer = &change, a.offer
 	return result, err
 }
@@ -167,8 +174,10 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 	return nil
 }
 
-// findServer finds the server of this node, and refuses one that cannot be the first primary.
-func (a *adoption) findServer(ctx context.Context, exists bool) (err error) {
+// openServer sets a.server to the server of this node, which the caller must close. It refuses one that cannot be the
+// first primary. exists says that an earlier call has added the services. The cluster then controls the server, so
+// openServer first has this node's instance started.
+func (a *adoption) openServer(ctx context.Context, exists bool) (err error) {
 	if exists && !a.Options.Check {
 		if err := a.startInstance(ctx, a.node); err != nil {
 			return err
@@ -293,7 +302,7 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 		case err != nil || answer.Code == api.ResultOK:
 			return err
 		case answer.Code == api.ResultNo:
-			return a.behind(ctx)
+			return a.reportBehind(ctx)
 		case answer.Code != api.ResultAgain || waited >= a.Wait:
 			return fmt.Errorf("promote %s on %s: %s; fix that, and repeat this command", a.name, a.node,
 				cmp.Or(answer.Reason, answer.Text))
@@ -302,8 +311,8 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// behind is the error for a first primary that lacks what another instance holds.
-func (a *adoption) behind(ctx context.Context) error {
+// reportBehind shows what each instance holds, and returns the error for a first primary that may lack commits.
+func (a *adoption) reportBehind(ctx context.Context) error {
 	if st, s, err := a.serviceStatus(ctx, a.id()); err == nil && s.Replication != nil {
 		for _, line := range KnownData(st, s) {
 			a.Progress(line)
@@ -327,7 +336,7 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 		if s.Replication == nil || down {
 			return notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 		}
-		missing, err := a.missingStandbys(ctx, st, s, tried)
+		missing, err := a.startStandbys(ctx, st, s, tried)
 		alone := len(s.Replication.Followers) == 0 && s.State == api.ServiceStarted
 		switch {
 		case err != nil:
@@ -357,9 +366,9 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 	return a.gaveUp(ctx, a.id(), what)
 }
 
-// missingStandbys returns the nodes whose instances do not stream yet. An instance that has stopped gets one more
-// start, because its fault may have been repaired since the last command.
-func (a *adoption) missingStandbys(
+// startStandbys returns the nodes whose instances do not stream yet. It starts an instance that has stopped, because
+// its fault may have been repaired since the last command. It does so only once, and notes the node in tried.
+func (a *adoption) startStandbys(
 	ctx context.Context, st *api.Status, role *api.Service, tried map[string]bool,
 ) (missing []string, err error) {
 	for i := range st.Services {

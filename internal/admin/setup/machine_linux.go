@@ -200,7 +200,7 @@ func (m Machine) address(ctx context.Context, o Options, hostname string, peer n
 	}
 	switch given := o.Address; {
 	case given != "":
-		a, _ := netip.ParseAddr(given)
+		a, _ := netip.ParseAddr(given) // An invalid address is not a local one, so it is refused below.
 		// A cluster that lives on one machine has addresses of the loopback interface.
 		onOneMachine := a.IsLoopback() && !localnode.StackOf(m.Env).HasNetwork()
 		if !slices.Contains(local, a) && !onOneMachine {
@@ -267,13 +267,19 @@ func (m Machine) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return m.awaitMembership(ctx)
+}
+
+// awaitMembership waits until this node is a full member, and says from time to time what it still lacks. It fails if
+// a unit of the cluster has failed, or when ctx ends, which has the deadline StartLimit.
+func (m Machine) awaitMembership(ctx context.Context) error {
 	awaited, told := "the daemons", m.Env.Clock.Now()
 	for {
 		missing := m.missing(ctx)
 		if missing == "" {
 			return nil
 		}
-		if ctx.Err() == nil {
+		if ctx.Err() == nil { // Once ctx has ended, every call fails, so missing would name the wrong part.
 			awaited = missing
 		}
 		if now := m.Env.Clock.Now(); now.Sub(told) >= reportPause {
@@ -403,8 +409,9 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 	}
 	key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	names := append([]string{config.File(m.Env.Getenv), key}, config.FenceFiles()...)
-	_, notMadeHere := m.Env.FS.Stat(config.FencePublicKeyFile)
-	if notMadeHere == nil { // The person has brought this key to the hypervisor, and the next init needs it.
+	if _, err := m.Env.FS.Stat(config.FencePublicKeyFile); err == nil {
+		// The fence key was made on this machine. The user has installed its public half on the hypervisor, so keep
+		// the key for the next init.
 		names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, config.FenceKeyFile) })
 	}
 	err = keystore.Store{Env: m.Env}.Reset(ctx)

@@ -219,6 +219,7 @@ func (e examiner) readConfig(ctx context.Context, f *Facts) {
 // examiner has the questions.
 type examiner struct{ env platform.Env }
 
+// cluster asks corosync for its status, and compares its settings with cluster.conf.
 func (e examiner) cluster(ctx context.Context, f *Facts) (answer, error) {
 	engine, err := localnode.Observe(ctx, e.env, f.Conf, corosync.Config{Limit: corosyncLimit})
 	switch {
@@ -268,6 +269,7 @@ func (e examiner) others(ctx context.Context, f *Facts) map[string]netip.Addr {
 	return out
 }
 
+// members asks the other nodes which version of cluster.conf they have, and computes this node's checksums to compare.
 func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil || len(f.Conf.Nodes) < 2 {
 		return nil, nil
@@ -345,6 +347,7 @@ func (e examiner) names(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Names, f.Reverse, f.Unresolved = found, back, silent }, nil
 }
 
+// ports finds the UDP ports that are in use, and the name of the program that has each, as far as /proc shows it.
 func (e examiner) ports(context.Context, *Facts) (answer, error) {
 	sockets := map[string]int{} // by inode
 	for _, file := range []string{"/proc/net/udp", "/proc/net/udp6"} {
@@ -546,25 +549,9 @@ func (e examiner) disks(f *Facts) (found []Disk, fault string, err error) {
 	if os.Geteuid() != 0 {
 		return nil, "", errRoot
 	}
-	var paths []string
-	if q := f.Conf.Quorumd; q.Label != "" {
-		all, err := device.LabelledDisk(blockdev.SystemRoots(e.env.FS.Path), q.Label, nil)
-		if err != nil {
-			return nil, "", err
-		}
-		for _, d := range all {
-			paths = append(paths, d.Path())
-		}
-	} else if d, err := device.ProbeDisk(e.env.FS.Path(q.Device)); errors.Is(err, blockdev.ErrTimeout) {
+	paths, fault, err := e.diskPaths(f.Conf.Quorumd.Label, f.Conf.Quorumd.Device)
+	if err != nil {
 		return nil, "", err
-	} else if err == nil {
-		if err := d.Header.Check(d.Sector); err != nil {
-			fault = err.Error()
-		} else {
-			paths = d.Paths
-		}
-	} else {
-		fault = err.Error()
 	}
 	boot := e.bootText()
 	for _, p := range paths {
@@ -577,6 +564,31 @@ func (e examiner) disks(f *Facts) (found []Disk, fault string, err error) {
 		found = append(found, d)
 	}
 	return found, fault, nil
+}
+
+// diskPaths returns the device files of the quorum disk. It searches for the label, or examines the named file if
+// there is no label. fault and err mean the same as for disks.
+func (e examiner) diskPaths(label, file string) (paths []string, fault string, err error) {
+	if label != "" {
+		all, err := device.LabelledDisk(blockdev.SystemRoots(e.env.FS.Path), label, nil)
+		for _, d := range all {
+			paths = append(paths, d.Path())
+		}
+		return paths, "", err
+	}
+	d, unusable := device.ProbeDisk(e.env.FS.Path(file))
+	if errors.Is(unusable, blockdev.ErrTimeout) {
+		return nil, "", unusable
+	}
+	if unusable == nil {
+		unusable = d.Header.Check(d.Sector)
+	}
+	if unusable != nil {
+		fault = unusable.Error()
+	} else {
+		paths = d.Paths
+	}
+	return paths, fault, nil
 }
 
 // bootText returns the text of all files that say which devices come online at a boot: the udev rules that chzdev

@@ -294,11 +294,34 @@ func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf 
 	return Newest(withReasons(marks))
 }
 
+// serviceOwners has the node of each service, as far as the decisions up to now tell it.
+type serviceOwners map[string]string
+
+// follow updates the owners with the next decision, and returns the node on which that decision takes effect.
+func (owners serviceOwners) follow(d api.Decision) (node string) {
+	switch {
+	case d.To == api.ServiceStopping.String(): // d.Node is where the service will go, but it stops on its owner.
+		return owners[d.Service]
+	case isStart(d):
+		owners[d.Service] = cmp.Or(d.Node, owners[d.Service])
+		return owners[d.Service]
+	case d.From == d.To: // The service stays as it is.
+		return d.Node
+	}
+	node = cmp.Or(d.Node, owners[d.Service])
+	delete(owners, d.Service) // Any other change of state takes the service off its node.
+	return node
+}
+
+func isStart(d api.Decision) bool {
+	return d.To == api.ServiceStarting.String() || d.To == api.ServiceStarted.String()
+}
+
 // decisionMarks turns rgmanager's decisions into marks. Each mark belongs to the node that has the service at that
 // time. nodes has the marks about nodes, and observed has what Observe has found.
 func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Mark) {
 	var last time.Time
-	owner, previous := map[string]string{}, map[string]api.Decision{}
+	owners, previous := serviceOwners{}, map[string]api.Decision{}
 	for i, d := range decisions {
 		if isTransient(d, decisions[i+1:]) {
 			continue
@@ -306,26 +329,17 @@ func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Ma
 		d = d.InCommandVerbs()
 		before, target := previous[d.Service], d.Node
 		previous[d.Service] = d
-		switch d.To {
-		case api.ServiceStopping.String(): // d.Node is where the service will go, but it stops on its owner.
-			d.Node = owner[d.Service]
-		case api.ServiceStarting.String(), api.ServiceStarted.String():
-			d.Node = cmp.Or(d.Node, owner[d.Service])
-			owner[d.Service] = d.Node
-			if before.To == api.ServiceStopping.String() && before.Node == d.Node { // the second half of a move
-				d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
-			}
-		default:
-			if d.From != d.To {
-				d.Node = cmp.Or(d.Node, owner[d.Service])
-				delete(owner, d.Service)
-			}
+		d.Node = owners.follow(d)
+		stoppedToComeHere := before.To == api.ServiceStopping.String() && before.Node == d.Node
+		if isStart(d) && stoppedToComeHere { // The second half of a move has the same reason as the first.
+			d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
 		}
 		e := serviceMark(d)
 		if e.Kind == Waiting && d.Requested() {
 			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
 		}
-		if d.Node != "" && cmp.Or(target, d.Node) != d.Node {
+		movesAway := d.Node != "" && target != "" && target != d.Node
+		if movesAway {
 			e.Text += " to move to " + target
 		}
 		e.Why, e.Time = Reason(d), plausibleTime(e, d.Cause, last, nodes)
@@ -368,7 +382,7 @@ func isTransient(d api.Decision, later []api.Decision) bool {
 		return false
 	}
 	if d.From != d.To && d.Cause != d.Why {
-		return false
+		return false // A real stop with a reason of its own is always shown.
 	}
 	return slices.ContainsFunc(later, func(l api.Decision) bool {
 		return l.Service == d.Service && l.Time.Sub(d.Time) < lag

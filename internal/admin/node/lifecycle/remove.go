@@ -116,6 +116,7 @@ func (h Handlers) ReplaceNode(ctx context.Context, in RemovalRequest) (Retiremen
 	return s.Result, nil
 }
 
+// begin fills in the state from the request, and returns the job for the checks.
 func (s *removal) begin(ctx context.Context, h Handlers, in RemovalRequest) (job, error) {
 	s.RemovalRequest = in
 	s.By = rpc.OriginOf(ctx).User
@@ -128,7 +129,8 @@ func (s *removal) begin(ctx context.Context, h Handlers, in RemovalRequest) (job
 	return j, err
 }
 
-// planRemoval checks a removal, and returns the sentences for the question.
+// planRemoval checks a removal, and returns the sentences for the question. It sets s.WasOnStandby, and adds to
+// s.Trusted the machines that the previous removal took out of cluster.conf but could not revoke.
 func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 	var unfinished []string
 	if _, last, err := Removing.Last(j.Env); err == nil { // Most clusters have never removed a node.
@@ -162,7 +164,9 @@ func (s *removal) steps(run *longop.Run) []longop.Step {
 			if err != nil || j.conf.Node(s.Node) == nil {
 				return err
 			}
-			if run.Operation().Committed && j.isHere(ctx, s.Node) { // The node has taken over its own removal.
+			// If the leader is lost, the node that is being removed may take over. It cannot go on leading once it
+			// has left, so it passes the operation to a member that stays.
+			if run.Operation().Committed && j.isHere(ctx, s.Node) {
 				if others := j.answering(ctx); others != nil {
 					return longop.HandOver{To: others[0]}
 				}
@@ -356,7 +360,7 @@ func (d departure) plan(more ...string) (lines []string) {
 	return append(lines, "The machine's access is revoked, and the cluster gets a new key.")
 }
 
-// examine returns why a node cannot go now. It changes nothing.
+// examine finds out what the departure of a node would do. It fails if the node cannot go now. It changes nothing.
 func (j job) examine(ctx context.Context, name string) (d departure, err error) {
 	conf := j.conf
 	_, err = clusterops.FindNode(conf, name)
@@ -406,16 +410,21 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 		return d, err
 	}
 	if loss := d.quorumLoss(ctx, j.Env); loss != "" {
-		remedy := "start " + strings.Join(d.absent, ", ") + " first"
-		if d.absent == nil && conf.Qdevice != nil {
-			remedy = `see "haobox quorum device status"`
-		} else if d.absent == nil {
-			remedy = `correct the votes, or set two_node="1" and expected_votes="1", with "haobox config edit"`
-		}
-		return d, fmt.Errorf("%s: %s", loss, remedy)
+		return d, fmt.Errorf("%s: %s", loss, d.quorumRemedy())
 	}
 	_, err = j.rollCall(ctx, forGood, name)
 	return d, err
+}
+
+// quorumRemedy says what the user can do so that the other members keep quorum without the node.
+func (d departure) quorumRemedy() string {
+	switch {
+	case d.absent != nil:
+		return "start " + strings.Join(d.absent, ", ") + " first"
+	case d.conf.Qdevice != nil:
+		return `see "haobox quorum device status"`
+	}
+	return `correct the votes, or set two_node="1" and expected_votes="1", with "haobox config edit"`
 }
 
 // remaining returns the ids of the members that stay.

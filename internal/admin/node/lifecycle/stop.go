@@ -2,7 +2,8 @@
 
 // This file stops the cluster on one node or on all, until somebody starts it again. The node that got the request
 // leads: it checks, asks the user, and tells each node to leave. An extent says how far a node leaves: only the
-// daemons (daemonsOnly), corosync too (untilBoot), or also after a boot (untilStart).
+// daemons (daemonsOnly), corosync too (untilBoot), or also after a boot (untilStart). A removal uses a fourth
+// extent, forGood. job.hung says that this node's corosync does not answer.
 //
 // Two locks occur here. The cluster's lock keeps other long operations out, and needs corosync. The lock on the
 // services keeps rgmanager from starting any.
@@ -118,40 +119,54 @@ func (how extent) action() api.NodeAction {
 	return api.ActionStop
 }
 
-// stopMember takes a member out of the cluster. outcome is the last sentence of the question.
+// memberStop is the plan for the stop of one member.
+type memberStop struct {
+	moves moves
+	// watchers are set only if this node stops itself. They are the members that it then asks how the moves are going.
+	watchers []string
+	// notes are for the result.
+	notes []string
+}
+
+// planMemberStop checks that a member can stop, and predicts where its services go. self says that it is this node.
+func (j job) planMemberStop(ctx context.Context, in NodeRequest, how extent, self bool) (p memberStop, err error) {
+	d := departure{conf: j.conf, node: api.Node{ID: j.idOf(in.Node), Name: in.Node}}
+	if d.engine, err = localnode.Status(ctx, j.Env); err != nil {
+		return p, err
+	}
+	if p.moves, err = j.planStop(ctx, d, in.Force); err != nil {
+		return p, err
+	}
+	p.moves.drains = p.moves.Services != nil && !in.Force
+	if !self {
+		_, err = j.rollCall(ctx, how, in.Node)
+		return p, err
+	}
+	p.watchers = j.answering(ctx)
+	if p.watchers == nil && p.moves.Services != nil {
+		p.moves.Services = nil // The services still move, but awaitMoves does not wait for them.
+		p.notes = []string{"This node cannot reach another member, " +
+			`so it could not watch the services after it had left: see "haobox status" on a member.`}
+	}
+	return p, nil
+}
+
+// stopMember takes a member out of the cluster, and waits until its services work elsewhere. title names the long
+// operation. outcome is the last sentence of the plan that the user confirms.
 func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, outcome string) (r Result, err error) {
-	var m moves
-	var ask []string
 	self := j.isHere(ctx, in.Node)
+	var plan memberStop // It is made under the cluster's lock, which lead takes before it calls prepare.
 	prepare := func(ctx context.Context) (err error) {
-		d := departure{conf: j.conf, node: api.Node{ID: j.idOf(in.Node), Name: in.Node}}
-		if d.engine, err = localnode.Status(ctx, j.Env); err != nil {
+		if plan, err = j.planMemberStop(ctx, in, how, self); err != nil {
 			return err
 		}
-		if m, err = j.planStop(ctx, d, in.Force); err != nil {
-			return err
-		}
-		m.drains = m.Services != nil && !in.Force
-		if self {
-			ask = j.answering(ctx)
-		} else {
-			_, err = j.rollCall(ctx, how, in.Node)
-		}
-		cannotWatch := self && ask == nil
-		if cannotWatch && m.Services != nil {
-			m.Services = nil
-			r.Notes = []string{"This node cannot reach another member, " +
-				`so it could not watch the services after it had left: see "haobox status" on a member.`}
-		}
-		if err != nil {
-			return err
-		}
-		return r.confirm(ctx, append(m.lines, outcome)...)
+		r.Notes = plan.notes
+		return r.confirm(ctx, append(plan.moves.lines, outcome)...)
 	}
 	err = j.lead(ctx, Stopping, title, prepare, func(run *longop.Run) []longop.Step {
 		return []longop.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) (err error) {
 			j.note(ctx, run, how.action(), in.Node)
-			undo, err := j.moveAway(ctx, m)
+			undo, err := j.moveAway(ctx, plan.moves)
 			defer func() {
 				if err != nil {
 					undo()
@@ -172,7 +187,7 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 		return r, err
 	}
 	r.Text = "The cluster is stopped on " + in.Node + "."
-	return r, j.awaitMoves(ctx, m, ask...)
+	return r, j.awaitMoves(ctx, plan.moves, plan.watchers...)
 }
 
 // leave has nodes leave at the same time, and adds their notes. It returns an error or nil for each. A cancel does not
@@ -231,12 +246,14 @@ func (j job) stopAbsent(
 
 // planStop returns what the stop of a member does to the services. It fails if the node must not stop now.
 func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, err error) {
-	st, noStatus := j.Status(ctx)
+	st, statusErr := j.Status(ctx)
+	// Without a status, this node may still stop itself: a node whose rgmanager is broken must be able to stop. It
+	// may stop another node only if the cluster cannot be running services.
 	switch {
-	case noStatus == nil:
+	case statusErr == nil:
 		err = CheckMovable(st, d.node.Name)
 	case j.mayRunServices(ctx, d.engine) && d.node.ID != d.engine.Local:
-		err = fmt.Errorf("ask rgmanager what is running on %s: %w; or run this there", d.node.Name, noStatus)
+		err = fmt.Errorf("ask rgmanager what is running on %s: %w; or run this there", d.node.Name, statusErr)
 	}
 	switch loss := d.quorumLoss(ctx, j.Env); {
 	case err != nil:
@@ -246,7 +263,7 @@ func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, er
 			"or use --force", loss)
 	case loss != "":
 		m.lines = []string{"Warning: " + loss + "."}
-	case noStatus == nil:
+	case statusErr == nil:
 		return j.predict(ctx, st, "leave", d.node.Name)
 	}
 	return m, nil
@@ -359,7 +376,9 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 	if err != nil {
 		return r, err
 	}
-	if j.hung { // corosync gives neither the lock nor the members, and holds the ports that the search needs.
+	if j.hung {
+		// A corosync that hangs gives neither the lock nor the members. It also holds the ports with which
+		// stopFromOutside looks for other nodes, so it is stopped first.
 		if r, err = j.stopHung(ctx, here, untilStart); err != nil {
 			return r, err
 		}
@@ -426,16 +445,21 @@ func (j job) stopFromOutside(ctx context.Context, r Result) (Result, error) {
 	return r, err
 }
 
-// confirmStop checks that the whole cluster can stop, and asks.
+// mustCheckServices reports whether the stop of the whole cluster has to reckon with running services.
+func (j job) mustCheckServices(ctx context.Context, engine cluster.Status, others attendance) bool {
+	if _, err := j.Status(ctx); err == nil {
+		return true
+	}
+	if !others.daemons && runningDaemon(j.Env) == "" {
+		return false // Only corosync is left, as after an earlier stop that has lost its leader.
+	}
+	return j.mayRunServices(ctx, engine) // rgmanager does not answer here, so judge by quorum and fencing.
+}
+
+// confirmStop checks that the whole cluster can stop, and asks the user.
 func (j job) confirmStop(ctx context.Context, engine cluster.Status, others attendance, r *Result) (err error) {
 	var running, plan []string
-	_, noStatus := j.Status(ctx)
-	onlyCorosync := !others.daemons && runningDaemon(j.Env) == "" // An earlier stop has lost its leader.
-	mustCheck := noStatus == nil
-	if !mustCheck && !onlyCorosync {
-		mustCheck = j.mayRunServices(ctx, engine)
-	}
-	if mustCheck {
+	if j.mustCheckServices(ctx, engine, others) {
 		running, err = j.checkStoppable(ctx)
 	}
 	if err != nil {

@@ -100,7 +100,8 @@ func WriteLVMConf(_ context.Context, env platform.Env, _ *config.Config) error {
 		if setting := regexp.MustCompile(`(?m)^([^#\n]*\buse_lvmlockd\s*=\s*)\d+`); setting.MatchString(old) {
 			return setting.ReplaceAllString(old, "${1}1"), nil
 		}
-		return strings.TrimPrefix(strings.TrimSuffix(old, "\n")+"\nglobal/use_lvmlockd=1\n", "\n"), nil
+		appended := strings.TrimSuffix(old, "\n") + "\nglobal/use_lvmlockd=1\n"
+		return strings.TrimPrefix(appended, "\n"), nil // An empty file must not get an empty first line.
 	})
 }
 
@@ -119,6 +120,7 @@ func ActivateShared(ctx context.Context, env platform.Env, conf *config.Config) 
 			which += fmt.Sprintf(" && lv_full_name!=%q", r.Value("vg_name")+"/"+r.Value("lv_name"))
 		}
 	}
+	// "sy" activates a volume with a shared lock, so that other nodes can activate it too.
 	args := []string{"lvchange", "--config", storage.NoLVMHints, "--activate", "sy", "--select", which}
 	res, err := env.Runner.Run(ctx,
 		platform.Cmd{Path: "lvchange", Args: args, Stdout: env.Stdout, Stderr: env.Stderr, Limit: activateLimit})

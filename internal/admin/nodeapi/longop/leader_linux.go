@@ -133,7 +133,7 @@ func (r *Run) Save(ctx context.Context) (err error) {
 // its own node. No other node will run its steps from then on.
 func (r *Run) LeaveCluster(ctx context.Context) {
 	r.change(func(o *api.Operation) { o.Unlocked = true })
-	_ = r.publish(ctx) // It does not fail for such an operation.
+	_ = r.publish(ctx) // publish never fails for an operation that is Offline and Unlocked.
 	r.held.lock.leaveGroup()
 }
 
@@ -202,7 +202,7 @@ func (r *Run) replicate(ctx context.Context) {
 		changed := now > 0 && o.Serial != serial
 		if changed || now-shared >= shareEvery {
 			serial, shared = o.Serial, now
-			_ = r.publish(ctx)
+			_ = r.publish(ctx) // The next round tries again, and Save reports an error before the next step.
 		}
 	}
 }
@@ -238,13 +238,15 @@ func (r *Run) lead(caller context.Context) (api.Operation, error) {
 	return r.end(ctx, state, fault)
 }
 
-// work runs the steps, and deals with a failure. It returns the state in which the term ends.
+// work runs the steps, and returns the state in which the term ends. After a failure or a cancel, it undoes the steps.
+// It leaves the operation stuck instead if that is past its point of no return (Committed), if the plan suspends after
+// a failure, or if the undo fails.
 func (r *Run) work(leading, forward context.Context) (api.OperationState, error) {
 	fault := r.advance(forward)
 	if fault == nil {
 		return api.OperationDone, nil
 	}
-	if leading.Err() != nil {
+	if leading.Err() != nil { // This process is deposed, so it must not undo anything.
 		return api.OperationRunning, fault
 	}
 	if forward.Err() == nil && errors.As(fault, new(HandOver)) {
@@ -353,7 +355,7 @@ func (r *Run) end(ctx context.Context, state api.OperationState, fault error) (a
 	o := r.Operation()
 	_, _ = open(r.Node.Env).store(o) // publish tries again.
 	r.held.release()
-	_ = r.publish(ctx)
+	_ = r.publish(ctx) // The term is over, and an error here does not change its outcome.
 	if state == api.OperationInterrupted {
 		fault = fmt.Errorf("%w; %s", fault, o.Remedy())
 	}

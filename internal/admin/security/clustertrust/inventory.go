@@ -67,7 +67,10 @@ func (c Cluster) inventory(ctx context.Context) (*inventory, error) {
 		held[r.Node] = r.Out.Held
 		s.Revocations = append(s.Revocations, r.Out.Revocations...)
 	}
-	record, _ := secrets.Load(env.FS) // Without it, no holder is known.
+	// An unreadable record gives no holders, and must not keep this node from locking out a client. The error is not
+	// lost: Cluster.revoke has to change the same record, and fails if it cannot read it. So a removal does not
+	// succeed without the holders, and the user repeats it.
+	record, _ := secrets.Load(env.FS)
 	s.holdings = truststore.Holdings(record, conf.Name)
 	s.noteHolders(held, env.Clock.Now())
 	return s, nil
@@ -85,7 +88,7 @@ func (c Cluster) ask(ctx context.Context, nodes []string) (all []peer.Result[tru
 	return all
 }
 
-// lacksOneOf reports whether a node has a trust that one of the revocations would end, and does not have that.
+// lacksOneOf reports whether a node has a trust that one of the revocations would end, but lacks that revocation.
 func lacksOneOf(theirs trust.Records, revocations []trust.Revocation) bool {
 	return slices.ContainsFunc(revocations, func(e trust.Revocation) bool {
 		return slices.ContainsFunc(theirs.Trusts, e.Concerns) && !slices.ContainsFunc(theirs.Revocations, e.CoveredBy)
@@ -131,7 +134,8 @@ func (s *inventory) find(start string) (string, error) {
 		all = append(all, x.ID)
 	}
 	for _, e := range s.Revocations {
-		if e.Node == "" {
+		ofOneTrust := e.Node == "" // The revocation of a whole node has an ID that belongs to no trust.
+		if ofOneTrust {
 			all = append(all, e.ID)
 		}
 	}

@@ -58,7 +58,8 @@ type rotation struct {
 
 	key []byte
 	run *longop.Run
-	// resume ends what pause has begun, or is nil.
+	// resume is set while this leader has paused the cluster. It allows changes of cluster.conf again, and ends
+	// maintenance mode.
 	resume func() error
 }
 
@@ -121,7 +122,9 @@ func (h Handlers) runningCluster(ctx context.Context) (*config.Config, error) {
 		return nil, err
 	}
 	e.Close()
-	conf, unreadable := localnode.RunningConfig(h.Node.Env) // The first key may come before cluster.conf.
+	// The first key may come before cluster.conf. So an unreadable configuration is no error if corosync is running
+	// only the sample cluster that its package has started.
+	conf, unreadable := localnode.RunningConfig(h.Node.Env)
 	conf, match, err := localnode.Fit(ctx, h.Node.Env, conf, corosync.Config{})
 	if match.Sample {
 		return nil, nil
@@ -175,7 +178,8 @@ func WriteFirst(ctx context.Context, env platform.Env, force bool) error {
 }
 
 // copiedKey returns the key that a person has copied to all members, because they have no secret with which to tell
-// each other from strangers. The first time, it stages fresh and says what to do.
+// each other from strangers. If no key is staged here yet, copiedKey stages the key fresh, and fails with errCopy,
+// which tells the person to copy it.
 func (h Handlers) copiedKey(ctx context.Context, fresh []byte) ([]byte, error) {
 	key, err := h.Node.Env.FS.ReadFile(localnode.StagedKeyPath)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -275,8 +279,11 @@ func switchLimit(env platform.Env) (time.Duration, error) {
 // healthy node off until the token times out. Without maintenance mode, that node would be fenced.
 func (s *rotation) pause(ctx context.Context) error {
 	limit, err := switchLimit(s.run.Node.Env)
-	if err != nil || s.resume != nil {
+	if err != nil {
 		return err
+	}
+	if s.resume != nil {
+		return nil // This leader has paused the cluster already.
 	}
 	release, err := s.run.Node.TakeTurn(ctx)
 	if err != nil {
@@ -353,7 +360,8 @@ func (s *rotation) switchAll(ctx context.Context) (err error) {
 	return nil
 }
 
-// installAll tries for a while until all nodes have installed the key. Then it goes on without those that have left.
+// installAll tries for a while until all nodes have installed the key. It succeeds if all current members have the
+// key. Nodes that have left without the key are moved from s.Nodes to s.Result.Absent.
 func (s *rotation) installAll(ctx context.Context) error {
 	var failed []string
 	var failure error

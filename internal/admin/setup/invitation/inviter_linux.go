@@ -56,7 +56,7 @@ type Inviter struct {
 type attempt struct {
 	secret, id string
 	files      setup.Files
-	// gaveUp has room for one report.
+	// gaveUp passes the guest's Report to Enter: true if the guest could not start. It has room for one report.
 	gaveUp chan bool
 }
 
@@ -149,7 +149,7 @@ func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err er
 	case err == nil:
 		return none, v.complete(ctx, name)
 	case errors.Is(err, errGaveUp) && !errors.Is(err, errStays):
-		return none, nil
+		return none, nil // The guest knows of its own failure. It gets an error only if its entry was not withdrawn.
 	}
 	return none, err
 }

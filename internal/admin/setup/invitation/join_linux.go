@@ -222,7 +222,8 @@ func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode 
 	return j.prove(ctx, conf, name, e.report(ctx, gaveUp))
 }
 
-// prove proves the fencing of all nodes from this one, unless there is an earlier fault.
+// prove proves the fencing of all nodes from this one. err is the inviting node's result of the join. If that is an
+// error, prove only reports it.
 func (j Joiner) prove(ctx context.Context, conf *config.Config, name string, err error) (setup.Result, error) {
 	if err == nil {
 		err = setup.Prove(ctx, j.Env, conf, configapply.NodeNames(conf)...)
@@ -267,7 +268,8 @@ func (j Joiner) resume(ctx context.Context, own *config.Config) (setup.Result, e
 	return j.prove(ctx, own, local.Name, nil)
 }
 
-// check finds all that would keep this machine out of the offered cluster, and adds its entry to r.
+// check finds all that would keep this machine out of the offered cluster, and adds its entry to r. own is the
+// cluster.conf that this machine already has, or nil.
 func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, own *config.Config) (Visit, error) {
 	f := offer.Files
 	conf, err := j.configWith(f, offer.Inviter)
@@ -293,30 +295,13 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 		return r, err
 	}
 	r.Entry.Name, r.Known, r.NoStart = name, name != "", j.NoStart
-	if !r.Known {
-		r.Entry, err = j.newEntry(ctx, way, conf.Node(offer.Inviter))
-	}
-	hasName := r.Known || err == nil
-	notInvited := offer.Node != "" && hasName && !sameHost(offer.Node, r.Entry.Name)
-	otherSite := r.Known && j.Site != "" && j.Site != conf.SiteOf(name)
-	switch {
-	case notInvited:
-		return r, fmt.Errorf("node %s was invited, and this machine, %s, is not that node: go to the right "+
-			"machine, or correct the host name; then invite again", offer.Node, r.Entry.Name)
-	case err != nil:
-		return r, err
-	case otherSite:
-		return r, fmt.Errorf("node %s is already in cluster.conf, and not in site %s: omit --site, "+
-			`or change its attribute "site" with "haobox config edit" on a member`, name, j.Site)
-	case r.Known && j.describesEntry():
-		j.Sayf("node %s is already in cluster.conf, and keeps its address and its fencing", name)
-	case !r.Known && j.NoStart:
-		return r, errors.New("the cluster would miss the vote of a new node that does not start: omit --no-start")
-	case !r.Known:
+	if r.Known {
+		err = j.checkKnown(conf, offer, name)
+	} else if r.Entry, err = j.checkNew(ctx, way, conf, offer); err == nil {
 		err = j.addTo(ctx, &f, conf, &r.Entry, offer.Inviter)
-		if err != nil {
-			return r, err
-		}
+	}
+	if err != nil {
+		return r, err
 	}
 	if j.NoStart {
 		return r, nil
@@ -330,6 +315,42 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 			r.Entry.Name, cmp.Or(r.Entry.Address, r.Entry.Name), conf.Name)
 	}
 	return r, err
+}
+
+// checkKnown checks the join of a machine that cluster.conf already has under that name.
+func (j Joiner) checkKnown(conf *config.Config, offer Offered, name string) error {
+	if err := checkInvited(offer, name); err != nil {
+		return err
+	}
+	if j.Site != "" && j.Site != conf.SiteOf(name) {
+		return fmt.Errorf("node %s is already in cluster.conf, and not in site %s: omit --site, "+
+			`or change its attribute "site" with "haobox config edit" on a member`, name, j.Site)
+	}
+	if j.describesEntry() {
+		j.Sayf("node %s is already in cluster.conf, and keeps its address and its fencing", name)
+	}
+	return nil
+}
+
+// checkNew checks the join of a machine that is not in cluster.conf, and returns its entry.
+func (j Joiner) checkNew(ctx context.Context, way route, conf *config.Config, offer Offered) (setup.Entry, error) {
+	e, err := j.newEntry(ctx, way, conf.Node(offer.Inviter))
+	if err == nil {
+		err = checkInvited(offer, e.Name)
+	}
+	if err == nil && j.NoStart {
+		err = errors.New("the cluster would miss the vote of a new node that does not start: omit --no-start")
+	}
+	return e, err
+}
+
+// checkInvited fails if the invitation is for another node than name. One that names no node is for any.
+func checkInvited(offer Offered, name string) error {
+	if offer.Node == "" || sameHost(offer.Node, name) {
+		return nil
+	}
+	return fmt.Errorf("node %s was invited, and this machine, %s, is not that node: go to the right "+
+		"machine, or correct the host name; then invite again", offer.Node, name)
 }
 
 // describesEntry reports whether the person has given options that only a new entry in cluster.conf can take.
