@@ -109,11 +109,12 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 		return lifecycleCommands(cc).applyStopped(c, doc)
 	}
 	in := application(c, doc)
-	whole, err := filepath.Abs(name)
-	host, noHost := cc.env.Hostname()
-	sourceKnown := err == nil && noHost == nil && name != "-"
+	// The history names the file by its host and its absolute path. If either is not known, in.Reason stays as it is.
+	absolute, pathErr := filepath.Abs(name)
+	host, hostErr := cc.env.Hostname()
+	sourceKnown := pathErr == nil && hostErr == nil && name != "-"
 	if sourceKnown {
-		in.Reason = c.Command.HelpName + " " + host + ":" + whole
+		in.Reason = c.Command.HelpName + " " + host + ":" + absolute
 	}
 	change, err := call(c, cc.connection, clusterops.ApplyConfig, in)
 	if errors.Is(err, clusterops.ErrOutdated) {
@@ -263,18 +264,21 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 		confchange.Forecast
 	}
 	from, to := now, now
-	_, noNumber := strconv.Atoi(c.Args().First())
-	if c.NArg() == 1 && noNumber != nil {
+	_, numberErr := strconv.Atoi(c.Args().First())
+	switch {
+	case c.NArg() == 1 && numberErr != nil: // The operand is a file: what would it change?
 		result.To = c.Args().First()
 		to, err = cc.readFile(result.To)
 		if err == nil && confchange.Differs(now, to) {
 			result.Forecast = cc.forecast(c, to)
 		}
-	} else {
+	case c.NArg() == 2: // Compare two versions.
+		from, err = cc.configAt(c, 0, clusterops.ConfigQuery{})
+		if err == nil {
+			to, err = cc.configAt(c, 1, clusterops.ConfigQuery{})
+		}
+	default: // Compare the given version, or else the previous one, with the present one.
 		from, err = cc.configAt(c, 0, clusterops.ConfigQuery{Previous: true})
-	}
-	if err == nil && c.NArg() == 2 {
-		to, err = cc.configAt(c, 1, clusterops.ConfigQuery{})
 	}
 	if err != nil {
 		return err

@@ -105,7 +105,8 @@ func (s *accountStore) admit(u *user, o *origin) error {
 	return nil
 }
 
-// addMember writes the record of a group's member at the first login. It holds the preferences, and a lock.
+// addMember writes the record of a group's member at the first login. The record keeps the user's preferences, and
+// lets an administrator lock the user. A user who has a Salt has a record already.
 func (s *accountStore) addMember(u *user) error {
 	if !u.Member || u.Salt != "" {
 		return nil
@@ -134,19 +135,10 @@ func (s *accountStore) addMember(u *user) error {
 func (s *accountStore) verifyPassword(
 	ctx context.Context, name, password string,
 ) (u *user, right bool, failure error) {
-	u, err := s.user(name)
-	ofSystem := func(entry string) bool { return strings.HasPrefix(entry, systemGroup) }
-	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), ofSystem) {
-		u.Member, err = true, checkName("user", name)
-	}
-	if err == nil && takesPassword(name) {
-		err = s.admit(u, &origin{by: byLuci})
-	} else {
-		err = errWrongPassword
-	}
+	u, refused := s.userForPassword(name)
 	// A user without a permission may still get one through a group of the system account.
-	couldBeAdmitted := err == nil || errors.Is(err, errNoPermission)
-	if u.Hash == nil && couldBeAdmitted {
+	couldBeAdmitted := refused == nil || errors.Is(refused, errNoPermission)
+	if u.Hash == nil && couldBeAdmitted { // luci stores no password for this user, so the system decides.
 		account, err := s.SystemAccount(ctx, name, withoutLoginRules)
 		if err != nil {
 			return u, false, err
@@ -161,7 +153,21 @@ func (s *accountStore) verifyPassword(
 	}
 	// The password is hashed even for a user who cannot log in, so that the time does not show which users exist.
 	right = u.hasPassword(password)
-	return u, right && err == nil, nil
+	return u, right && refused == nil, nil
+}
+
+// userForPassword returns the user who tries to log in with a password, and why luci's own files refuse that user, or
+// nil. The user is never nil. If a group of the system has a record, an unknown name may be a new member of it.
+func (s *accountStore) userForPassword(name string) (u *user, refused error) {
+	u, err := s.user(name)
+	isSystemGroup := func(entry string) bool { return strings.HasPrefix(entry, systemGroup) }
+	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), isSystemGroup) {
+		u.Member, err = true, checkName("user", name)
+	}
+	if err != nil || !takesPassword(name) {
+		return u, errWrongPassword
+	}
+	return u, s.admit(u, &origin{by: byLuci})
 }
 
 // validateLogin returns the user of a login, or nil if the login is no longer valid. If admit refuses the user, it
@@ -243,8 +249,8 @@ func (s *accountStore) recheck(ctx context.Context) {
 func (s *accountStore) recheckLogin(l *login, ask func() (Account, error)) {
 	now, err := ask()
 	s.mu.Lock()
-	first := err != nil && l.unconfirmedSince.IsZero()
-	if first {
+	firstFailure := err != nil && l.unconfirmedSince.IsZero()
+	if firstFailure {
 		l.unconfirmedSince = s.now()
 	} else if err == nil {
 		l.unconfirmedSince = time.Time{}
@@ -252,7 +258,7 @@ func (s *accountStore) recheckLogin(l *login, ask func() (Account, error)) {
 	doubted := l.unconfirmedSince
 	s.mu.Unlock()
 	switch {
-	case first:
+	case firstFailure:
 		s.warn(fmt.Sprintf("find out whether %s may stay logged in, which is assumed for %v",
 			l.user, phrase.Duration(unconfirmedLimit)), err)
 	case err != nil && s.now().Sub(doubted) >= unconfirmedLimit:

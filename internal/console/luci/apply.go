@@ -101,6 +101,7 @@ func titles(changes []change) string {
 	return strings.Join(out, "; ")
 }
 
+// discard drops the pending change that the request names, or all of them if it names none.
 func (r configPages) discard() error {
 	id := r.FormValue("change")
 	gone := slices.DeleteFunc(r.changes.pending(), func(c change) bool { return id != "" && c.ID != id })
@@ -112,7 +113,7 @@ func (r configPages) discard() error {
 	if err := r.record(); err != nil {
 		return err
 	}
-	err := r.scope.c.store(func(rec *record) { rec.settlePending(r.user.Name, idsOf(gone), dropChanges) })
+	err := r.scope.c.store(func(rec *record) { rec.dropPending(r.user.Name, idsOf(gone)) })
 	if err != nil {
 		return err
 	}
@@ -123,7 +124,7 @@ func (r configPages) discard() error {
 type proposal struct {
 	doc      *xmldoc.Document
 	findings []notice
-	// digest stands for both files. Apply sends only what the user has reviewed.
+	// digest is a hash of the present file and of doc. Apply compares it, and so sends only what was reviewed.
 	digest string
 }
 
@@ -187,9 +188,10 @@ func restoredLines(base, doc *xmldoc.Document, changes []change) (lines []string
 type review struct {
 	*proposal
 	base *xmldoc.Document
-	// effects are those on services, and verdict is all else that the cluster says.
+	// effects say what happens to services. verdict is all else that the cluster says about the changes.
 	effects, verdict []notice
-	// forcible says that only the preflight refuses the changes, or that they have failed before.
+	// forcible offers "Apply Anyway". It is set if only the preflight refuses the changes, or if nothing refuses them
+	// but an earlier Apply of them has failed.
 	forcible bool
 }
 
@@ -199,7 +201,7 @@ func (v *review) refused() bool { return firstBad(slices.Concat(v.findings, v.ve
 // review has the cluster plan the changes and run its preflight, as "haobox config apply --dry-run" does.
 func (r configChanges) review(changes []change) *review {
 	b, err := r.scope.c.basis(r.Context())
-	if err != nil {
+	if err != nil { // Compare with luci's own copy. The error is shown below, unless luci refuses the changes anyway.
 		b.doc = r.scope.state.conf.Doc
 	}
 	v := &review{proposal: r.proposal(b.doc, changes), base: b.doc}
@@ -226,19 +228,19 @@ func (r configChanges) review(changes []change) *review {
 	return v
 }
 
-// addClusterAnswer puts the cluster's answer into words.
+// addClusterAnswer puts the cluster's answer into v.effects and v.verdict, without secrets, and sets v.forcible.
 func (v *review) addClusterAnswer(change api.Change, err error) {
 	hide := config.RedactorOf(v.base, v.doc)
 	say := func(l level, text string) notice { return notice{l, sentence(errors.New(hide.Text(text)))} }
 	switch {
-	case len(change.Problems) > 0:
+	case len(change.Problems) > 0: // The preflight has failed, which force can override.
 		v.forcible = true
 		for _, text := range change.Problems {
 			v.verdict = append(v.verdict, say(bad, text))
 		}
-	case rpc.CodeOf(err) != "", errors.Is(err, client.ErrUnsupported):
+	case rpc.CodeOf(err) != "", errors.Is(err, client.ErrUnsupported): // The node has answered with a refusal.
 		v.verdict = []notice{say(bad, err.Error())}
-	case err != nil:
+	case err != nil: // There is no answer. The user may still try Apply.
 		v.effects = []notice{say(unknown, "the cluster could not check the change: "+err.Error())}
 	case len(change.Interruptions) == 0:
 		v.effects = []notice{{good, "No running service is interrupted."}}
@@ -254,6 +256,12 @@ func (v *review) addClusterAnswer(change api.Change, err error) {
 				say(good, "the new service group "+n.Resource.Name()+" starts automatically"))
 		}
 	}
+	v.addDifferences(change, say)
+}
+
+// addDifferences adds a verdict on each difference between the two files, and then the cluster's other notes. If the
+// cluster refuses a difference, force does not help. say makes a notice without secrets.
+func (v *review) addDifferences(change api.Change, say func(level, string) notice) {
 	notes := slices.Clone(change.Notes)
 	for _, d := range change.Differences {
 		n := say(good, fmt.Sprintf("%s: %v", d.Class.Label(), d))
@@ -261,6 +269,7 @@ func (v *review) addClusterAnswer(change api.Change, err error) {
 			n.Level, v.forcible = bad, false
 		} else if d.Note != "" {
 			n.Level = busy
+			// Do not show the note of this difference a second time.
 			notes = slices.DeleteFunc(notes, func(note string) bool { return strings.Contains(note, d.Note) })
 		}
 		v.verdict = append(v.verdict, n)

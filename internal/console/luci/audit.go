@@ -158,6 +158,7 @@ func quoted(text string, limit int) string {
 // record writes r.action to the disk before it is done. If it fails, nothing may be done.
 // A handler calls it when it knows what it is about to do. Without that call, the log
 // has what dispatch has written before the action, and r.action after it.
+// After a failure, record clears r.action, so that recordOutcome does not report an action that never began.
 func (r *request) record(details ...string) error {
 	e, allowed := r.newAuditEntry(actStep, cmp.Or(r.action, r.describe())), overdraft
 	e.Detail = strings.Join(details, "; ")
@@ -194,16 +195,16 @@ func (r *request) recordOutcome() {
 			e.Error = quoted(e.Error, maxQuoted)
 		}
 	}
-	if e.ID == "" {
+	if e.ID == "" { // Nothing was written before the request was served.
 		if r.action != "" {
 			r.writeUnannounced(e)
 		}
 		return
 	}
-	showedPage := strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html")
 	didNothing := r.action == "" && r.failure == nil
+	showedPage := strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html")
 	onlyAsked := didNothing && r.posted() && showedPage
-	if onlyAsked {
+	if onlyAsked { // The POST has only brought a form or a question.
 		e.Step = idleStep
 	}
 	if r.action == r.recorded.Action && len(r.action) > maxQuoted {
@@ -238,14 +239,14 @@ func (r *request) recordArrival(to route) error {
 	if !r.recordsFirst(to) {
 		return nil
 	}
-	err := error(errNotFound)
-	if to.pattern != "/" {
-		err = r.record()
+	if to.pattern == "/" { // This route gets all unknown addresses.
+		return r.noteRefusal(to, errNotFound)
 	}
-	return r.noteRefusal(to, err)
+	return r.noteRefusal(to, r.record())
 }
 
-// noteRefusal returns err, and notes it if the request would have been recorded.
+// noteRefusal returns err. If that refuses a request that needs recording, it sets r.action, so that recordOutcome
+// writes the refusal.
 func (r *request) noteRefusal(to route, err error) error {
 	if err != nil && r.recordsFirst(to) {
 		r.action = r.describe()

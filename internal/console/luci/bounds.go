@@ -203,11 +203,18 @@ const (
 )
 
 // admission bounds how many requests for one cluster run at a time. They take their places in the order in which they
-// come. gathering is held for doctor and logs, which keep the answers of all nodes. A request that follows a long
-// operation holds following instead of its places.
-// queue has a single slot. A request holds it while it collects its places, so that two requests cannot each take a
-// part of what they need and then wait for each other.
-type admission struct{ queue, places, gathering, following slots }
+// come. Each field is a semaphore.
+type admission struct {
+	// queue has a single slot. A request holds it while it collects its places, so that two requests cannot each take
+	// a part of what they need and then wait for each other.
+	queue slots
+	// places are held by the requests that have their turn.
+	places slots
+	// gathering has a single slot. The pages Doctor and Logs hold it too, because they keep the answers of all nodes.
+	gathering slots
+	// following is held instead of places by a request that follows a long operation.
+	following slots
+}
 
 func newAdmission() admission {
 	return admission{make(slots, 1), make(slots, admissionPlaces), make(slots, 1), make(slots, admissionPlaces)}
@@ -284,7 +291,8 @@ func (r *clusterScope) admission() admission {
 	return r.c.reading
 }
 
-// awaitTurn receives the body, and then takes places. Call leave also after an error.
+// awaitTurn receives the body, and then takes as many places as cluster.conf calls for, but no fewer than least. With
+// gathers, it takes d.gathering first. Call leave also after an error.
 func (r *clusterScope) awaitTurn(d admission, gathers bool, least int) (leave func(), err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), admissionLimit)
 	defer cancel()
@@ -292,14 +300,14 @@ func (r *clusterScope) awaitTurn(d admission, gathers bool, least int) (leave fu
 	if err != nil {
 		return release, err
 	}
-	if gathers { // These have no body.
+	if gathers { // Such a request has no body, so release holds nothing yet, and can be replaced.
 		if d.gathering.take(ctx) != nil {
 			return release, errBusy
 		}
 		release = d.gathering.release
 	}
 	c := r.c
-	up, err := d.enter(ctx, func() int {
+	leavePlaces, err := d.enter(ctx, func() int {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return max(least, 1+c.extraPlaces)
@@ -307,7 +315,7 @@ func (r *clusterScope) awaitTurn(d admission, gathers bool, least int) (leave fu
 	if err != nil {
 		err = errBusy
 	}
-	return func() { up(); release() }, err
+	return func() { leavePlaces(); release() }, err
 }
 
 // receiveBody reads the body of a POST into memory. Only a user who may configure can send more than maxBody. Call
@@ -322,7 +330,7 @@ func (r *clusterScope) receiveBody(ctx context.Context) (release func(), err err
 	r.Body = io.NopCloser(io.MultiReader(&body, rest))
 	_, err = io.CopyN(&body, rest, maxBody+1)
 	switch {
-	case err != nil: // It has ended, or has failed.
+	case err != nil: // The body has ended within maxBody, or the read has failed.
 		return release, nil
 	case !r.may(access.Configure):
 		return release, invalid(fmt.Errorf("the request has more than %d KiB", maxBody>>10))
@@ -330,6 +338,7 @@ func (r *clusterScope) receiveBody(ctx context.Context) (release func(), err err
 		return release, errBusy
 	}
 	_ = http.NewResponseController(r.w).SetReadDeadline(r.s.now().Add(readLimit)) // The wait has used up time.
+	// io.EOF is the normal end. The handler meets any other error when it reads on from rest.
 	_, _ = io.CopyN(&body, rest, webapi.MaxBody)
 	return r.c.uploading.release, nil
 }

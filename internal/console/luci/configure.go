@@ -194,14 +194,15 @@ func (r configPages) heuristicRows(disk *xmldoc.Element) (rows []*section) {
 		add(fmt.Sprintf("h%.8s.", r.s.sign("", "heuristic "+placeOf(e))), e)
 	}
 	// There is always one empty row. The rows that were posted come back, and the button "more" adds another.
-	more := r.PostForm.Has("more")
+	oneMore := r.PostForm.Has("more")
 	for i := 0; len(rows) < maxHeuristics; i++ {
 		prefix := fmt.Sprintf("new%d.", i)
-		if i > 0 && !r.PostForm.Has(prefix+"program") {
-			if !more {
+		wasShown := i == 0 || r.PostForm.Has(prefix+"program")
+		if !wasShown {
+			if !oneMore {
 				break
 			}
-			more = false
+			oneMore = false
 		}
 		add(prefix, xmldoc.NewElement("heuristic"))
 	}
@@ -285,11 +286,12 @@ func loggers() []option {
 	return all
 }
 
+// loggingDialog edits the log settings of all daemons, or of the one of loggers that the user has chosen.
 func (r configPages) loggingDialog(root *xmldoc.Element) *dialog {
 	const priorities = "emerg alert crit err warning notice info debug"
 	at, who := element(root, "logging"), cmp.Or(labelOf(loggers(), r.dialogs.chosen()), loggers()[0].Label)
 	daemon, subsystem, _ := strings.Cut(who, ":")
-	if who == r.dialogs.chosen() {
+	if who == r.dialogs.chosen() { // One daemon is chosen. Edit its element, or a new one that has no parent yet.
 		all := at.Elements()
 		at = xmldoc.NewElement("logging_daemon")
 		if i := slices.IndexFunc(all, func(e *xmldoc.Element) bool {

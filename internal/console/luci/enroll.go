@@ -42,7 +42,7 @@ func forEach(all []*candidate, f func(*candidate) error) error {
 	})...)
 }
 
-// readCertificates reads the certificates. It sends nothing.
+// readCertificates connects to each candidate, and sets its Fingerprint. It sends no password.
 func (s *fleet) readCertificates(ctx context.Context, all []*candidate) error {
 	if len(all) == 0 {
 		return errors.New("name at least one node")
@@ -59,18 +59,20 @@ func (s *fleet) readCertificates(ctx context.Context, all []*candidate) error {
 		_, n.Fingerprint, err = s.client(n.Node, "").Greet(ctx)
 		return err
 	})
+	if err != nil {
+		return err
+	}
 	for i, n := range all {
-		if err == nil && slices.ContainsFunc(all[:i], func(o *candidate) bool {
-			return o.Name == n.Name || o.Fingerprint == n.Fingerprint
-		}) {
-			err = fmt.Errorf("node %s is in the list twice, by its name or by its certificate", n.Name)
+		isSame := func(o *candidate) bool { return o.Name == n.Name || o.Fingerprint == n.Fingerprint }
+		if slices.ContainsFunc(all[:i], isSame) {
+			return fmt.Errorf("node %s is in the list twice, by its name or by its certificate", n.Name)
 		}
 	}
-	return err
+	return nil
 }
 
 // authenticate sends the passwords that a user has typed. own is the cluster that the nodes are for, or nil
-// for a new one.
+// for a new one. It sets the field cluster of each candidate.
 func (s *fleet) authenticate(ctx context.Context, user string, all []*candidate, own *cluster) error {
 	return forEach(all, func(n *candidate) error {
 		if s.isEnrolledElsewhere(n.Node, own) {
@@ -186,6 +188,7 @@ func (s *fleet) Import(ctx context.Context, nodes []Node, password string) (name
 	return name, err
 }
 
+// importAll does the work of Import. all has a candidate for each of nodes, to which it copies the fingerprints back.
 func (s *fleet) importAll(ctx context.Context, nodes []Node, all []*candidate) (name string, err error) {
 	s.scan()
 	if err := s.readCertificates(ctx, all); err != nil {
@@ -257,15 +260,17 @@ func (r memberPages) nodeRows(known []Node) (rows []*section) {
 // candidates reads those rows of nodeRows that have a name. With samePassword, a row without a password gets the first
 // one that was typed.
 func candidates(rows []*section, samePassword bool) (all []*candidate, err error) {
+	const nameAt, passwordAt, hostAt, portAt = 0, 1, 2, 3 // the order of the fields in nodeRows
 	shared := ""
 	for _, row := range rows {
 		if samePassword {
-			shared = cmp.Or(shared, row.Fields[1].Value)
+			shared = cmp.Or(shared, row.Fields[passwordAt].Value)
 		}
 	}
 	for _, row := range rows {
-		name, password, host := row.Fields[0].Value, cmp.Or(row.Fields[1].Value, shared), row.Fields[2].Value
-		port, _ := strconv.Atoi(row.Fields[3].Value)
+		name, host := row.Fields[nameAt].Value, row.Fields[hostAt].Value
+		password := cmp.Or(row.Fields[passwordAt].Value, shared)
+		port, _ := strconv.Atoi(row.Fields[portAt].Value) // The form has checked it. An empty field gives 0.
 		if name == "" {
 			continue
 		}
@@ -300,8 +305,11 @@ func (r memberPages) confirmCertificates(p *page, all []*candidate) bool {
 	return seen
 }
 
-// enroll serves a form with a row for each node, after the form's first section. It
-// calls done when the user has accepted the certificates and the nodes the passwords.
+// enroll serves a form with a row for each node, after the form's first section. The form is posted twice:
+//  1. luci reads the certificates of the nodes, and shows their fingerprints.
+//  2. The user accepts them. luci reads them again, and sends the passwords only if they are still the same.
+//
+// When all nodes have accepted their passwords, enroll calls done, which returns the address of the next page.
 func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next string, err error)) error {
 	head, rows := p.Form.Sections[0], r.nodeRows(known)
 	head.Fields = append(head.Fields,
@@ -312,31 +320,34 @@ func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next
 	if !r.readForm(p.Form) || r.PostForm.Has("more") {
 		return r.show(p)
 	}
-	all, err := candidates(rows, head.get("allSameCheckBox").on())
-	if err == nil {
-		r.action = "Read the certificates of " + describeNodes(all)
-		err = r.record()
-	}
-	if err == nil {
-		err = r.s.readCertificates(r.Context(), all)
-	}
-	if err == nil {
-		if !r.confirmCertificates(p, all) {
-			return r.show(p)
-		}
-		r.action = p.Title + ": " + describeNodes(all)
-		err = r.record(r.enrolDetails(p.Form, all)...)
-	}
-	if err == nil {
-		err = r.s.authenticate(r.Context(), r.user.Name, all, r.scope.c)
-	}
-	var next string
-	if err == nil {
-		next, err = done(all)
-	}
-	if err != nil {
+	showError := func(err error) error {
 		r.reject(p.Form, err)
 		return r.show(p)
+	}
+	all, err := candidates(rows, head.get("allSameCheckBox").on())
+	if err != nil {
+		return showError(err)
+	}
+	r.action = "Read the certificates of " + describeNodes(all)
+	if err := r.record(); err != nil {
+		return showError(err)
+	}
+	if err := r.s.readCertificates(r.Context(), all); err != nil {
+		return showError(err)
+	}
+	if !r.confirmCertificates(p, all) {
+		return r.show(p)
+	}
+	r.action = p.Title + ": " + describeNodes(all)
+	if err := r.record(r.enrolDetails(p.Form, all)...); err != nil {
+		return showError(err)
+	}
+	if err := r.s.authenticate(r.Context(), r.user.Name, all, r.scope.c); err != nil {
+		return showError(err)
+	}
+	next, err := done(all)
+	if err != nil {
+		return showError(err)
 	}
 	return r.redirect(next)
 }

@@ -25,9 +25,9 @@ import (
 // nodeVerb is something that can be done to a node. It has the name that the command line has for it.
 type nodeVerb struct {
 	name, label string
-	// warning is shown before it is done; without one only the node may ask.
+	// warning is what the user must confirm first. If it is "", luci asks nothing, but the node may still do so.
 	warning string
-	// event is its word in a plan, if it has one.
+	// event names the verb in a what-if question to rgmanager, whose answer is shown with the warning. It may be "".
 	event string
 }
 
@@ -79,6 +79,7 @@ func (r *clusterScope) selectedNodes() ([]string, error) {
 	return r.selected(func(name string) bool { return r.state.conf.Node(name) != nil })
 }
 
+// nodeAction does the verb "do" to the selected nodes, after the user has confirmed its warning.
 func (r nodePages) nodeAction() error {
 	i := slices.IndexFunc(nodeVerbs, func(v nodeVerb) bool { return v.name == r.FormValue("do") })
 	names, err := r.scope.selectedNodes()
@@ -88,7 +89,7 @@ func (r nodePages) nodeAction() error {
 	if i < 0 {
 		return errNotFound
 	}
-	v, word := nodeVerbs[i], ""
+	v, word := nodeVerbs[i], noWord
 	if v.destroysData() {
 		word = list(names)
 	}
@@ -99,25 +100,35 @@ func (r nodePages) nodeAction() error {
 		}
 	}
 	if v.warning != "" && !r.confirmed(word) {
-		p := &page{
-			Title: v.label + ": " + list(names), Tab: "nodes",
-			Form: &form{Intro: v.warning, Button: v.label, Back: r.scope.back("nodes")},
-		}
-		if v.destroysData() && v.event == "" {
-			p.Notices, p.Form.Intro = append(signs, notice{bad, v.warning}), ""
-		}
-		isOneMember := len(names) == 1 && r.scope.state.member(names[0])
-		if isOneMember && v.event != "" {
-			// The second result has the moves for the overview; it is not an error.
-			plan, _ := r.buttons.planCard("What Will Happen", v.event+" "+names[0])
-			p.Cards = []*card{plan}
-		}
-		if v.name == "fence" {
-			p.Form.Sections = []*section{{Fields: []field{{Name: "force", Label: "Force", Kind: checkbox,
-				Help: "Fence even during a drill, a rolling update or the removal of a node."}}}}
-		}
-		return r.confirm(p, word)
+		return r.confirm(r.warningPage(v, names, signs), word)
 	}
+	return r.runVerb(v, names)
+}
+
+// warningPage asks the user to confirm a verb. signs are the warnings of signsOfLife.
+func (r nodePages) warningPage(v nodeVerb, names []string, signs []notice) *page {
+	p := &page{
+		Title: v.label + ": " + list(names), Tab: "nodes",
+		Form: &form{Intro: v.warning, Button: v.label, Back: r.scope.back("nodes")},
+	}
+	if v.destroysData() && v.event == "" { // The cluster relies on the user's word, so show the warning in red.
+		p.Notices, p.Form.Intro = append(signs, notice{bad, v.warning}), ""
+	}
+	isOneMember := len(names) == 1 && r.scope.state.member(names[0])
+	if isOneMember && v.event != "" {
+		// The second result has the moves for the overview; it is not an error.
+		plan, _ := r.buttons.planCard("What Will Happen", v.event+" "+names[0])
+		p.Cards = []*card{plan}
+	}
+	if v.name == "fence" {
+		p.Form.Sections = []*section{{Fields: []field{{Name: "force", Label: "Force", Kind: checkbox,
+			Help: "Fence even during a drill, a rolling update or the removal of a node."}}}}
+	}
+	return p
+}
+
+// runVerb calls the operation of a verb for each node.
+func (r nodePages) runVerb(v nodeVerb, names []string) error {
 	switch v.name {
 	case "start", "stop", "reboot", "fence":
 		return r.startOrStop(v, names)
@@ -166,7 +177,7 @@ func (r nodePages) startOrStop(v nodeVerb, names []string) error {
 		// The user has already typed the names. Without askedField, the node's own question is answered with yes.
 		r.PostForm.Del(askedField)
 		return pressOnNodes(r.scope, lifecycle.FenceNode, v, "fencing", names, each)
-	case len(names) == len(state.conf.Nodes) && state.status.Member:
+	case len(names) == len(state.conf.Nodes) && state.status.Member: // To stop all nodes is to stop the cluster.
 		return press(r.scope, lifecycle.Stop, order[lifecycle.Result]{
 			title: v.label + ": " + strings.Join(names, ", "), doing: "stopping", button: v.label, tab: "nodes",
 		}, lifecycle.ClusterRequest{})
@@ -205,8 +216,8 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 		if p == nil || r.scope.state.member(name) { // The node refuses a member in its own words.
 			return nil
 		}
-		_, _, silent := p.client.Greet(ctx)
-		alive[i] = silent == nil
+		_, _, greetErr := p.client.Greet(ctx)
+		alive[i] = greetErr == nil
 		if alive[i] && p.runsCluster() {
 			return fmt.Errorf("%s is not off: it has just answered luci, and the cluster is running there; "+
 				"power it off first", name)

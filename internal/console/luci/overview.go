@@ -125,7 +125,9 @@ func (s *snapshot) tiles() []tile {
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
 	nodes.Note = strings.Join(slices.Concat(s.status.Losses(), s.status.SystemLosses(), s.status.NeverRanLines()), " ")
-	if nodes.Level == good && s.status.AnyCannotBeLost() { // A problem has the level, unless somebody has chosen that.
+	// All nodes have joined, but the cluster could not lose one of them. The tile then has the level of the problem
+	// that reports this, or is neutral if there is no such problem.
+	if nodes.Level == good && s.status.AnyCannotBeLost() {
 		nodes.Level = idle
 		i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == statuspage.KindNoRedundancy })
 		if i >= 0 {
@@ -165,6 +167,7 @@ func (s *snapshot) fencingTile() tile {
 
 func (r overviewPages) overviewPage() error {
 	p := &page{Title: "Overview", Live: true, template: "overview", Buttons: r.buttons.clusterButtons()}
+	const shownIncidents = 8
 	plan, moves := r.whatIfCard()
 	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
@@ -172,14 +175,17 @@ func (r overviewPages) overviewPage() error {
 	}
 	p.Cards = append(p.Cards, r.remarksCards()...)
 	p.Data = map[string]any{"Tiles": r.scope.state.tiles(), "Plan": plan,
-		"Incidents": r.scope.addHistory(r.buttons.incidents(8)),
+		"Incidents": r.scope.addHistory(r.buttons.incidents(shownIncidents)),
 		"Matrix":    r.matrixView(p, moves), "Timeline": r.scope.url("timeline")}
 	return r.show(p)
 }
 
-// questions are the events that rgmanager can plan for.
-var questions = []option{{"kill", "fails"}, {"leave", "stops"}, {"standby", "goes on standby"},
-	{"fail", "fails"}, {"relocate", "moves"}, {"disable", "stops"}, {"enable", "starts"}}
+// These are the events that rgmanager can plan for, with the words for them in a question.
+var (
+	nodeQuestions           = []option{{"kill", "fails"}, {"leave", "stops"}, {"standby", "goes on standby"}}
+	runningServiceQuestions = []option{{"fail", "fails"}, {"relocate", "moves"}, {"disable", "stops"}}
+	questions               = slices.Concat(nodeQuestions, runningServiceQuestions, []option{{"enable", "starts"}})
+)
 
 // buttonVerbs has the verb of the button that makes the event of a question happen.
 var buttonVerbs = map[string]string{
@@ -193,12 +199,13 @@ func (r overviewPages) whatIfCard() (*card, map[string]plannedMove) {
 		return nil, nil
 	}
 	title := cmp.Or(service, node) + " " + labelOf(questions, verb)
-	others := questions[3:6] // These are about a running service.
+	// The card offers the related questions (others), the page of its subject (open), and the action itself (do).
+	others := runningServiceQuestions
 	open := r.scope.link("services", service)
 	var do []button
 	switch {
 	case service == "":
-		others = questions[:3] // These are about nodes.
+		others = nodeQuestions
 		open = r.scope.link("nodes", node)
 		do = r.buttons.nodeButtons(node, buttonVerbs[verb])
 	case verb == "enable":

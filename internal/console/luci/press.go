@@ -86,6 +86,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 		return err
 	}
 	c, answers := r.c, r.formAnswers(o.word)
+	// The job writes results and answers. The request reads them only after awaitJob has seen the job end.
 	var results []Out
 	j, err := c.startJob(t, func(ctx context.Context, j *job) error {
 		for i := t.Step; i < len(inputs); i++ {
@@ -131,18 +132,23 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 			r.action = ""
 		}
 		r.PostForm.Set(doneField, strconv.Itoa(j.task.Step))
-		p := &page{Title: o.title + "?", Tab: o.tab,
-			Form: &form{Button: cmp.Or(o.button, "Continue"), Back: r.back(o.tab)}}
-		if o.explain != nil {
-			o.explain(p)
-		}
-		return r.showQuestion(p, answers)
+		return r.showQuestion(o.questionPage(r), answers)
 	case o.answer != nil:
 		return o.answer(err)
 	case err != nil:
 		return errors.New(c.forAllUsers(err.Error()))
 	}
 	return r.leavePage(o.again, o.tab)
+}
+
+// questionPage returns the page on which showQuestion puts a question of the node.
+func (o order[Out]) questionPage(r *clusterScope) *page {
+	p := &page{Title: o.title + "?", Tab: o.tab,
+		Form: &form{Button: cmp.Or(o.button, "Continue"), Back: r.back(o.tab)}}
+	if o.explain != nil {
+		o.explain(p)
+	}
+	return p
 }
 
 // leavePage drops the failed task that the user has tried again, and returns to the page of the button.
@@ -169,11 +175,11 @@ const waitForResult = true
 func (r *clusterScope) awaitJob(j *job, limit time.Duration, patient bool) bool {
 	r.leaveTurn()
 	begun := j.lines
-	if r.api != nil {
-		limit = longWait
-	}
-	if patient || r.api != nil {
-		begun = nil
+	switch {
+	case r.api != nil:
+		begun, limit = nil, longWait
+	case patient:
+		begun = nil // A nil channel is never ready, so progress does not shorten the wait.
 	}
 	over, stop := r.s.Env.Clock.After(limit)
 	defer stop()
@@ -243,7 +249,8 @@ func (a *formAnswers) ask(q rpc.Question) error {
 	return errors.New("this needs a confirmation; try again to see the question")
 }
 
-// showQuestion puts the open question of a node on a page.
+// showQuestion puts the open question of a node on a page. r.confirm copies r.PostForm into hidden fields, so what is
+// set there comes back with the user's answer. For a question without a word, posting the form is the answer.
 func (r *clusterScope) showQuestion(p *page, a *formAnswers) error {
 	q := a.open
 	if q.Plan != nil {
@@ -255,7 +262,7 @@ func (r *clusterScope) showQuestion(p *page, a *formAnswers) error {
 	}
 	p.Form.Intro = strings.TrimSpace(p.Form.Intro + " " + r.c.forAllUsers(q.Text))
 	if q.ID != a.asked {
-		r.PostForm.Del("confirmed") // The user has not typed a wrong word.
+		r.PostForm.Del("confirmed") // The question is new. With this field, r.confirm would report a wrong word.
 	}
 	r.PostForm.Set(askedField, q.ID)
 	r.PostForm[agreedField] = a.Confirmed

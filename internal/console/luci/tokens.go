@@ -1,5 +1,6 @@
 // This file has the tokens of the API: how they are made, checked and ended. A token has no rights of its own:
-// each request gets those that its user has at that moment.
+// each request gets those that its user has at that moment, or fewer if the token is limited to a role. A token can
+// make another token; it is then the parent, and its child ends with it.
 
 package luci
 
@@ -92,14 +93,15 @@ func (s *accountStore) token(id string) (*token, error) {
 
 // whyEnded returns why a token will never work again, as far as luci's own files tell, or nil.
 func (s *accountStore) whyEnded(t *token) error {
-	u, err := s.user(t.User)
-	// orphan is fs.ErrNotExist if the parent token is gone, but also if t never had one.
-	_, orphan := s.token(t.Parent)
-	switch {
-	case !s.now().Before(t.Expires):
+	if !s.now().Before(t.Expires) {
 		return errTokenExpired
-	case t.Parent != "" && errors.Is(orphan, fs.ErrNotExist):
-		return errors.New("the token that created it is no longer valid")
+	}
+	if t.Parent != "" {
+		if _, err := s.token(t.Parent); errors.Is(err, fs.ErrNotExist) {
+			return errors.New("the token that created it is no longer valid")
+		}
+	}
+	switch u, err := s.user(t.User); {
 	case errors.Is(err, fs.ErrNotExist), err == nil && u.Salt != t.Salt:
 		return errors.New("its user was deleted, or has a new password")
 	case err != nil:
@@ -322,7 +324,8 @@ func (u *user) withinLimit(p access.Permission, cluster string) bool {
 	return u.limit == "" || access.Grants{Role: u.limit}.Allow(p, cluster)
 }
 
-// ownTokens returns the tokens of the request's user, or for an administrator those of all users.
+// ownTokens returns the tokens of the request's user, or for an administrator those of all users. It removes
+// the tokens that have ended.
 func (r accountPages) ownTokens() (all []webapi.Token) {
 	for _, t := range r.s.pruneTokens() {
 		if t.User == r.user.Name || r.may(access.Administer) {
@@ -429,7 +432,7 @@ func (s *accountStore) AddToken(
 	return made, err
 }
 
-// Tokens returns the tokens of all users that are in force, oldest first.
+// Tokens returns the tokens of all users that are in force, oldest first. It removes those that have ended.
 func (s *accountStore) Tokens() (all []webapi.Token) {
 	for _, t := range s.pruneTokens() {
 		all = append(all, t.Token)
@@ -437,12 +440,14 @@ func (s *accountStore) Tokens() (all []webapi.Token) {
 	return all
 }
 
-// RevokeToken ends a token, and those that it has made.
+// RevokeToken removes a token. The tokens that it has made then end too, because whyEnded misses their parent.
 func (s *accountStore) RevokeToken(id string) error {
 	t, err := s.token(id)
 	if errors.Is(err, fs.ErrNotExist) {
-		return errors.New("no token has this ID; --list-tokens lists them") // It may be the secret, given by mistake.
+		// Do not repeat id in the error: the user may have given the secret by mistake.
+		return errors.New("no token has this ID; --list-tokens lists them")
 	}
+	// Any other error is ignored, so that a damaged file can be removed too. t is not nil then, but may lack its user.
 	return s.Record(fmt.Sprintf("Revoke token %s of %s", id, t.User), func() error {
 		return s.Env.FS.Remove(s.file("tokens", id))
 	})

@@ -42,7 +42,8 @@ func (c *cluster) basis(ctx context.Context) (b basis, err error) {
 		return b, err
 	}
 	b.node = state.contact
-	b.doc, err = b.node.config(ctx, 0)
+	const activeVersion = 0
+	b.doc, err = b.node.config(ctx, activeVersion)
 	if err != nil {
 		err = fmt.Errorf("ask %s for the active configuration: %w", b.node.Name, err)
 	}
@@ -87,13 +88,18 @@ func (c *cluster) concludeChange(t task, result error) {
 	if t.Transaction == nil {
 		return
 	}
+	// If the node that ran the change is no longer a member, read the file from the node with the best view.
 	if state := c.snapshot(); state.contact != nil && !state.member(t.Node) {
 		t.Node = state.contact.Name
 	}
 	c.reload(t.Node)
 	applied := result == nil || contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum
 	c.s.warn("note the end of a change", c.store(func(rec *record) {
-		rec.settlePending(t.User, t.Transaction.Changes, applied)
+		if applied {
+			rec.dropPending(t.User, t.Transaction.Changes)
+		} else {
+			rec.markPendingFailed(t.User, t.Transaction.Changes)
+		}
 	}))
 }
 
@@ -117,22 +123,20 @@ func (rec *record) forget(names []string) {
 	rec.Nodes = slices.DeleteFunc(rec.Nodes, func(n Node) bool { return slices.Contains(names, n.Name) })
 }
 
-// dropChanges makes settlePending drop the changes.
-const dropChanges = true
-
-// settlePending drops some pending changes of a user, or unless drop is set marks them as failed. The others stay.
-func (rec *record) settlePending(user string, ids []string, drop bool) {
-	var left []change
-	for _, c := range rec.Pending[user] {
-		meant := slices.Contains(ids, c.ID)
-		c.Failed = c.Failed || meant
-		if !meant || !drop {
-			left = append(left, c)
-		}
-	}
-	rec.Pending[user] = left
-	if left == nil {
+// dropPending drops those pending changes of a user that have these IDs.
+func (rec *record) dropPending(user string, ids []string) {
+	rec.Pending[user] = slices.DeleteFunc(rec.Pending[user], func(c change) bool { return slices.Contains(ids, c.ID) })
+	if len(rec.Pending[user]) == 0 {
 		delete(rec.Pending, user)
+	}
+}
+
+// markPendingFailed notes that an Apply with these pending changes of a user has failed.
+func (rec *record) markPendingFailed(user string, ids []string) {
+	for i, c := range rec.Pending[user] {
+		if slices.Contains(ids, c.ID) {
+			rec.Pending[user][i].Failed = true
+		}
 	}
 }
 
@@ -215,7 +219,7 @@ func (c *cluster) nextVersion(b basis, next *xmldoc.Document) int {
 //  2. From then on the change counts as applied. The other nodes get the file, and a failure there is only a note.
 func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	doc := s.next.Clone()
-	if s.next != s.doc {
+	if s.next != s.doc { // A sync submits the present document itself, which keeps its version.
 		config.SetVersion(doc, r.scope.c.nextVersion(s.basis, doc))
 	}
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
@@ -242,7 +246,7 @@ func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	r.scope.c.reload(s.node.Name)
 	r.s.warn("note the end of a change", r.scope.c.store(func(rec *record) {
 		rec.Stored = change.Version
-		rec.settlePending(r.user.Name, s.changes, dropChanges)
+		rec.dropPending(r.user.Name, s.changes)
 	}))
 	return change, nil
 }

@@ -75,7 +75,7 @@ type Dialer struct {
 	key     peer.Key
 	// source is the session from which cluster.conf was read. Follow sets it.
 	source *Session
-	// origin is the name of that node in the file.
+	// origin is the name that the node of source has in that cluster.conf.
 	origin string
 }
 
@@ -98,7 +98,7 @@ type Session struct {
 	inOwnCluster bool
 }
 
-// Open connects to a node.
+// Open connects to a node. If that fails under all its names, Open returns the error for the name host.
 func (d *Dialer) Open(ctx context.Context, host string) (*Session, error) {
 	s, err := d.open(ctx, host, host)
 	if err != nil && d.Alternate != nil {
@@ -111,18 +111,24 @@ func (d *Dialer) Open(ctx context.Context, host string) (*Session, error) {
 	return s, err
 }
 
+// open connects to host at one of its addresses:
+//  1. It checks who answers. For a certificate that is not known, it closes the connection, has the certificate
+//     confirmed, and connects and checks again.
+//  2. It gives the password, unless the node already trusts this client.
+//  3. It checks that the node is not in another cluster.
 func (d *Dialer) open(ctx context.Context, host, address string) (*Session, error) {
 	s, err := d.connect(ctx, host, address)
 	if err != nil {
 		return nil, err
 	}
 	err = s.recognize()
+	isFirstContact := errors.Is(err, errUnknown)
 	asksForPassword := err == nil && !s.Hello.Authenticated && d.Password == ""
-	if errors.Is(err, errUnknown) || asksForPassword {
+	if isFirstContact || asksForPassword { // A person may be asked below.
 		d.prompting.Lock()
 		defer d.prompting.Unlock()
 	}
-	if errors.Is(err, errUnknown) {
+	if isFirstContact {
 		s.Close() // ricci does not wait while somebody looks the fingerprint up
 		err = s.firstContact(ctx)
 		if err == nil {
@@ -273,7 +279,7 @@ func (d *Dialer) With(ctx context.Context, host string, f func(s *Session) error
 	return f(s)
 }
 
-// home is ~/.ccs.
+// home returns the directory ~/.ccs, and creates it if it is missing.
 func (d *Dialer) home() (string, error) {
 	home := d.Env.Getenv("HOME")
 	if home == "" {

@@ -4,8 +4,9 @@
 // table in functions.go and nothing else, and speaks the same protocol on a unix
 // socket that only root and the listener can open.
 //
-// A batch that changes something is a file until its end was reported. When ricci
-// or the machine starts again, it goes on where it was.
+// A client sends a batch: a list of modules, each with calls of functions, which run in order. A batch that changes
+// something is kept as a file in a directory, the queue, until its result has been reported. After a restart of ricci
+// or of the machine, the batch continues with the first module that has not ended.
 package server
 
 import (
@@ -82,7 +83,7 @@ type Worker struct {
 
 	mu        sync.Mutex
 	jobs      map[int]*job
-	passwords chan struct{} // one element for each check under way
+	passwords chan struct{} // It has an element for each running check of a password, and so bounds their number.
 }
 
 // job is a batch and what becomes of it. Worker.mu guards all of it.
@@ -122,7 +123,7 @@ func (w *Worker) Load(ctx context.Context) error {
 		}
 		if err != nil {
 			w.Log.Warnf("removing batch %s, which cannot be read: %v", f.Name(), err)
-			_ = w.Env.FS.Remove(name)
+			_ = w.Env.FS.Remove(name) // If the file stays, the next Load refuses it again.
 			continue
 		}
 		j := &job{batch: *b, stored: true, done: make(chan struct{})}
@@ -252,6 +253,7 @@ func (w *Worker) takeReport(id int) *ricci.Answer {
 func (w *Worker) forget(j *job) {
 	delete(w.jobs, j.batch.ID)
 	if j.stored {
+		// If the file stays, the next Load finds a batch that has ended, and forgets it after keepFinished.
 		_ = w.Env.FS.Remove(w.file(j))
 	}
 }
@@ -335,7 +337,7 @@ func (w *Worker) start(ctx context.Context, j *job) {
 // run runs the modules of a batch that have not ended yet. After the first failure, it marks the remaining modules as
 // Removed. When ctx ends, the batch stays in the queue as it is, and the next Load continues it.
 //
-// The errors of w.change are mostly ignored here: change logs them, and the batch in memory is still right.
+// The errors of w.change are ignored here: change logs them, and the batch in memory is still right.
 func (w *Worker) run(ctx context.Context, j *job) {
 	w.mu.Lock()
 	j.batch.Status = ricci.Running
@@ -347,54 +349,21 @@ func (w *Worker) run(ctx context.Context, j *job) {
 		switch {
 		case m.Status == ricci.Broken || m.Status == ricci.Failed:
 			failed = true
-			continue
 		case m.Status == ricci.Done || m.Status == ricci.Removed:
-			continue
+			// The module has ended before a restart.
 		case failed:
 			_ = w.change(j, i, func(m *ricci.Module) { m.Status = ricci.Removed })
-			continue
-		}
-		var answers []ricci.Response
-		status := ricci.Done
-		for _, c := range m.Requests {
-			f := find(m.Name, c.Function)
-			var a ricci.Response
-			what := describeArguments(c.Vars)
-			if f.changesNode() {
-				w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
-			}
-			switch {
-			// m is a copy from before this run, so Running means that an earlier process has begun the module.
-			case m.Status == ricci.Running && f.is(atMostOnce):
-				a = failure(c, errors.New("ricci exited while this was running, so the result is unknown"))
-			case f.is(reboots):
-				a = w.reboot(ctx, j, i, c)
-			default:
-				err := w.change(j, i, func(m *ricci.Module) { m.Status = ricci.Running })
-				if err != nil && f.is(atMostOnce) {
-					a = failure(c, fmt.Errorf("not done, because a restart of ricci would do it again: %w", err))
-				} else {
-					a = w.call(ctx, f, m.Name, c)
-				}
-			}
-			if ctx.Err() != nil {
+		default:
+			status, answers := w.runModule(ctx, j, i, m)
+			if status == ricci.Running {
 				return
 			}
-			answers = append(answers, a)
-			if err := a.Err(); err != nil {
-				w.Log.Warnf("batch %d: %s; %s",
-					j.batch.ID, fold.Short(m.Name+": "+api.WithoutAnswers(err.Error()), maxObject), j.batch.Client)
-				status, failed = ricci.Failed, true
-				break
+			failed = status != ricci.Done
+			if !isModule(m.Name) && len(m.Requests) > 0 {
+				status = ricci.Broken
 			}
-			if f.changesNode() {
-				w.Log.Infof("batch %d: %s: %s%s: done; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
-			}
+			_ = w.change(j, i, func(m *ricci.Module) { m.Status, m.Requests, m.Responses = status, nil, answers })
 		}
-		if !isModule(m.Name) && len(m.Requests) > 0 {
-			status = ricci.Broken
-		}
-		_ = w.change(j, i, func(m *ricci.Module) { m.Status, m.Requests, m.Responses = status, nil, answers })
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -407,6 +376,47 @@ func (w *Worker) run(ctx context.Context, j *job) {
 		w.Log.Warnf("the result of batch %d would be lost in a restart: %v", j.batch.ID, err)
 	}
 	close(j.done)
+}
+
+// runModule runs the calls of module m, which has the index at in its batch. It returns Done, or Failed after the
+// first call that fails. It returns Running if ctx has ended, because the next Load must then take up the module.
+func (w *Worker) runModule(ctx context.Context, j *job, at int, m ricci.Module) (ricci.Status, []ricci.Response) {
+	// m is a copy from before this run, so Running means that an earlier process has begun the module.
+	interrupted := m.Status == ricci.Running
+	var answers []ricci.Response
+	for _, c := range m.Requests {
+		f, what := find(m.Name, c.Function), describeArguments(c.Vars)
+		if f.changesNode() {
+			w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
+		}
+		var a ricci.Response
+		switch {
+		case interrupted && f.is(atMostOnce):
+			a = failure(c, errors.New("ricci exited while this was running, so the result is unknown"))
+		case f.is(reboots):
+			a = w.reboot(ctx, j, at, c)
+		default:
+			err := w.change(j, at, func(m *ricci.Module) { m.Status = ricci.Running })
+			if err != nil && f.is(atMostOnce) {
+				a = failure(c, fmt.Errorf("not done, because a restart of ricci would do it again: %w", err))
+			} else {
+				a = w.call(ctx, f, m.Name, c)
+			}
+		}
+		if ctx.Err() != nil {
+			return ricci.Running, nil
+		}
+		answers = append(answers, a)
+		if err := a.Err(); err != nil {
+			w.Log.Warnf("batch %d: %s; %s",
+				j.batch.ID, fold.Short(m.Name+": "+api.WithoutAnswers(err.Error()), maxObject), j.batch.Client)
+			return ricci.Failed, answers
+		}
+		if f.changesNode() {
+			w.Log.Infof("batch %d: %s: %s%s: done; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
+		}
+	}
+	return ricci.Done, answers
 }
 
 // reboot reboots the machine in the middle of a batch:
