@@ -62,7 +62,7 @@ func TestReplica_Restore(t *testing.T) {
 		"no member is left": {true, true, func(_, other *state) { other.Members = nil }, "no member is left", false},
 		"its order is unknown": {true, true, func(_, other *state) { other.Victims[1].FenceIssued = false },
 			"its side has begun to fence n3", false},
-		"it has taken over": {true, true, func(own, _ *state) { own.record(2).OffRing = 99 },
+		"it has taken over": {true, true, func(own, _ *state) { own.ensureRecord(2).OffRing = 99 },
 			"its side may have taken over from n2", false},
 	} {
 		r := fencing3(t)
@@ -114,7 +114,7 @@ func TestReplica_StaleStranger(t *testing.T) {
 func TestReplica_DifferenceIsRepaired(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3)
-	r.core(3).state.record(2).Departure = departureOff
+	r.core(3).state.ensureRecord(2).Departure = departureOff
 	r.wait(compareEvery)
 	if c := r.core(3); c.Repairs() != 1 || c.findRecord(2).Departure != departureUnknown {
 		t.Errorf("%d differences; %+v", c.Repairs(), c.findRecord(2))

@@ -38,7 +38,7 @@ func (m *stateMachine) Refused() []byte {
 // refuseDaemon takes note of a daemon that cannot join. Like any new daemon, it ends its node's time as a victim.
 func (s *state) refuseDaemon(daemon cluster.Member) {
 	if s.admitDaemon(daemon, time.Time{}) {
-		s.record(daemon.Node).Departure = departureRefused
+		s.ensureRecord(daemon.Node).Departure = departureRefused
 	}
 }
 

@@ -84,6 +84,7 @@ func (fc *fencer) mayStillMerge(v *victim) bool {
 }
 
 // isBack reports whether an order would hit a node that may rejoin, or a later boot than the one that has failed.
+// While the node may rejoin, isBack also asks for a Tick, so that the end of that time is noticed.
 func (fc *fencer) isBack(v *victim) bool {
 	if fc.awaitsReturn(v) {
 		return true

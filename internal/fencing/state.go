@@ -9,6 +9,14 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// This file has the state that all fence daemons share, and the rules by which it changes.
+//
+// The "group" has all running fence daemons, and a "view" is one membership of it. A "ring" is one membership of
+// corosync. The "domain" has the nodes whose daemons have joined it, and that are therefore fenced when they fail.
+// A failed member is a "victim" until it is fenced or can be trusted again. Each join, leave or failure is a "change",
+// which the "master" (the member that fences) completes when no victim is left. An "order" is a request to a fence
+// device to switch a node off. In a "fence race", both sides of a split have quorum, and take turns to fence.
+
 // HistorySize is how many operations are remembered.
 const HistorySize = 1000
 
@@ -204,8 +212,8 @@ func (s *state) victim(id cluster.NodeID) *victim {
 	return nil
 }
 
-// record returns a node's record, and creates it if there is none.
-func (s *state) record(id cluster.NodeID) *nodeRecord {
+// ensureRecord returns a node's record, and creates it if there is none.
+func (s *state) ensureRecord(id cluster.NodeID) *nodeRecord {
 	i, ok := slices.BinarySearchFunc(s.Records, id, func(r nodeRecord, id cluster.NodeID) int {
 		return cmp.Compare(r.Node, id)
 	})
@@ -233,7 +241,7 @@ func (s *state) addVictim(v victim) {
 // endVictim removes a victim, because its node is off or is back with a daemon that can be trusted.
 func (s *state) endVictim(id cluster.NodeID, how api.FenceHow, by cluster.NodeID, at time.Time, ring uint64) {
 	s.Victims = slices.DeleteFunc(s.Victims, func(v victim) bool { return v.Node == id })
-	r := s.record(id)
+	r := s.ensureRecord(id)
 	r.FencedBy, r.How, r.EndedAt = by, how, at
 	r.Departure = departureUnknown
 	if how != api.HowMember {
@@ -265,7 +273,7 @@ func (s *state) master() (id cluster.NodeID, established bool) {
 // applyView handles the daemons that have left the group in a view. Applying a view twice changes nothing.
 func (s *state) applyView(v cluster.View) {
 	var failed []cluster.NodeID
-	gone := false
+	someoneLeft := false
 	for _, c := range v.Left {
 		if c.Member == s.LoginTurn {
 			s.LoginTurn = cluster.Member{}
@@ -277,31 +285,39 @@ func (s *state) applyView(v cluster.View) {
 		case inDomain && c.Reason == cluster.Left:
 			s.addTransition(memberLeft, c.Node)
 			s.removeMember(c.Node)
-			s.record(c.Node).Departure = departureLeft
-			gone = true
+			s.ensureRecord(c.Node).Departure = departureLeft
+			someoneLeft = true
 		case inDomain:
 			failed = append(failed, c.Node)
 		case m != nil || s.victim(c.Node) != nil:
 			s.withdrawAnswer(c.Member) // It is an earlier daemon of a member, or that of a victim.
-		case s.record(c.Node).Departure == departureRefused:
-			continue
-		case s.record(c.Node).Departure == departureOff:
-			continue // A node that has lost a merge can be off before the ring has noticed.
-		case c.Reason == cluster.Left:
-			if r := s.record(c.Node); r.Departure == departureUnknown {
-				r.Departure = departureLeft
-			}
 		default:
-			// The node was not in the domain. Nobody will fence it, and nobody knows what it did.
-			s.record(c.Node).Departure = departureUnknown
-			s.addTransition(outsiderFailed, c.Node)
+			s.outsiderGone(c)
 		}
 	}
-	if len(failed) == 0 && !gone {
+	if len(failed) == 0 && !someoneLeft {
 		return
 	}
 	s.ChangeSeq++
 	s.addFailedMembers(failed, v)
+}
+
+// outsiderGone records that the daemon of a node that is neither member nor victim has left the group.
+func (s *state) outsiderGone(c cluster.Change) {
+	switch r := s.ensureRecord(c.Node); {
+	case r.Departure == departureRefused:
+		return // Even an orderly leave of such a daemon says nothing about the node's services.
+	case r.Departure == departureOff:
+		return // A node that has lost a merge can be off before the ring has noticed.
+	case c.Reason == cluster.Left:
+		if r.Departure == departureUnknown {
+			r.Departure = departureLeft
+		}
+	default:
+		// The node was not in the domain. Nobody will fence it, and nobody knows what it did.
+		r.Departure = departureUnknown
+		s.addTransition(outsiderFailed, c.Node)
+	}
 }
 
 // addFailedMembers turns members of the domain that are missing from a view into victims.
@@ -377,9 +393,9 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 	switch c.Kind {
 	case kindLeave, kindLeaveBusy:
 		s.removeMember(from.Node)
-		s.record(from.Node).Departure = departureLeft
+		s.ensureRecord(from.Node).Departure = departureLeft
 		if c.Kind == kindLeaveBusy {
-			s.record(from.Node).Departure = departureUnknown
+			s.ensureRecord(from.Node).Departure = departureUnknown
 		}
 		s.ChangeSeq++
 		s.addTransition(memberLeft, from.Node)
@@ -467,7 +483,7 @@ func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 		by, _ := s.master()
 		s.endVictim(from.Node, api.HowMember, by, at, 0)
 	}
-	s.record(from.Node).Departure = departureUnknown
+	s.ensureRecord(from.Node).Departure = departureUnknown
 	// If the node is still a member, its first daemon has failed, and the view that says so is on its way.
 	return s.member(from.Node) == nil
 }
@@ -491,15 +507,20 @@ func (s *state) addMember(from cluster.Member, v cluster.View, c command) {
 	s.JoinPending = true
 	s.RaceVersion++
 	s.addTransition(memberJoined, from.Node)
-	if !fresh {
-		return
+	if fresh {
+		s.addStartupVictims(from, v, c)
 	}
+}
+
+// addStartupVictims makes victims of the nodes that a joining daemon has named, unless something is known of them. If
+// such a node forms a domain of its own, each side fences the other, and the lower node ID wins that race.
+func (s *state) addStartupVictims(from cluster.Member, v cluster.View, c command) {
 	for _, n := range c.StartupVictims {
 		inDomain := s.member(n.ID) != nil || s.victim(n.ID) != nil
 		if inDomain {
 			continue
 		}
-		if s.record(n.ID).Departure.runsNothing() || hasNode(v, n.ID) {
+		if s.ensureRecord(n.ID).Departure.runsNothing() || hasNode(v, n.ID) {
 			continue
 		}
 		wins := uint8(0)

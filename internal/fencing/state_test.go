@@ -65,8 +65,8 @@ func TestState_LaterLife(t *testing.T) {
 			t.Errorf("kind %d for the first incarnation ends the second", k)
 		}
 		s.apply(one, v, command{Kind: k, Node: 3, FailureID: s.victim(3).FailureID, How: api.HowAgent})
-		if s.victim(3) != nil || s.record(3).OffRing != 16 || s.record(3).Departure != departureOff {
-			t.Errorf("kind %d: %+v", k, s.record(3))
+		if s.victim(3) != nil || s.ensureRecord(3).OffRing != 16 || s.ensureRecord(3).Departure != departureOff {
+			t.Errorf("kind %d: %+v", k, s.ensureRecord(3))
 		}
 	}
 }
@@ -251,8 +251,8 @@ func TestState_Departures(t *testing.T) {
 		if x := s.victim(3); x != nil {
 			got = x.Reason
 		}
-		if got != tc.victim || s.record(3).Departure != tc.fate || s.member(3) != nil {
-			t.Errorf("%s: victim for %v, fate %v", tc.name, got, s.record(3).Departure)
+		if got != tc.victim || s.ensureRecord(3).Departure != tc.fate || s.member(3) != nil {
+			t.Errorf("%s: victim for %v, fate %v", tc.name, got, s.ensureRecord(3).Departure)
 		}
 	}
 }
@@ -321,7 +321,7 @@ func TestState_Views(t *testing.T) {
 			summary{change: 4, established: nodeIDs{1, 2}, failed: nodeIDs{3}, off: nodeIDs{5}}},
 	} {
 		s, v := newState()
-		s.record(5).Departure, v.Left = departureOff, tc.left
+		s.ensureRecord(5).Departure, v.Left = departureOff, tc.left
 		s.applyView(v)
 		if got := summaryOf(s); !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("%s: %+v, want %+v", tc.name, got, tc.want)
@@ -346,7 +346,7 @@ func TestState_Commands(t *testing.T) {
 	}
 	fresh := func(s *state) {
 		s.Members = []member{{Node: 9}}
-		s.record(5).Departure = departureOff
+		s.ensureRecord(5).Departure = departureOff
 		s.addVictim(victim{Node: 6, Reason: api.ReasonNode})
 	}
 	unchanged := summary{change: 3, established: nodeIDs{1, 2, 3}}
@@ -371,7 +371,7 @@ func TestState_Commands(t *testing.T) {
 			summary{change: 4, established: nodeIDs{1, 2, 3}, joining: nodeIDs{4}}},
 		{"the old one cannot join by itself", fails(40, true), four, command{Kind: kindJoin},
 			summary{change: 3, established: nodeIDs{1, 2, 3}, failed: nodeIDs{4}}},
-		{"a node that speaks is not off", func(s *state) { s.record(4).Departure = departureOff }, four,
+		{"a node that speaks is not off", func(s *state) { s.ensureRecord(4).Departure = departureOff }, four,
 			command{Kind: kindNewDaemon}, unchanged},
 		{"nor is one that has joined the ring", fails(0, false), one,
 			command{Kind: kindVictimDone, Node: 4, How: api.HowMember},
@@ -401,8 +401,8 @@ func TestState_NewNodeWasNoVictim(t *testing.T) {
 	t.Parallel()
 	s, _ := newState()
 	s.admitDaemon(cluster.Member{Node: 4}, time.Unix(1000, 0))
-	if *s.record(4) != (nodeRecord{Node: 4}) {
-		t.Errorf("%+v", s.record(4))
+	if *s.ensureRecord(4) != (nodeRecord{Node: 4}) {
+		t.Errorf("%+v", s.ensureRecord(4))
 	}
 }
 
@@ -484,9 +484,9 @@ func TestState_DepartureStays(t *testing.T) {
 	t.Parallel()
 	for _, want := range []departure{departureOff, departureRefused} {
 		s, v := newState()
-		s.record(4).Departure = want
+		s.ensureRecord(4).Departure = want
 		s.applyView(gone(v, 8, cluster.Member{Node: 4}, cluster.Failed))
-		if got := s.record(4).Departure; got != want {
+		if got := s.ensureRecord(4).Departure; got != want {
 			t.Errorf("departure %d has become %d", want, got)
 		}
 	}

@@ -164,7 +164,7 @@ type request struct {
 	warn func(text string)
 }
 
-// check looks at all options before anything is done. The order and the
+// check validates all options before anything is done, and fills in the fields of r from them. The order and the
 // first words of the texts are the Python agent's.
 func (r *request) check(ctx context.Context, env platform.Env) error {
 	v := r.values
@@ -197,6 +197,7 @@ func (r *request) check(ctx context.Context, env platform.Env) error {
 	return nil
 }
 
+// checkUser validates the login name of fence_zvmip, and sets r.user.
 func (r *request) checkUser() error {
 	if r.agent.Name != IP {
 		return nil
@@ -211,6 +212,7 @@ func (r *request) checkUser() error {
 	return nil
 }
 
+// checkAddress validates the addresses in the option ip, and sets r.names and r.dialers.
 func (r *request) checkAddress() error {
 	for _, addr := range strings.Split(r.values.Text("ip"), ",") {
 		addr = strings.TrimSpace(addr)
@@ -237,6 +239,7 @@ func (r *request) checkAddress() error {
 	return nil
 }
 
+// checkPlugs validates the "plugs", which are the names of the guests, and sets r.plugs.
 func (r *request) checkPlugs() error {
 	v := r.values
 	text := v.Text("plug")
@@ -269,7 +272,7 @@ func (r *request) checkPlugs() error {
 	return nil
 }
 
-// checkPassword finds the password, and checks its length.
+// checkPassword finds the password, checks its length, and sets r.password.
 func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 	password, err := agentproto.Password(ctx, env, r.values, r.action)
 	if len(password) > smapi.MaxPasswordLength {
@@ -325,7 +328,7 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto
 	switch r.action {
 	case agentproto.Monitor:
 		d.limitConnect(plan.FirstAnswerLimit)
-		if r.checkPlugs() == nil {
+		if r.checkPlugs() == nil { // The action monitor needs no guest, so an error only leaves Guest empty.
 			plan.Guest = r.plugs[0]
 		}
 		return r.conclude(log, d.monitor(ctx, plan))

@@ -210,7 +210,7 @@ const (
 // on, off or unknown. A member that does not answer fully is an error unless it is
 // excused: a list with holes looks like guests that do not exist.
 func (d *device) list(ctx context.Context, withStates bool) (map[string]string, error) {
-	active := map[string]bool{}
+	active := map[string]bool{} // It has a key for each guest, which is true if some member runs that guest.
 	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (a Answer, err error) {
 		for _, req := range []smapi.Request{
 			{Function: smapi.ImageStatusQuery, Target: "*"},
@@ -221,7 +221,7 @@ func (d *device) list(ctx context.Context, withStates bool) (map[string]string, 
 			}
 			for _, n := range a.Names {
 				n = strings.ToUpper(strings.TrimSpace(n))
-				active[n] = active[n] || req.Target == "*"
+				active[n] = active[n] || req.Function == smapi.ImageStatusQuery
 			}
 		}
 		return a, err
@@ -234,7 +234,7 @@ func (d *device) list(ctx context.Context, withStates bool) (map[string]string, 
 		switch {
 		case on:
 			guests[n] = "on"
-		case c.Gap != nil:
+		case c.Gap != nil: // The guest may run on a system that was not asked.
 			guests[n] = "unknown"
 		default:
 			guests[n] = "off"

@@ -2,6 +2,10 @@
 
 // This file keeps the keys and secrets intact, and the same on all members. A node that has missed a new password
 // could otherwise not fence, and would use up the tries at the fence device. See docs/rules/security.md.
+//
+// The "record" is a node's list of the keys and secrets, with their values. In an "exchange", the members compare
+// their records, and the "survey" has each node's answer. An "edit" is a file that a person has changed on one node,
+// so that it differs from the record.
 
 package fencedhost
 
@@ -100,18 +104,19 @@ func (h *daemonHost) awaitSecrets(ctx context.Context) {
 	if slices.ContainsFunc(r.Of(secrets.File), func(e secrets.Entry) bool { return e.Damage(h.d.Env.FS) != "" }) {
 		ctx, cancel := context.WithTimeout(ctx, firstSyncLimit)
 		defer cancel()
-		_ = h.keystore().Repair(ctx)
+		_ = h.keystore().Repair(ctx) // The agent runs even if this fails. Each exchange tries the repair again.
 	}
 }
 
 // shareSecrets starts the goroutine that exchanges the secrets with the other members whenever that is requested. A
 // failed exchange is repeated after a pause that doubles. While nothing is requested, no timer runs.
 func (h *daemonHost) shareSecrets() {
-	fresh := sync.OnceFunc(func() { close(h.secrets.firstDone) })
+	// Agents wait in awaitSecrets for the first exchange, but for at most firstSyncLimit.
+	releaseAgents := sync.OnceFunc(func() { close(h.secrets.firstDone) })
 	if len(h.d.Conf().NamedSecrets()) == 0 {
-		fresh()
+		releaseAgents()
 	} else {
-		h.After(firstSyncLimit, fresh)
+		h.After(firstSyncLimit, releaseAgents)
 	}
 	h.secrets.logged = h.Now()
 	h.noticeSecrets()
@@ -124,24 +129,28 @@ func (h *daemonHost) shareSecrets() {
 	h.secrets.request()
 	go func() {
 		for h.awaitDue(nil) {
-			for pause := shareFirst; h.ctx.Err() == nil; pause = min(2*pause, shareMax) {
-				err := h.shareOnce(fresh)
-				if err == nil {
-					break
-				}
-				if pause < shareMax && 2*pause >= shareMax { // It warns once, before the pause reaches its maximum.
-					h.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`,
-						err)
-				}
-				again, stop := h.d.Env.Clock.After(pause)
-				h.awaitDue(again)
-				stop()
-			}
+			h.shareUntilDone(releaseAgents)
 		}
 	}()
 }
 
-// awaitDue returns false when the daemon ends.
+// shareUntilDone repeats shareOnce until that succeeds, or the daemon ends. A new request cuts the pause short.
+func (h *daemonHost) shareUntilDone(exchanged func()) {
+	for pause := shareFirst; h.ctx.Err() == nil; pause = min(2*pause, shareMax) {
+		err := h.shareOnce(exchanged)
+		if err == nil {
+			return
+		}
+		if pause < shareMax && 2*pause >= shareMax { // It warns once, before the pause reaches its maximum.
+			h.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`, err)
+		}
+		again, stop := h.d.Env.Clock.After(pause)
+		h.awaitDue(again)
+		stop()
+	}
+}
+
+// awaitDue waits for a request, or for the timer again, which may be nil. It returns false when the daemon ends.
 func (h *daemonHost) awaitDue(again <-chan time.Time) bool {
 	select {
 	case <-h.secrets.due:
@@ -156,18 +165,10 @@ func (h *daemonHost) awaitDue(again <-chan time.Time) bool {
 func (h *daemonHost) shareOnce(exchanged func()) error {
 	store, conf := h.keystore(), h.Conf()
 	store.KeyConfirmed = h.secrets.quorate.Load()
-	unreleased := store.ReleaseKey(h.ctx, conf)
-	unrepaired := store.Repair(h.ctx) // The other files are repaired even if the key was not released.
-	seen := h.secretsDigest()         // What changes from here on leads to another exchange.
-	own, err := store.State(conf)
-	survey := keystore.Survey{{Out: own}}
-	revoked, _ := (&truststore.Clients{FS: h.d.Env.FS}).Revocations(conf.Name) // Most nodes have no such folder.
-	hasSecrets := own.Record.Entries != nil || len(own.Found) > 0
-	needed := hasSecrets || revoked != nil || conf.NamedSecrets() != nil
-	wantsExchange := err == nil && needed
-	if wantsExchange && localnode.HasSecret(h.d.Env, conf) {
-		survey, err = store.Exchange(h.ctx, conf)
-	}
+	releaseErr := store.ReleaseKey(h.ctx, conf)
+	repairErr := store.Repair(h.ctx) // The other files are repaired even if the key was not released.
+	seen := h.secretsDigest()        // What changes from here on leads to another exchange.
+	survey, err := h.exchangeIfNeeded(store, conf)
 	h.noticeSecrets()
 	exchanged()
 	inventory := survey.Inventory(conf)
@@ -179,11 +180,28 @@ func (h *daemonHost) shareOnce(exchanged func()) error {
 	h.secrets.mu.Lock()
 	h.secrets.seen, h.secrets.problems, h.secrets.edits = seen, problems, edits
 	h.secrets.mu.Unlock()
-	noCertificate := (&configapply.Node{Env: h.d.Env}).CatchUpOnCertificate(h.ctx)
-	if noCertificate != nil && h.ctx.Err() == nil {
-		h.d.Warnf("give corosync-qdevice its certificate: %v", noCertificate)
+	certificateErr := (&configapply.Node{Env: h.d.Env}).CatchUpOnCertificate(h.ctx)
+	if certificateErr != nil && h.ctx.Err() == nil {
+		h.d.Warnf("give corosync-qdevice its certificate: %v", certificateErr)
 	}
-	return cmp.Or(err, unreleased, unrepaired, damage, unsettled, noCertificate)
+	return cmp.Or(err, releaseErr, repairErr, damage, unsettled, certificateErr)
+}
+
+// exchangeIfNeeded exchanges the record with the other members. If there is nothing to exchange, or this node cannot
+// take part, the survey has only this node's entry.
+func (h *daemonHost) exchangeIfNeeded(store keystore.Store, conf *config.Config) (keystore.Survey, error) {
+	own, err := store.State(conf)
+	alone := keystore.Survey{{Out: own}}
+	if err != nil {
+		return alone, err
+	}
+	revoked, _ := (&truststore.Clients{FS: h.d.Env.FS}).Revocations(conf.Name) // Most nodes have no such folder.
+	hasSecrets := own.Record.Entries != nil || len(own.Found) > 0
+	needed := hasSecrets || revoked != nil || conf.NamedSecrets() != nil
+	if !needed || !localnode.HasSecret(h.d.Env, conf) {
+		return alone, nil
+	}
+	return store.Exchange(h.ctx, conf)
 }
 
 // pendingEdits returns the edits that are left on this node after an exchange. unsettled is set if there are any: no
@@ -257,7 +275,19 @@ func (h *daemonHost) expireStagedKey() {
 	}
 	operations, err := api.ReadOperations(files, h.d.Conf().Name)
 	if err == nil && !slices.ContainsFunc(operations, api.Operation.Unfinished) {
-		_ = files.Remove(localnode.StagedIDPath) // The next look tries again.
+		_ = files.Remove(localnode.StagedIDPath) // The next call tries again.
+	}
+}
+
+// logSecretHistory logs the lines that this node has added to a record's history since the last call. The caller holds
+// h.secrets.mu.
+func (h *daemonHost) logSecretHistory(record secrets.Record) {
+	since := h.secrets.logged
+	for _, n := range record.History {
+		if n.Node == h.engine.Local().Name && n.Time.After(since) {
+			h.d.Infof("keys and secrets: %s", n.Text)
+			h.secrets.logged = n.Time
+		}
 	}
 }
 
@@ -271,14 +301,8 @@ func (h *daemonHost) noticeSecrets() {
 	if err != nil {
 		return // The exchange reports that.
 	}
-	since := s.logged
-	for _, n := range own.Record.History {
-		if n.Node == h.engine.Local().Name && n.Time.After(since) {
-			h.d.Infof("keys and secrets: %s", n.Text)
-			s.logged = n.Time
-		}
-	}
-	before, used := s.values, false
+	h.logSecretHistory(own.Record)
+	before, mustRetry := s.values, false
 	s.values = map[secrets.ID][sha256.Size]byte{}
 	for _, e := range own.Entries() {
 		// Setting the same password again also counts: the hypervisor may accept it now.
@@ -291,10 +315,10 @@ func (h *daemonHost) noticeSecrets() {
 		agentsMayUse := e.Kind == secrets.Secret || e.Kind == secrets.File
 		if changed && agentsMayUse {
 			h.d.Infof("%v has changed", e.ID)
-			used = used || conf.UsersOf(e.ID) != nil
+			mustRetry = mustRetry || conf.UsersOf(e.ID) != nil
 		}
 	}
-	if used {
+	if mustRetry {
 		h.d.Loop.Post(func() {
 			h.watchHypervisors(h.d.Conf())
 			h.Step(fencing.PasswordChanged{})

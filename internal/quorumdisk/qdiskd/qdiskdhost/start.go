@@ -34,6 +34,8 @@ const (
 	name = "qdiskd"
 	// ExitFailed is the status after any failure to start or to go on.
 	ExitFailed = 255
+	// fileSectorSize is the sector size of a file that stands in for the disk, in bytes.
+	fileSectorSize = 512
 )
 
 // Options are what the command line says.
@@ -114,9 +116,9 @@ func (b *boot) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	closing := true // The engine is closed on each return before the disk is open. After that, the shell owns it.
+	handedOver := false // Once the disk is open, the loop owns the engine. Each earlier return closes it.
 	defer func() {
-		if closing {
+		if !handedOver {
 			e.Close()
 		}
 	}()
@@ -145,7 +147,7 @@ func (b *boot) begin(ctx context.Context) error {
 		}
 		return err
 	}
-	closing = false
+	handedOver = true
 	if onCorosync {
 		go b.keepMark(ctx, e)
 	}
@@ -169,21 +171,24 @@ func (b *boot) begin(ctx context.Context) error {
 		go s.followWeight(ctx)
 		go s.followNetwork(ctx, stack.HasNetwork() && len(setup.Heuristics) == 0)
 		s.debug = b.Debug
-		if now := b.d.Conf(); now != conf {
+		if now := b.d.Conf(); now != conf { // The configuration has changed while the disk was opened.
 			s.Reload(now)
 		}
-		go func() {
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case <-b.toggle:
-					b.d.Loop.Post(func() { s.debug = !s.debug })
-				}
-			}
-		}()
+		go b.toggleDebug(ctx, s)
 	})
 	return nil
+}
+
+// toggleDebug switches the debug lines on or off at each SIGUSR1, until ctx ends.
+func (b *boot) toggleDebug(ctx context.Context, s *shell) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-b.toggle:
+			b.d.Loop.Post(func() { s.debug = !s.debug })
+		}
+	}
 }
 
 // checkCorosync fits setup to what corosync runs with, which need not come from cluster.conf. It warns of differences
@@ -214,35 +219,22 @@ func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
 	}
 }
 
-// openDisk finds and opens the disk.
+// openDisk finds and opens the disk. It completes setup with what it learns: Device, Name and LastStanding.
+// sharedMachine says that all nodes run on this one machine.
 func (b *boot) openDisk(setup *quorumdisk.Setup, sharedMachine bool) (quorumdisk.Disk, error) {
 	env := b.d.Env
 	o := blockdev.Options{Write: true}
 	path := env.FS.Path(setup.Device)
 	if setup.Label != "" {
-		var unread []string
-		found, err := device.LabelledDisk(blockdev.SystemRoots(env.FS.Path), setup.Label,
-			func(path string, err error) {
-				if !device.NotQuorumDisk(err) {
-					unread = append(unread, fmt.Sprintf("%s: %v", path, err))
-				}
-			})
-		switch {
-		case err != nil:
+		var err error
+		if path, err = b.findByLabel(setup.Label); err != nil {
 			return nil, err
-		case len(found) == 0:
-			for _, line := range unread { // it may be one of these
-				b.d.Warnf("%s", line)
-			}
-			return nil, originalErrorf("Unable to match label '%s' to any device", setup.Label)
-		case len(found) > 1:
-			b.d.Warnf("%d matches found for label '%s'; please use 'device=' instead!", len(found), setup.Label)
 		}
-		path, setup.Device = found[0].Path(), found[0].Path()
+		setup.Device = path
 		b.d.Infof("Quorum Partition: %s Label: %s", setup.Device, setup.Label)
 	} else if sharedMachine {
 		// All nodes are on this machine, so a file is as good as a disk.
-		o.File = 512
+		o.File = fileSectorSize
 	}
 	b.diskPath = path
 	d, err := blockdev.Open(path, o)
@@ -256,7 +248,7 @@ func (b *boot) openDisk(setup *quorumdisk.Setup, sharedMachine bool) (quorumdisk
 		err = fmt.Errorf("%s is too small for fence_qdisk: use a disk of at least %d KiB", setup.Device, need>>10)
 	}
 	if err != nil {
-		go d.Close()
+		go d.Close() // A disk that hangs must not keep the error from being reported.
 		return nil, err
 	}
 	last, _ := quorumdisk.ReadStatus(blockdev.Limit(d, device.ProbeLimit), setup.Node) // Without it, the node is new.
@@ -265,6 +257,28 @@ func (b *boot) openDisk(setup *quorumdisk.Setup, sharedMachine bool) (quorumdisk
 		setup.Name = setup.Device
 	}
 	return d, nil
+}
+
+// findByLabel returns the path of the first quorum disk that has a label.
+func (b *boot) findByLabel(label string) (string, error) {
+	var unread []string
+	found, err := device.LabelledDisk(blockdev.SystemRoots(b.d.Env.FS.Path), label, func(path string, err error) {
+		if !device.NotQuorumDisk(err) {
+			unread = append(unread, fmt.Sprintf("%s: %v", path, err))
+		}
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case len(found) == 0:
+		for _, line := range unread { // The disk may be one of those that could not be read.
+			b.d.Warnf("%s", line)
+		}
+		return "", originalErrorf("Unable to match label '%s' to any device", label)
+	case len(found) > 1:
+		b.d.Warnf("%d matches found for label '%s'; please use 'device=' instead!", len(found), label)
+	}
+	return found[0].Path(), nil
 }
 
 // checkDisk returns why an open device cannot be used as the quorum disk, or nil.
@@ -284,7 +298,7 @@ func checkDisk(d *blockdev.Device, name string) error {
 	return nil
 }
 
-// originalError is an error in the words of the original.
+// originalError is an error in the words of the original qdiskd, which begin with a capital letter.
 type originalError string
 
 func (t originalError) Error() string { return string(t) }
