@@ -19,6 +19,7 @@ import (
 // replicaAdapter lets cluster.Replica drive a Core, without adding the methods for that to those of Core.
 type replicaAdapter struct{ c *Core }
 
+// Apply applies a message of the group to the state, and tells the parts what has changed.
 func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	c := m.c
 	c.st.ClockOffset = c.clockOffset()
@@ -60,6 +61,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 
 func (m replicaAdapter) Snapshot() []byte { return m.c.st.SnapshotAt(m.c.clusterNow()) }
 
+// Restore goes on with the state of another member. If that cannot be decoded, this process leaves the group.
 func (m replicaAdapter) Restore(b []byte, replaced bool) {
 	c := m.c
 	st, err := state.Restore(b, c.opt.Newest)
@@ -81,7 +83,8 @@ func (m replicaAdapter) Restore(b []byte, replaced bool) {
 // running services.
 func (m replicaAdapter) Refused() []byte {
 	c := m.c
-	c.replaceState(state.New(c.opt.Newest), true)
+	const replaced = true
+	c.replaceState(state.New(c.opt.Newest), replaced)
 	for _, member := range c.engine.view.Members {
 		delete(c.safeNodes, member.Node)
 	}
@@ -121,6 +124,7 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 	c.disk.save()
 }
 
+// Changed takes a new view, which lists the members of the group.
 func (m replicaAdapter) Changed(v cluster.View, current bool) {
 	m.c.engine.view = v
 	m.c.agenda.all = true
@@ -131,12 +135,14 @@ func (m replicaAdapter) Changed(v cluster.View, current bool) {
 	}
 }
 
+// Dropped takes a message of this process that will never be applied. The parts look at all services again, and so
+// send whatever is still needed. A client is told to repeat its request.
 func (m replicaAdapter) Dropped(b []byte) {
 	c := m.c
 	c.agenda.all, c.checks.all = true, true
 	msg, _, err := c.st.Decode(b)
 	if err != nil {
-		return
+		return // Without the type of the message, it is unknown who waits for it.
 	}
 	if q, ok := msg.(state.RequestMsg); ok && c.waitingClients[q.ID] {
 		delete(c.waitingClients, q.ID)
@@ -148,6 +154,7 @@ func (m replicaAdapter) Dropped(b []byte) {
 // Versions implements cluster.Versioned, as the next methods do.
 func (m replicaAdapter) Versions() (oldest, newest uint8) { return state.Oldest, m.c.opt.Newest }
 
+// Agreed takes the protocol version that the group has chosen. A member is outside if it does not support that one.
 func (m replicaAdapter) Agreed(a cluster.Agreement) {
 	c := m.c
 	was := c.group.agreed
@@ -176,6 +183,7 @@ func (m replicaAdapter) Agreed(a cluster.Agreement) {
 
 func (m replicaAdapter) Sum() uint64 { return m.c.st.Checksum() }
 
+// Differed logs that the checksums of some members differ from those of the others.
 func (m replicaAdapter) Differed(members []cluster.Member) {
 	c := m.c
 	c.group.differed++

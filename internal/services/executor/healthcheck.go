@@ -134,13 +134,14 @@ func (hc *healthChecker) advance() {
 		}
 		return
 	}
-	hc.all, due = false, nil
+	hc.all = false
+	var removed []string
 	for name := range hc.watches {
 		if hc.st.Records[name] == nil {
-			due = append(due, name)
+			removed = append(removed, name)
 		}
 	}
-	for _, name := range slices.Sorted(slices.Values(due)) {
+	for _, name := range slices.Sorted(slices.Values(removed)) {
 		hc.updateWatch(name, nil)
 	}
 	for _, r := range hc.st.OrderedRecords() {
@@ -148,7 +149,7 @@ func (hc *healthChecker) advance() {
 	}
 }
 
-// updateWatch looks at one service. r is nil if it has been removed.
+// updateWatch begins, replaces or ends the watch of a service, or sends its result. With r nil, it ends the watch.
 func (hc *healthChecker) updateWatch(name string, r *state.Record) {
 	wanted := r != nil && hc.st.Watched(r)
 	var peerPorts []uint16
@@ -156,41 +157,54 @@ func (hc *healthChecker) updateWatch(name string, r *state.Record) {
 		wanted = slices.Contains(hc.st.HealthChecks.Peers(r), hc.self.Node)
 		peerPorts = hc.st.HealthChecks.PeerPorts(r)
 	}
-	w, l := hc.watches[name], hc.services.locals[name]
-	served := false
-	if w != nil && wanted {
-		served = w.served && l.hasOutlasted(w.epoch, r.Epoch)
-	}
-	if w != nil && w.outdated(wanted, r, peerPorts) {
-		delete(hc.watches, name)
-		hc.do(ForgetHealth{name})
-		w = nil
-	}
-	if !wanted {
-		return
-	}
-	known := r.HealthCheck.Report
-	if peerPorts != nil {
-		known = r.HealthCheck.PeerReport(hc.self.Node)
-	}
-	if w != nil && hc.st.Version < 9 {
-		w.report.PageOK = false // The state cannot keep it.
-	}
-	if w == nil {
-		hc.watch(r, &healthWatch{
-			series: r.HealthCheck.Series, peerPorts: peerPorts, report: known, epoch: r.Epoch, served: served,
-		})
-	} else if !w.report.Same(known) && !hc.excused(name, w) {
-		hc.broadcast(state.HealthCheckMsg{Service: name, Series: w.series, Report: w.report})
+	w := hc.watches[name]
+	switch {
+	case !wanted:
+		hc.endWatch(name)
+	case w == nil:
+		hc.watch(r, hc.newWatch(r, peerPorts))
+	case w.series != r.HealthCheck.Series || !slices.Equal(w.peerPorts, peerPorts):
+		// The watch is outdated. If an outage has begun the new series, the server is still the same.
+		next := hc.newWatch(r, peerPorts)
+		next.served = w.served && hc.services.locals[name].hasOutlasted(w.epoch, r.Epoch)
+		hc.endWatch(name)
+		hc.watch(r, next)
+	default:
+		hc.sendReport(r, w)
 	}
 }
 
-// outdated reports whether a watch must end. r may be nil unless the service is still wanted.
-func (w *healthWatch) outdated(wanted bool, r *state.Record, peerPorts []uint16) bool {
-	if !wanted {
-		return true
+// endWatch ends the watch of a service, if it has one.
+func (hc *healthChecker) endWatch(name string) {
+	if hc.watches[name] != nil {
+		delete(hc.watches, name)
+		hc.do(ForgetHealth{name})
 	}
-	return w.series != r.HealthCheck.Series || !slices.Equal(w.peerPorts, peerPorts)
+}
+
+// newWatch returns a watch for the present series of a service. peerPorts is nil on the owner.
+func (hc *healthChecker) newWatch(r *state.Record, peerPorts []uint16) *healthWatch {
+	w := &healthWatch{series: r.HealthCheck.Series, peerPorts: peerPorts, epoch: r.Epoch}
+	w.report = hc.knownReport(r, w)
+	return w
+}
+
+// knownReport returns this node's last result as the state has it.
+func (hc *healthChecker) knownReport(r *state.Record, w *healthWatch) healthcheck.Report {
+	if w.peerPorts != nil {
+		return r.HealthCheck.PeerReport(hc.self.Node)
+	}
+	return r.HealthCheck.Report
+}
+
+// sendReport sends the newest result of a watch, unless the state has it or an outage excuses it.
+func (hc *healthChecker) sendReport(r *state.Record, w *healthWatch) {
+	if hc.st.Version < 9 {
+		w.report.PageOK = false // The state cannot keep it, so the result would be sent again and again.
+	}
+	if !w.report.Same(hc.knownReport(r, w)) && !hc.excused(r.Name, w) {
+		hc.broadcast(state.HealthCheckMsg{Service: r.Name, Series: w.series, Report: w.report})
+	}
 }
 
 // hasOutlasted reports whether the end of an outage is what has changed the epoch of a service. An outage begins a new

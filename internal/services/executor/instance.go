@@ -113,37 +113,54 @@ func (tb *serviceTable) describeInstance(l *localService) *resource.Instance {
 	x.Service = strings.TrimPrefix(l.clone, "service:")
 	x.Rebuild = tb.st.Pairs.RebuildWanted(l.clone, x.Node)
 	x.DeleteOld = tb.st.Pairs.RebuildDeletesOld(l.clone, x.Node)
-	limit := resource.AllInstances
-	for i := range tb.conf.policy.Services {
-		p := &tb.conf.policy.Services[i]
-		if p.InstanceOf == l.clone {
-			node := p.Name[len(l.clone)+1:]
-			host := node
-			if n := tb.conf.current.Config.Node(node); n != nil {
-				host = n.Host()
-			}
-			x.Nodes, x.Hosts = append(x.Nodes, node), append(x.Hosts, host)
-			limit = p.Instances
-		}
-		promotes := slices.ContainsFunc(p.Roles, func(r state.Role) bool { return r.Of == l.clone })
-		if promotes && p.Synchronous() == l.clone {
-			x.Addresses = append(x.Addresses, clientAddresses(tb.conf.tree[p.Name])...)
-		}
-		belowLimit := p.Instances <= 0 || x.PromotedMax < p.Instances
-		if promotes && belowLimit {
-			x.PromotedMax++
-		}
-	}
-	x.Max = len(x.Nodes)
-	if limit > 0 {
-		x.Max = min(x.Max, limit)
-	}
+	tb.describeNodes(x, l.clone)
+	tb.describeRoles(x, l.clone)
 	if l.Promoted() {
 		x.PromotedMax = max(x.PromotedMax, 1) // its <promote> may have left the configuration
 	}
 	x.Sources = tb.sources(l.clone, x.Nodes)
 	x.Primary, x.PrimaryHost = tb.otherPrimary(l.clone)
 	return x
+}
+
+// describeNodes sets Nodes and Hosts of x to the nodes that have an instance of a clone, and Max to the number of
+// instances that may run at a time.
+func (tb *serviceTable) describeNodes(x *resource.Instance, clone string) {
+	limit := resource.AllInstances
+	for i := range tb.conf.policy.Services {
+		p := &tb.conf.policy.Services[i]
+		if p.InstanceOf != clone {
+			continue
+		}
+		node := p.Name[len(clone)+1:] // The name is "CLONE@NODE".
+		host := node
+		if n := tb.conf.current.Config.Node(node); n != nil {
+			host = n.Host()
+		}
+		x.Nodes, x.Hosts = append(x.Nodes, node), append(x.Hosts, host)
+		limit = p.Instances
+	}
+	x.Max = len(x.Nodes)
+	if limit > 0 {
+		x.Max = min(x.Max, limit)
+	}
+}
+
+// describeRoles sets Addresses and PromotedMax of x from the roles that promote a clone. A role that is a clone itself
+// has one entry in the policy for each node, but counts only up to its number of instances.
+func (tb *serviceTable) describeRoles(x *resource.Instance, clone string) {
+	for i := range tb.conf.policy.Services {
+		p := &tb.conf.policy.Services[i]
+		if !slices.ContainsFunc(p.Roles, func(r state.Role) bool { return r.Of == clone }) {
+			continue
+		}
+		if p.Synchronous() == clone {
+			x.Addresses = append(x.Addresses, clientAddresses(tb.conf.tree[p.Name])...)
+		}
+		if p.Instances <= 0 || x.PromotedMax < p.Instances {
+			x.PromotedMax++
+		}
+	}
 }
 
 // otherPrimary returns the name and the address of another node on which a clone is promoted, or "".

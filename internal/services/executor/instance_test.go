@@ -105,7 +105,7 @@ func TestInstance_Checks(t *testing.T) {
 	} {
 		r, l := withInstances(t, c.services)
 		p := r.proc(1)
-		got := p.roles.interpretInstanceCheck(&job{service: l, purpose: c.purpose}, resourcesOf(l)[c.resource], c.exit)
+		got := p.roles.takeInstanceCheck(&job{service: l, purpose: c.purpose}, resourcesOf(l)[c.resource], c.exit)
 		if got != c.want || l.Promoted() != c.promoted || p.sequences.has(l) != c.demoted {
 			t.Errorf("%s: status %d, promoted %t, to be demoted %t", c.name, got, l.Promoted(), p.sequences.has(l))
 		}
@@ -118,7 +118,7 @@ func TestInstance_FrozenRoleIsNotDemoted(t *testing.T) {
 	r, l := withInstances(t, twoAgents+promoter)
 	r.ask(1, "freeze", "db", 0)
 	p := r.proc(1)
-	p.roles.interpretInstanceCheck(&job{service: l, purpose: forStatus}, resourcesOf(l)[0], resource.ExitPromoted)
+	p.roles.takeInstanceCheck(&job{service: l, purpose: forStatus}, resourcesOf(l)[0], resource.ExitPromoted)
 	if p.sequences.has(l) {
 		t.Error("it is demoted")
 	}
@@ -233,7 +233,7 @@ func TestInstance_OutOfTheConfiguration(t *testing.T) {
 		t.Error("the role belongs to the wrong instance")
 	}
 	delete(p.st.Records, role.Name())
-	if p.roles.interpretInstanceCheck(&job{service: l}, resourcesOf(l)[0], resource.ExitPromoted); !l.Promoted() {
+	if p.roles.takeInstanceCheck(&job{service: l}, resourcesOf(l)[0], resource.ExitPromoted); !l.Promoted() {
 		t.Error("the instance below a role that still runs here does not count as promoted")
 	}
 	p.self.Node = 9
@@ -274,7 +274,7 @@ func TestInstance_AwaitsOthers(t *testing.T) {
 		l.FoundRole(true)
 		p.sequences.add(foreign, func(*sequence) {})
 		c.change(p, l)
-		if wait := p.jobs.awaitsOthers(j); wait != c.wait || j.demoted != c.demoted || foreign.canceled {
+		if wait := p.jobs.clearWayOrWait(j); wait != c.wait || j.demoted != c.demoted || foreign.canceled {
 			t.Errorf("%s: waits %t, demotes %t, cancels another instance's sequence %t",
 				c.name, wait, j.demoted, foreign.canceled)
 		}
@@ -394,7 +394,7 @@ func TestInstance_IsNotDemotedJustBeforeItsRoleStarts(t *testing.T) {
 		p := r.proc(1)
 		db := p.st.Records["service:db"]
 		db.Owner, db.OwnerInstance, db.Task = c.owner, r.proc(c.owner).self.Instance, c.task
-		p.roles.interpretInstanceCheck(&job{service: l, purpose: forStatus}, resourcesOf(l)[0], resource.ExitPromoted)
+		p.roles.takeInstanceCheck(&job{service: l, purpose: forStatus}, resourcesOf(l)[0], resource.ExitPromoted)
 		if p.sequences.has(l) != c.demoted {
 			t.Errorf("%+v: it is demoted: %t", c, !c.demoted)
 		}

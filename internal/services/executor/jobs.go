@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
@@ -55,8 +54,8 @@ type job struct {
 	reason      string
 	abandoned   bool   // the job was abandoned, and its agents were told to end
 	held        bool   // it is in jobRunner.held
-	recovered   bool   // it is a check that has had an instance demoted, or has heard of a crash that is over
-	demoted     bool   // it is a stop of an instance, and has had it demoted
+	recovered   bool   // the check has found a fault that is over: a crash, or a promotion that is undone
+	demoted     bool   // the stop has added the sequence that demotes its instance
 	interrupted bool   // it is a check that has found a resource down on purpose
 	epoch       uint64 // the epoch of the service when the job began
 	beganAt     time.Time
@@ -126,7 +125,7 @@ func (jr *jobRunner) hold(j *job) {
 	}
 }
 
-// begin starts a job on a service that has none.
+// begin starts a job on a service that has none. target is the name of the node for a migration, and otherwise "".
 func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t record.Task, target string) {
 	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.Epoch(), beganAt: jr.now}
 	l.job = j
@@ -220,7 +219,7 @@ func (jr *jobRunner) issue(j *job) {
 		switch {
 		case jr.now.Before(r.retryAt) || !jr.permitted(j):
 			jr.hold(j)
-		case jr.awaitsFormerHolder(r) || jr.awaitsOthers(j):
+		case jr.awaitsFormerHolder(r) || jr.clearWayOrWait(j):
 			jr.hold(j)
 		default:
 			r.id = jr.newRunID()
@@ -284,46 +283,55 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 		return
 	}
 	delete(jr.running, ev.ID)
-	j, optional := r.job, resource.IsOptional(r.step.Action)
+	j := r.job
 	checksInstance := j.service.clone != "" && r.step.Action == "status"
 	usable := !ev.Unknown && !j.abandoned
 	if checksInstance && usable {
 		jr.health.noteCheck(j.service, ev)
-		ev.Exit = jr.roles.interpretInstanceCheck(j, r.step.Node, ev.Exit)
+		ev.Exit = jr.roles.takeInstanceCheck(j, r.step.Node, ev.Exit)
 	}
-	r.id, j.exit = 0, ev.Exit
+	r.id = 0
 	if r.step.Action == "stop" && ev.Exit == 0 {
 		jr.noteProgress()
 	}
-	failed := ev.failed()
-	counts := !optional && !ev.Report.Fault.OnPurpose()
-	if failed && counts {
-		j.culprit, j.reason = r.step.Node.ID(), state.OneLine(ev.Reason)
-	}
+	j.noteExit(r.step, ev)
 	if j.abandoned {
 		jr.closeIfIdle(j)
 		return
 	}
+
 	r.step.Exit = ev.Exit
-	if j.op == resource.Status && failed {
+	if j.op == resource.Status && ev.failed() {
 		r.step.Fault = ev.Report.Fault
 		jr.noteOutage(j, r.step)
 	}
 	jr.noteIntervention(j, r.step, ev)
-	if !optional && !ev.Unknown {
-		j.spentRetries = retries{}
-		jr.checked(j.service, r.step.Node.ID())
-	}
-	if !optional && ev.Unknown { // The job goes on without an optional action.
+	switch {
+	case resource.IsOptional(r.step.Action):
+		break // The job goes on without it, even if the agent has found nothing out.
+	case ev.Unknown:
 		repeated := jr.repeat(r)
 		if repeated {
 			return
 		}
 		j.spentRetries = r.retries
+	default:
+		j.spentRetries = retries{}
+		jr.checked(j.service, r.step.Node.ID())
 	}
 	j.runs = remove(j.runs, r)
 	if len(j.runs) == 0 {
 		jr.advance(j)
+	}
+}
+
+// noteExit keeps the exit status of an agent for the report of the job. If the agent has failed, its resource becomes
+// the culprit, unless the action is optional or somebody has stopped the resource on purpose.
+func (j *job) noteExit(step *resource.Step, ev AgentEnded) {
+	j.exit = ev.Exit
+	counts := !resource.IsOptional(step.Action) && !ev.Report.Fault.OnPurpose()
+	if ev.failed() && counts {
+		j.culprit, j.reason = step.Node.ID(), state.OneLine(ev.Reason)
 	}
 }
 
@@ -367,14 +375,27 @@ func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 		}
 	}
 	jr.agenda.touch(l)
-	before := api.SavedService{Started: l.Started(), Epoch: l.Epoch()}
-	had := l.PossiblyRunning()
-	defer func() {
-		changed := had != l.PossiblyRunning() || before != (api.SavedService{Started: l.Started(), Epoch: l.Epoch()})
-		if changed || j.purpose == forUpdate {
-			jr.services.save()
-		}
-	}()
+	before := savedConditionOf(l)
+	jr.applyResult(j, res)
+	if savedConditionOf(l) != before || j.purpose == forUpdate {
+		jr.services.save()
+	}
+}
+
+// savedCondition is what the next process on this node must know of a service.
+type savedCondition struct {
+	possiblyRunning, started bool
+	epoch                    uint64
+}
+
+func savedConditionOf(l *localService) savedCondition {
+	return savedCondition{possiblyRunning: l.PossiblyRunning(), started: l.Started(), epoch: l.Epoch()}
+}
+
+// applyResult hands the result of a job to the part that has begun it. A probe is reported to the group directly. The
+// result of an abandoned job is dropped, unless the job is a stop.
+func (jr *jobRunner) applyResult(j *job, res resource.Result) {
+	l := j.service
 	ok := res&resource.Failure == 0
 	if j.purpose == forProbe {
 		jr.reports.reportProbe(l, l.ProbeEpoch(), ok && !j.abandoned)
@@ -428,12 +449,14 @@ func (jr *jobRunner) runPromote(r *run) {
 	})
 }
 
-// awaitsOthers reports whether a job must wait before its next agent.
+// clearWayOrWait prepares the next agent of a job, and reports whether the job must still wait before it.
 //
-// A stop waits until the dependents of its service have stopped. The state orders stops as well, but not those that
-// this node makes on its own, before a join or in an emergency. The job of an instance waits for the sequences of that
-// instance. If the job is about to stop a promoted resource, awaitsOthers first adds a sequence that demotes it.
-func (jr *jobRunner) awaitsOthers(j *job) bool {
+//  1. A stop waits until the dependents of its service have stopped. The state orders stops as well, but not those
+//     that this node makes on its own, before a join or in an emergency.
+//  2. A stop of an instance then cancels the sequences that it makes useless. If it is about to stop a promoted
+//     resource, it adds a sequence that demotes that resource.
+//  3. Any job of an instance waits until the sequences of that instance have ended.
+func (jr *jobRunner) clearWayOrWait(j *job) (wait bool) {
 	l := j.service
 	stopsFirst := func(o *localService) bool {
 		dependent := slices.Contains(o.needs, l.Name()) || slices.Contains(o.needs, l.clone)

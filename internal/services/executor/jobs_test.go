@@ -415,7 +415,7 @@ func TestJobs_WaitForNoProbe(t *testing.T) {
 	r, p, l, _ := owner(t, webWithScripts)
 	r.slow["1: status a"] = true
 	r.request(1, state.Refresh{Service: l.Name()})
-	if p.jobs.awaitsOthers(&job{service: l, op: resource.Stop}) {
+	if p.jobs.clearWayOrWait(&job{service: l, op: resource.Stop}) {
 		t.Error("the stop waits")
 	}
 	p.Close()

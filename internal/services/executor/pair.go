@@ -122,7 +122,7 @@ func (rp *replicator) advanceInstance(l *localService, r *state.Record) {
 		rp.rollBack(l, r)
 	}
 	switch {
-	case r.Finishing:
+	case r.Finishing: // A switchover goes on during maintenance mode, so a follow will be needed.
 		l.owesFollow = true
 	case l.Promoted():
 		l.owesFollow = false
@@ -188,11 +188,13 @@ func (rp *replicator) resign(l *localService, r *state.Record) {
 func (rp *replicator) updatePair(l *localService, r *state.Record, want *state.Node) {
 	pair, sync := rp.disk.pair(l.clone), rp.st.Pairs.SyncState(r)
 	standby := rp.st.NodeNamed(pair.SyncStandby)
-	off := standby != nil && rp.provenOff(standby.ID) // rule 3, while the ring stands still
+	// The state can speak for the pair only if it knows the newest one, and counts this node as the owner.
 	agreed := !rp.disk.pairUnsent(r) && rp.owns(r)
+	// The standby can no longer use its right if it is proven off (rule 3), which needs no message. Otherwise the state
+	// must say that it has resigned or gone (rule 2).
+	off := standby != nil && rp.provenOff(standby.ID)
 	released := agreed && rp.st.Pairs.SyncStandbyReleased(r)
 	dispensable := off || released
-	lostRight := standby != nil && sync == record.Unsynced
 	otherWanted := want != standby && l.observed
 	switch {
 	case pair.Primary != rp.st.NodeName(rp.self.Node):
@@ -203,7 +205,11 @@ func (rp *replicator) updatePair(l *localService, r *state.Record, want *state.N
 		rp.disk.savePair(pair.WithoutStandby(rp.clusterNow()))
 	case !agreed:
 		return
-	case lostRight, otherWanted && sync == record.Synced:
+	case standby != nil && sync == record.Unsynced:
+		// The standby has lost its right, as by a restart. It must resign before commits stop waiting for it.
+		rp.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
+	case otherWanted && sync == record.Synced:
+		// The standby is missing, or another node is better. It must resign first, too.
 		rp.broadcast(state.PairMsg{Op: state.PairRevoke, Pair: pair})
 	default:
 		rp.updateWitnesses(l, r)
@@ -424,10 +430,10 @@ func (rp *replicator) trackLagging(l *localService, r *state.Record) (nodes []st
 	return nodes
 }
 
-// awaitsSyncStandby reports whether the stop of a switchover must wait, because the target node is not the synchronous
-// standby yet. After CatchUpLimit it refuses a relocation, by queuing a report that the service stays here. Any other
-// stop, such as that of a shutdown, then goes ahead.
-func (rp *replicator) awaitsSyncStandby(l *localService, r *state.Record) bool {
+// holdStopForCatchUp keeps the stop of a switchover from beginning while the target node is not the synchronous
+// standby yet, and reports whether it does. After CatchUpLimit it refuses a relocation, by queuing a report that the
+// service stays here. Any other stop, such as that of a shutdown, then goes ahead.
+func (rp *replicator) holdStopForCatchUp(l *localService, r *state.Record) bool {
 	if !l.Started() || !rp.st.Pairs.AwaitsSyncStandby(r) {
 		return false
 	}

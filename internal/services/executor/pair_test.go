@@ -325,13 +325,13 @@ func TestPair_Primary(t *testing.T) {
 				b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = record.TaskStop, api.ServiceStopping,
 					record.AfterStopRelocate, 3
 				b.r.Epoch, b.agenda.dueAt, b.agenda.touched = 9, b.now.Add(time.Hour), nil
-				waits := b.pairs.awaitsSyncStandby(b.role, b.r)
+				waits := b.pairs.holdStopForCatchUp(b.role, b.r)
 				due := b.agenda.dueAt.Equal(b.now.Add(CatchUpLimit))
 				b.now = b.now.Add(CatchUpLimit)
-				b.pairs.awaitsSyncStandby(b.role, b.r)
+				b.pairs.holdStopForCatchUp(b.role, b.r)
 				b.role.Degrade()
 				got := switchover{waits: waits, dueAtLimit: due, touched: len(b.agenda.touched)}
-				got.waitsWhenDegraded = b.pairs.awaitsSyncStandby(b.role, b.r)
+				got.waitsWhenDegraded = b.pairs.holdStopForCatchUp(b.role, b.r)
 				return got
 			}},
 	})

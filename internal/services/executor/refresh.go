@@ -209,6 +209,12 @@ func (pb *prober) probeAll(seq *sequence, all []*resource.Node, found probeResul
 		}
 		found[n] = end
 	}
+	pb.learnRole(l, all, found)
+}
+
+// learnRole records whether an instance is promoted, from the probes of its resources in all. An administrator may
+// have changed its role by hand. It does nothing if no service promotes the instance.
+func (pb *prober) learnRole(l *localService, all []*resource.Node, found probeResults) {
 	promotables := slices.DeleteFunc(slices.Clone(all), func(n *resource.Node) bool {
 		return !slices.Contains(l.Tree().Promotables(), n)
 	})
@@ -259,31 +265,48 @@ func (pb *prober) probeResult(l *localService, found probeResults) record.ProbeR
 		return record.SeenUnknown
 	}
 	if !l.PossiblyRunning() {
-		// Another service may have started a resource that they share. And only OCF agents tell "failed" from "not
-		// running": an init script has no status for the difference that all of them keep to.
-		x.running = slices.DeleteFunc(x.running, func(n *resource.Node) bool { return n.Resource.Refs > 1 })
-		x.unclear = slices.DeleteFunc(x.unclear, func(n *resource.Node) bool {
-			lenient := n.Resource.Rule.Type != "ocf" && n.Promotes() == "" && l.clone == ""
-			if lenient {
-				x.stopped = append(x.stopped, n)
-			}
-			return lenient
-		})
+		x = x.withoutWeakSigns(l)
 	}
 	promotes := func(n *resource.Node) bool { return n.Promotes() != "" }
 	missing := slices.Concat(x.stopped, x.unclear)
 	anySign := len(x.running) > 0 || l.Started() // A service may have no resource with a check.
 	switch {
-	case len(missing) == 0 && anySign:
+	case len(missing) == 0 && anySign: // Everything runs.
 		return record.SeenWhole
 	case slices.ContainsFunc(x.running, promotes) && !slices.ContainsFunc(missing, promotes):
+		// Something is missing, but each instance that the service promotes is promoted here.
 		return record.SeenPromoted
 	case len(x.running) > 0 || slices.ContainsFunc(x.unclear, promotes):
+		// Something runs, or an instance may be partly promoted.
 		return record.SeenPart
-	case len(x.unclear) > 0:
+	case len(x.unclear) > 0: // Nothing is known to run, but a check has failed.
 		return record.SeenFault
 	}
 	return record.SeenNothing
+}
+
+// withoutWeakSigns returns the inventory of a service that this node has not started, without the findings that do not
+// show that somebody else has started it:
+//
+//   - A shared resource may be running for another service.
+//   - Only OCF agents and instances tell "failed" from "not running". Init scripts have no common exit status for the
+//     difference, so any other failed check counts as "not running".
+func (x inventory) withoutWeakSigns(l *localService) inventory {
+	out := inventory{stopped: slices.Clone(x.stopped)}
+	for _, n := range x.running {
+		if n.Resource.Refs <= 1 {
+			out.running = append(out.running, n)
+		}
+	}
+	for _, n := range x.unclear {
+		tellsFailure := n.Resource.Rule.Type == "ocf" || n.Promotes() != "" || l.clone != ""
+		if tellsFailure {
+			out.unclear = append(out.unclear, n)
+		} else {
+			out.stopped = append(out.stopped, n)
+		}
+	}
+	return out
 }
 
 // strayStopped reports the end of the stop of a service that should not run here. As at the start of rgmanager, a

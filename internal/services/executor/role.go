@@ -77,7 +77,7 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 		}
 		standby = rm.disk.pair(l.clone).Claimant()
 	}
-	byHand := l.Promoted()
+	byHand := l.Promoted() // An administrator may have promoted it already, and OCF agents need not be asked again.
 	l.BeginPromotion()
 	l.resetInstance()
 	l.notePosition(nil)
@@ -246,33 +246,36 @@ func (rm *roleManager) awaitDisk(seq *sequence, saved func() bool) AgentEnded {
 	return AgentEnded{}
 }
 
-// interpretInstanceCheck translates the exit status of a check in an instance into one that its tree understands,
-// which knows nothing of roles. It also compares the role that the check has found with the expected one: it has the
-// <promote> checked if the instance is no longer promoted, and demotes an instance that somebody has promoted outside
-// the cluster.
-func (rm *roleManager) interpretInstanceCheck(j *job, n *resource.Node, exit int) int {
+// takeInstanceCheck compares the role that the check of a resource has found with the one that the instance should
+// have, and acts on a difference. It returns the exit status for the instance's tree, which knows nothing of roles,
+// and for which a promoted resource is simply running.
+func (rm *roleManager) takeInstanceCheck(j *job, n *resource.Node, exit int) int {
 	l := j.service
-	role := rm.services.roleOf(l)
+	role := rm.services.roleOf(l) // It is nil unless the instance should be promoted here.
 	rolesManaged := len(rm.st.Promoters(l.clone)) > 0 || role != nil
-	switch {
-	case !rolesManaged || !slices.Contains(l.Tree().Promotables(), n):
-		if exit == resource.ExitPromoted {
-			return 0 // its roles are not the cluster's business
-		}
-		return exit
-	case exit == 0 && role != nil:
-		rm.services.check(Check{Service: role.Name(), Resource: "promote:" + l.clone[len("service:"):]})
-		return 0
-	case exit != resource.ExitPromoted:
-		if exit == resource.ExitFailedPromoted {
+	if rolesManaged && slices.Contains(l.Tree().Promotables(), n) {
+		switch {
+		case exit == 0 && role != nil: // It should be promoted, and is not. The check of the <promote> reports that.
+			rm.services.check(Check{Service: role.Name(), Resource: "promote:" + l.clone[len("service:"):]})
+		case exit == resource.ExitFailedPromoted: // Its stop will have to demote it first.
 			l.FoundRole(true)
+		case exit == resource.ExitPromoted:
+			l.FoundRole(true)
+			if role == nil && j.purpose == forStatus {
+				rm.undoOutsidePromotion(j, n)
+			}
 		}
-		return exit
 	}
-	l.FoundRole(true)
-	if role != nil || j.purpose != forStatus {
+	if exit == resource.ExitPromoted {
 		return 0
 	}
+	return exit
+}
+
+// undoOutsidePromotion demotes an instance that the check j has found promoted, although its role does not run here.
+// It leaves the instance alone if this node is about to start the role, or if an administrator manages the role.
+func (rm *roleManager) undoOutsidePromotion(j *job, n *resource.Node) {
+	l := j.service
 	tolerated := func(r *state.Record) bool {
 		promoting := rm.owns(r) && r.Task == record.TaskStart
 		return promoting || rm.st.Unmanaged(r)
@@ -283,5 +286,4 @@ func (rm *roleManager) interpretInstanceCheck(j *job, n *resource.Node, exit int
 		rm.sequences.add(&sequence{instance: l, may: rm.MayAct}, func(seq *sequence) { rm.demoteOrStop(seq) })
 		j.recovered, j.reason = true, n.ID()+" was promoted outside the cluster"
 	}
-	return 0
 }

@@ -102,6 +102,12 @@ func (su *successors) advance() {
 		return
 	}
 	su.agenda.successors = false
+	su.actOnAppointments()
+}
+
+// actOnAppointments claims or resigns the services whose successor this node is, and dismisses the silent successors
+// that this node has appointed. It sends one message for all of them, and sets dismissAt.
+func (su *successors) actOnAppointments() {
 	su.dismissAt = time.Time{} // the loop finds the next one
 	var m state.SuccessorMsg
 	for _, r := range su.st.OrderedRecords() {

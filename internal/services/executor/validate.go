@@ -319,34 +319,45 @@ func (vd *validator) expire() {
 // script, may provide files anywhere. The list of calls ends with the first such resource, because the failures of
 // later ones would prove nothing.
 func Validations(n *resource.Node, runs bool) (out []RunAgent) {
-	over := false
-	var absent []string
+	var calls []resource.Call
+	// The walk runs no agent. It only yields the calls in their order, so its result means nothing.
 	resource.OperateNode(resource.Validate, n, resource.Shell{Run: func(call resource.Call) int {
-		if over {
-			return 0
-		}
+		calls = append(calls, call)
+		return 0
+	}})
+	var absent []string
+	for _, call := range calls {
 		call.Enforced = false // ValidateLimit is the limit
 		out = append(out, RunAgent{Call: call, UnmountedDirs: slices.Clone(absent)})
 		if runs {
-			return 0
+			continue
 		}
-		switch traits := call.Node.Traits(); {
-		case traits.NoFiles:
-			return 0
-		case traits.SharedDisk && !traits.FileSystem: // A volume brings its devices.
-			absent = append(absent, "/dev")
-		case traits.FileSystem:
-			for _, v := range call.Node.Values() {
-				if v.Name == "mountpoint" && v.Value != "" {
-					absent = append(absent, v.Value)
-				}
-			}
-		default:
-			over = true
+		dirs, known := providedDirs(call.Node)
+		if !known {
+			break
 		}
-		return 0
-	}})
+		absent = append(absent, dirs...)
+	}
 	return out
+}
+
+// providedDirs returns the folders in which the start of a resource makes files appear. known is false if that may be
+// anywhere.
+func providedDirs(n *resource.Node) (dirs []string, known bool) {
+	switch traits := n.Traits(); {
+	case traits.NoFiles:
+		return nil, true
+	case traits.FileSystem:
+		for _, v := range n.Values() {
+			if v.Name == "mountpoint" && v.Value != "" {
+				dirs = append(dirs, v.Value)
+			}
+		}
+		return dirs, true
+	case traits.SharedDisk: // A volume brings its devices.
+		return []string{"/dev"}, true
+	}
+	return nil, false
 }
 
 // received is a message with its sender.

@@ -130,7 +130,7 @@ func (wk *worker) taskWaits(l *localService, r *state.Record) bool {
 	if wk.st.Constraints.Blocker(r) != nil || wk.successors.awaitsTakeover(r) {
 		return true
 	}
-	return wk.pairs.awaitsSyncStandby(l, r) || wk.notifier.awaitsNotified(l, r)
+	return wk.pairs.holdStopForCatchUp(l, r) || wk.notifier.awaitsNotified(l, r)
 }
 
 // outdated reports whether the state has moved on, so that a job is no longer useful.
@@ -266,10 +266,11 @@ func (wk *worker) monitor(l *localService, r *state.Record) {
 // taskDone reports the result of a task to the cluster.
 func (wk *worker) taskDone(j *job, ok bool) {
 	l := j.service
+	code := int32(j.exit)
 	switch j.task {
 	case record.TaskStop:
 		if !ok && wk.wantsFencing(l) {
-			j.exit = state.CodeFence
+			code = state.CodeFence
 		}
 	case record.TaskStart:
 		l.EndStart(ok)
@@ -287,7 +288,7 @@ func (wk *worker) taskDone(j *job, ok bool) {
 			return
 		}
 	}
-	m := state.ReportMsg{Kind: state.ReportDone, Epoch: j.epoch, OK: ok, Code: int32(j.exit)}
+	m := state.ReportMsg{Kind: state.ReportDone, Epoch: j.epoch, OK: ok, Code: code}
 	if !ok {
 		m.Reason = j.reason
 	} else if j.task == record.TaskStart || j.task == record.TaskConvalesce {

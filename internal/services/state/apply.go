@@ -14,6 +14,9 @@ import (
 // the message itself calls for, and settle then carries out their consequences for all services. A look at all
 // services is expensive, so a handler may narrow it with Effects.SoleAffected or skip it with Effects.NoneAffected.
 //
+// The parts of the state machine share the context of the message that is being applied. Apply sets now and from, and
+// a handler sets cause and agentReason, which the decisions and log lines that follow then quote.
+//
 // An epoch numbers the tasks of a service, and a series its runs of health checks. Both let late reports be ignored.
 
 // Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is

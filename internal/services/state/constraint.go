@@ -52,6 +52,8 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 		return nil
 	}
 	return func(id cluster.NodeID, earlier []scheduler.Placement) (x scheduler.Rating) {
+		// ranks has one bit for each condition that holds. An earlier condition has a higher bit, so it outweighs all
+		// later ones.
 		ranks := func(list []resource.Condition) (bits uint32) {
 			for i, c := range list[:min(len(list), resource.MaxConditions)] {
 				if cs.holds(c, id, countStarting, o, earlier) {
@@ -61,12 +63,12 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 			return bits
 		}
 		unmet := slices.IndexFunc(p.Require, func(c resource.Condition) bool {
-			if !cs.holds(c, id, c.Not, o, earlier) {
+			if !cs.holds(c, id, countOnlyUp, o, earlier) {
 				return true
 			}
 			return cs.pairs.readsStale(r, c, id) || cs.needsUnhealthyInstance(r, c, id)
 		})
-		x.Unmet = uint8(min(unmet+1, 255))
+		x.Unmet = uint8(min(unmet+1, 255)) // It counts the conditions from 1, and is 0 if all are met.
 		x.Prefer, x.PreferAtStart = ranks(p.Prefer), ranks(p.PreferAtStart)
 		x.Score, x.NotPromotable = cs.promotion.promotionScore(r, id, o.switchover)
 		x.Free = cs.freeCapacity(r, id, o.unreserved)
@@ -293,17 +295,6 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 	if x := cs.restartingBelow(r); x != nil {
 		return x
 	}
-	earlier := func(base string, busy func(*Record) bool) *Record {
-		for _, x := range cs.RecordsOf(base) {
-			if cs.index[x.Name] >= cs.index[r.Name] {
-				continue
-			}
-			if !cs.OwnerLost(x) && busy(x) {
-				return x
-			}
-		}
-		return nil
-	}
 	awaited := slices.Clone(p.After)
 	for _, role := range p.Roles {
 		if !role.Synchronous { // an instance that starts may get the best score
@@ -311,11 +302,17 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 		}
 	}
 	for _, base := range awaited {
-		if x := earlier(base, cs.startsSoon); x != nil {
+		if x := cs.busyBefore(r, base, cs.startsSoon); x != nil {
 			return x
 		}
 	}
-	// Without this wait, a service would take any node when the cluster starts, and move a moment later.
+	return cs.decisiveFirstStart(r)
+}
+
+// decisiveFirstStart returns an instance in its first start that affects which node is the best for r, or nil. If r
+// did not wait for that instance, it would take any node when the cluster starts, and move a moment later.
+func (cs *Constraints) decisiveFirstStart(r *Record) *Record {
+	p := cs.PolicyOf(r)
 	firstStart := func(x *Record) bool {
 		return x.Task == record.TaskStart && x.LastOwner == 0 && cs.PolicyOf(x).InstanceOf != ""
 	}
@@ -323,11 +320,25 @@ func (cs *Constraints) Predecessor(r *Record) *Record {
 	domain := cs.Policy.Domain(p.Domain)
 	ranksNodes := domain != nil && domain.Ordered
 	choosesFirstNode := r.LastOwner == 0 && p.InstanceOf == "" && p.Roles == nil
-	if ranksNodes && choosesFirstNode {
+	if ranksNodes && choosesFirstNode { // The best node of the domain may be about to meet a required condition.
 		conditions = append(conditions, p.Require...)
 	}
 	for _, c := range conditions {
-		if x := earlier(c.Service, firstStart); x != nil {
+		if x := cs.busyBefore(r, c.Service, firstStart); x != nil {
+			return x
+		}
+	}
+	return nil
+}
+
+// busyBefore returns the service base, or one of its instances, if it is busy and r may wait for it. Otherwise it
+// returns nil. r may wait only for a service that comes before it in the policy, and that has not lost its owner.
+func (cs *Constraints) busyBefore(r *Record, base string, busy func(*Record) bool) *Record {
+	for _, x := range cs.RecordsOf(base) {
+		if cs.index[x.Name] >= cs.index[r.Name] {
+			continue
+		}
+		if !cs.OwnerLost(x) && busy(x) {
 			return x
 		}
 	}

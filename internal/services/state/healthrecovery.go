@@ -91,7 +91,7 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 	x := &r.HealthCheck.Recovery
 	isRepeat := false
 	switch {
-	// Members of protocol version 8 use rounds instead of a back-off.
+	// Members of protocol version 8 have no back-off. They try all remedies again at intervals, called rounds.
 	case hc.Version < 9:
 		r.BeginRoundIfDue(hc.now)
 	case hc.now < x.BackOffUntil:
@@ -120,7 +120,7 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 			Service: r.Name, From: r.State, To: r.State,
 			Why: "it keeps running on " + hc.NodeName(r.Owner) + ", because no other node is left to try",
 		})
-	default:
+	default: // The remedies were exhausted before. If this is a promoted instance, its role can still move.
 		hc.movePrimaries(r)
 	}
 }
@@ -132,13 +132,14 @@ func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	firstHere := r.TryRemedyOn(r.Owner)
 	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
 	if p.Recovery == recoverRestartDisable || p.InstanceOf != "" {
-		next = 0
+		next = 0 // Such a service never moves.
 	}
+	// A restart comes first if none was tried on this node, and the check has passed since the service started here.
 	workedHere := firstHere && !h.Start.Waiting
 	prefersMove := p.Recovery == recoverRelocate && next != 0
 	triesRestart := workedHere && !prefersMove
 	switch {
-	case triesRestart && hc.mayRestart(r):
+	case triesRestart && hc.expireAndAllowRestart(r):
 		hc.lifecycle.stopToRecover(r, record.AfterStopRecover, recoverRestart.String())
 	case next != 0:
 		r.ForgetRestarts()
@@ -245,9 +246,9 @@ func (hc *HealthChecks) migrateBack(r *Record) bool {
 	return true
 }
 
-// mayRestart reports whether lifecycle.recover would restart a service in place. Like recover, it first drops the
-// restarts that have expired.
-func (hc *HealthChecks) mayRestart(r *Record) bool {
+// expireAndAllowRestart forgets the restarts that have expired, as lifecycle.recover does. It then reports whether
+// recover would restart the service in place.
+func (hc *HealthChecks) expireAndAllowRestart(r *Record) bool {
 	return !hc.lifecycle.expireAndCheckRestarts(r) && !hc.failures.exhausted(r, r.Owner) &&
 		hc.placer.mayRestartOn(r, r.Owner)
 }

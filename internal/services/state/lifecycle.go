@@ -11,6 +11,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file uses these terms:
+//
+//   - The owner is the node that is responsible for a service, and a task is what the owner has been told to do.
+//   - An attempt is the search for a node on which the service starts. Its origin is the node that a relocation has
+//     left. A node where the service has failed stays under suspicion until the service has worked there again.
+//   - An independent subtree is a part of a service that may fail while the rest keeps running. A lack lists those
+//     that are not running.
+
 // lifecycle is the state machine of a single service. It assigns tasks to the owner, takes their results, and applies
 // the recovery policy. Between two messages, it leaves each record in one of the combinations that Record lists. A
 // service has at most one task, and each task has a new epoch, so that a late report cannot be mistaken for its
@@ -142,7 +150,14 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 		const stalled = false // Only a health check can show that a start has stalled.
 		r.EndOutage(lc.event(), stalled)
 	}
+	lc.completeStart(r, lack)
+}
+
+// completeStart marks a service as started on its owner, answers the request for that start, and lets the dependents
+// start. lack names the independent subtrees that are not running.
+func (lc *lifecycle) completeStart(r *Record, lack resource.Lack) {
 	// backAtOrigin says that a relocation has found no other node, and has come back to the one that it had left.
+	// keptNode says that a configuration change has restarted the service, which then returns to its last node.
 	backAtOrigin, keptNode := r.BackAtOrigin, r.KeepsNode
 	r.MarkStarted(lc.event())
 	lc.log(r.Owner, platform.LevelNotice, r, "Service %s started", r.Name)

@@ -4,7 +4,6 @@
 package state
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,13 +13,11 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
-	"github.com/haobox/haobox/internal/services/healthcheck"
-	"github.com/haobox/haobox/internal/services/record"
 )
 
-// To play a message means to apply it to the copy. The planner stands in for all nodes: it reports each task as done,
-// until none is left. A start is played as a failure only on a node that lacks something for the service, or on a
-// suspect, which is a node where the service has failed and has not run since.
+// To play an event means to apply its first messages to the copy. planner.finish then reports each task as done, until
+// none is left. The subjects of a plan are the services that its event is about. A distrustful planner lets a start
+// fail on a suspect, which is a node where the service has failed and has not run since.
 //
 // Requests have the ID 1, because the ID 0 marks one that rgmanager has made itself.
 
@@ -32,8 +29,85 @@ const PlanUsage = "kill NODE, leave NODE, standby NODE, fail SERVICE, enable SER
 	"stop SERVICE, restart SERVICE, relocate SERVICE [NODE], migrate SERVICE NODE, start SERVICE [NODE], " +
 	"move SERVICE [NODE], maintenance off"
 
-// planSteps bounds a plan; each service takes a few.
-const planSteps = 100000
+// Forecast is what would follow from an event.
+type Forecast struct {
+	// Event is the event in other words.
+	Event string
+	// Assumed says on what conditions the forecast holds.
+	Assumed string
+	// Result is the answer to a request, or "" for other events.
+	Result string
+	// Reason says why the request would fail, or is "".
+	Reason string
+	// Decisions are those that would be made, in order.
+	Decisions []Decision
+	// Others are the running services that the event interrupts besides those that it is about.
+	Others []api.Interrupted
+	// After is the state that would result.
+	After *State
+}
+
+// Forecast plays an event of PlanUsage on a copy of the state, with the code that would decide. The node self asks,
+// at the Unix time now. Every start and stop is taken to succeed, and fencing too, except for a start on a node that
+// lacks something for it. Errors wrap ErrPlan.
+func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecast, error) {
+	run, err := s.newPlanner(now)
+	if err != nil {
+		return nil, err
+	}
+	st := run.st
+	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
+	what = strings.TrimSpace(what)
+	// The event "arm" is the end of maintenance mode, which PlanUsage calls "maintenance off".
+	takesArgument := word != "arm"
+	if (what != "") != takesArgument {
+		return nil, fmt.Errorf("%q: %w; choose from: %s", event, ErrPlan, PlanUsage)
+	}
+	p := &Forecast{After: st, Assumed: "every start and stop succeeds"}
+	from := st.LastDecision
+	asker := st.Node(self)
+	if !asker.Alive() {
+		asker = st.Node(st.LowestMember())
+	}
+	if asker == nil {
+		return nil, fmt.Errorf("%q: rgmanager is not active on any node: %w", event, ErrPlan)
+	}
+	switch word {
+	case "kill", "leave", "standby":
+		err = run.playNodeEvent(p, word, what)
+	case "arm":
+		p.Event = "maintenance mode is turned off"
+		run.before = s.Records
+		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
+			p.Assumed += ", and nothing was changed by hand on nodes that did not answer"
+		}
+		run.send(asker, RequestMsg{ID: 1, Request: EndMaintenance{}}.Encode(run.stamp()))
+	case "fail":
+		err = run.playFailedCheck(p, what)
+	default:
+		err = run.playRequest(p, asker, word, what)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", event, err)
+	}
+	run.finish()
+	if run.err != nil {
+		return nil, run.err
+	}
+	if run.failedStart != "" {
+		p.Assumed += ", except that " + run.failedStart
+	}
+	p.Others = s.interruptedBy(run, now)
+	for _, r := range run.replies {
+		p.Result, p.Reason = r.Result.String(), r.Reason
+	}
+	for _, d := range st.RecentDecisions() {
+		if d.Serial > from {
+			p.Decisions = append(p.Decisions, d)
+		}
+	}
+	return p, nil
+}
 
 // playNodeEvent plays "kill", "leave" or "standby" for the nodes in what, which are separated by blanks.
 func (p *planner) playNodeEvent(plan *Forecast, word, what string) error {
@@ -165,447 +239,4 @@ func actionOf(word, service string, o Options) (string, Options) {
 		return "relocate", o
 	}
 	return word, o
-}
-
-// planner applies commands to a copy of the state.
-type planner struct {
-	st      *State
-	now     int64
-	view    cluster.View
-	replies []Reply
-	err     error
-	order   playOrder
-	// failed are nodes that do no more work, while the state has yet to learn of that.
-	failed []*Node
-	// failedStart says why the first start has failed that was played as a failure, or is "".
-	failedStart string
-	// failedStarts has the same for each service.
-	failedStarts map[string]whatif.Gap
-	// distrustful lets a start fail where the service has failed before. That does not suit a request, whose sender
-	// may have repaired it.
-	distrustful bool
-	// before has the records of the real state when the end of maintenance mode is played, and is nil otherwise. They
-	// hold what the nodes have found in a preview.
-	before map[string]*Record
-	// subjects are the services that the event is about, and stopped those for which finish has played a stop.
-	subjects []*Record
-	stopped  map[*Record]bool
-}
-
-// newPlanner returns a planner for a copy of the state.
-func (s *State) newPlanner(now int64) (*planner, error) {
-	st, err := s.duplicate()
-	if err != nil {
-		return nil, err
-	}
-	p := &planner{st: st, now: now, view: cluster.View{Ring: cluster.RingID{Seq: st.Ring}}}
-	for _, n := range st.Nodes {
-		if n.Member {
-			p.view.Members = append(p.view.Members, n.Process())
-		}
-	}
-	return p, nil
-}
-
-// interruptedBy returns the services that are up in s, and that a finished plan has stopped besides its subjects.
-// Those that would also stop without the event are left out.
-func (s *State) interruptedBy(run *planner, now int64) (all []api.Interrupted) {
-	for _, r := range s.OrderedRecords() {
-		after := run.st.Records[r.Name]
-		interrupted := isUp(r.State) && run.stopped[after]
-		if interrupted && !slices.Contains(run.subjects, after) {
-			x := api.Interrupted{Service: r.Name, From: s.NodeName(r.Owner)}
-			if after.State == api.ServiceStarted {
-				x.To = s.NodeName(after.Owner)
-			}
-			all = append(all, x)
-		}
-	}
-	if all == nil {
-		return nil
-	}
-	idle, err := s.newPlanner(now)
-	if err != nil {
-		return all
-	}
-	idle.finish()
-	return slices.DeleteFunc(all, func(x api.Interrupted) bool {
-		r := idle.st.Records[x.Service]
-		return idle.stopped[r] && r.Owner == run.st.Records[x.Service].Owner
-	})
-}
-
-func (p *planner) send(n *Node, b []byte) {
-	if _, err := p.st.Apply(n.Process(), p.view, b); err != nil && p.err == nil {
-		p.err = err
-	}
-	p.takeEffects()
-}
-
-func (p *planner) takeEffects() {
-	p.replies = append(p.replies, p.st.out.Replies...)
-	p.st.out, p.st.changesSeen = Effects{Moves: p.st.out.Moves}, 0
-}
-
-func (p *planner) stamp() Stamp { return Stamp{p.st.Version, p.now} }
-
-// playNodeLoss makes some nodes fail at once, and be fenced.
-func (p *planner) playNodeLoss(nodes ...*Node) {
-	i := slices.IndexFunc(p.st.Nodes, func(n *Node) bool { return n.Alive() && !slices.Contains(nodes, n) })
-	if i < 0 {
-		p.err = fmt.Errorf("rgmanager is not running on any other node: %w", ErrPlan)
-		return
-	}
-	by := p.st.Nodes[i]
-	p.failed = nodes
-	if p.order.early == inOldRing {
-		p.finish()
-	}
-	const ringStep = 4 // Any higher number would do for the new ring.
-	p.view.Ring.Seq += ringStep
-	p.view.Members = slices.DeleteFunc(slices.Clone(p.view.Members), func(m cluster.Member) bool {
-		return slices.Contains(nodes, p.st.Node(m.Node))
-	})
-	if p.order.early == beforeView {
-		p.finish()
-	}
-	p.failed = nil
-	p.send(by, ViewMsg{Ring: p.view.Ring.Seq, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
-	for _, n := range nodes {
-		if p.order.slowFencing {
-			p.finish()
-		}
-		p.send(by, SafeMsg{Node: n.ID, Ring: p.view.Ring.Seq}.Encode(p.stamp()))
-	}
-}
-
-// finish lets every owner do what it is told, until nothing is left to do.
-func (p *planner) finish() {
-	if p.stopped == nil {
-		p.stopped, p.failedStarts = map[*Record]bool{}, map[string]whatif.Gap{}
-	}
-	for range planSteps {
-		if p.err != nil {
-			return
-		}
-		if p.playPending() {
-			continue
-		}
-		next, worker := p.nextTask()
-		if next == nil {
-			if p.playWaits() {
-				continue
-			}
-			return
-		}
-		p.playPair(next)
-		p.send(worker, p.playTask(next, worker).Encode(p.stamp()))
-	}
-	p.err = fmt.Errorf("no result after %d steps: %w", planSteps, ErrPlan)
-}
-
-// playPending plays the first kind of message that comes before any single task, and reports whether there was one.
-func (p *planner) playPending() bool { return p.playMoves() || p.playResignations() || p.playCrowd() }
-
-// playMoves sends the requests in Effects.Moves as if the next nodes had validated the services. It reports whether
-// there were any.
-func (p *planner) playMoves() bool {
-	moves := p.st.out.Moves
-	p.st.out.Moves = nil
-	for _, q := range moves {
-		name, _ := q.Subject()
-		r := p.st.Records[name]
-		if r == nil || r.Owner == 0 {
-			continue
-		}
-		if !p.st.OwnerLost(r) {
-			p.send(p.st.Node(r.Owner), RequestMsg{Request: q}.Encode(p.stamp()))
-		}
-	}
-	return len(moves) > 0
-}
-
-// playWaits ends the first kind of wait that some service is in without a task, and reports whether there was one.
-func (p *planner) playWaits() bool {
-	return p.passHealthChecks() || p.playPosition() || p.awaitMoves()
-}
-
-// playResignations lets the successors that can no longer take a service over give up the capacity that they have
-// reserved. It reports whether there were any.
-func (p *planner) playResignations() (any bool) {
-	for _, r := range p.st.dependents(capacitySubject) {
-		mustResign := r.Successor != 0 && !r.SuccessorMayStart()
-		if mustResign && p.st.Node(r.Successor).Alive() {
-			p.sendUnsettled(p.st.Node(r.Successor), SuccessorMsg{{Op: OpResign, Service: r.Name}})
-			any = true
-		}
-	}
-	if any {
-		p.settle()
-	}
-	return any
-}
-
-// crowd is the number of services from which a plan lets tasks end at the same moment. Ours: each single report makes
-// the state look at all services, and that takes seconds for a thousand.
-const crowd = 100
-
-// playCrowd ends all tasks that can be done now in a cluster with many services, except those of synchronous roles. It
-// reports whether there were any.
-func (p *planner) playCrowd() bool {
-	if len(p.st.Records) < crowd || p.st.Policy.Central {
-		return false
-	}
-	var reports []ReportMsg
-	var senders []*Node
-	for _, r := range p.st.OrderedRecords() {
-		if n := p.worker(r); n != nil && p.st.PolicyOf(r).Synchronous() == "" {
-			reports, senders = append(reports, p.playTask(r, n)), append(senders, n)
-		}
-	}
-	for i, m := range reports {
-		p.sendUnsettled(senders[i], m)
-	}
-	p.settle()
-	return len(reports) > 0
-}
-
-// sendUnsettled applies a message without its consequences for other services. The caller must call settle afterwards,
-// which it can do once for many messages.
-func (p *planner) sendUnsettled(n *Node, m Message) {
-	p.st.now, p.st.from, p.st.agentReason = p.now, n.Process(), ""
-	p.st.dispatch(m, p.view)
-	p.st.out.SoleAffected, p.st.settled = nil, false
-}
-
-// settle follows calls of sendUnsettled.
-func (p *planner) settle() {
-	if !p.st.settled {
-		p.st.settle()
-		p.takeEffects()
-	}
-}
-
-// passHealthChecks lets the services pass that have just started, and reports whether there were any.
-func (p *planner) passHealthChecks() (any bool) {
-	for _, r := range p.st.OrderedRecords() {
-		if !p.st.Watched(r) {
-			continue
-		}
-		if h := r.HealthCheck; h.Start.Waiting && r.Task == record.NoTask {
-			passed := healthcheck.Report{State: api.HealthPassing}
-			p.sendUnsettled(p.st.Node(r.Owner), HealthCheckMsg{r.Name, h.Series, passed})
-			any = true
-		}
-	}
-	if any {
-		p.settle()
-	}
-	return any
-}
-
-// outcome returns the report that the owner of a service would send for its task. Only the start on a node that lacks
-// something for the service fails, and that on a node which the planner distrusts.
-func (p *planner) outcome(r *Record) ReportMsg {
-	report := ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch, OK: true}
-	owner := p.st.Node(r.Owner)
-	var gap whatif.Gap
-	switch lacks := owner.Readiness.Of(r.Name); {
-	case r.Task != record.TaskStart:
-		return report
-	case len(lacks) > 0:
-		report.Reason, gap.Text = lacks[0].Text, lacks[0].On(owner.Name)
-	case p.distrustful && slices.Contains(r.Suspects, owner.ID):
-		report.Reason, gap.Suspect = "it has failed there before", owner.Name
-		gap.Text, gap.Remedy = api.DescribeSuspects(r.ShortName(), owner.Name)
-	default:
-		return report
-	}
-	report.OK = false
-	p.failedStart = cmp.Or(p.failedStart, gap.Text)
-	p.failedStarts[r.Name] = cmp.Or(p.failedStarts[r.Name], gap)
-	return report
-}
-
-// probeResult returns what a node would answer to a refresh: what it has said in a preview, or else what the record
-// says.
-func (p *planner) probeResult(r *Record, id cluster.NodeID) record.ProbeResult {
-	before := p.before[r.Name]
-	previewed := before != nil && before.Refresh.Preview
-	switch {
-	case !r.Refresh.Asking():
-		return record.SeenUnknown // The probe for a virtual machine is no refresh, and has no ProbeResult.
-	case r.Refresh.Phase == record.RefreshClearing:
-		return record.SeenStopped
-	case previewed && !before.Refresh.Unasked(id):
-		return before.Refresh.On(id)
-	case id == r.Owner:
-		return record.SeenWhole
-	}
-	return record.SeenNothing
-}
-
-// awaitMoves lets the time pass until preferences are steady, and reports whether any service waits for that.
-func (p *planner) awaitMoves() bool {
-	i := slices.IndexFunc(p.st.OrderedRecords(), func(r *Record) bool {
-		return r.MoveAt != 0 && r.DueAt() == r.MoveAt
-	})
-	by := p.st.Node(p.st.LowestMember())
-	if i < 0 || by == nil {
-		return false
-	}
-	p.now = max(p.now, p.st.OrderedRecords()[i].MoveAt)
-	p.send(by, RetryMsg{}.Encode(p.stamp()))
-	return true
-}
-
-// playPair sends what the owner of a synchronous role sends before it has done its task.
-func (p *planner) playPair(r *Record) {
-	st, owner := p.st, p.st.Node(r.Owner)
-	if st.PolicyOf(r).Synchronous() == "" {
-		return
-	}
-	switch pair, next := st.Pairs.PairOf(r), st.Node(st.Placer.PlanSyncStandby(r, r.Followers)); {
-	case r.Task == record.TaskStart && pair.Primary != owner.Name:
-		p.send(owner, PairMsg{Op: PairSaved, Pair: pair.Next(p.now, owner.Name, "")}.Encode(p.stamp()))
-	case st.Pairs.AwaitsSyncStandby(r) && next != nil:
-		p.send(owner, PairMsg{Op: PairAppoint, Pair: pair.Next(p.now, owner.Name, next.Name),
-			Incarnation: st.Pairs.IncarnationOf(pair.Service, next)}.Encode(p.stamp()))
-	}
-}
-
-// playPosition lets an instance for which a stopped service waits say that it holds what the record knows, and reports
-// whether there was one.
-func (p *planner) playPosition() bool {
-	for _, r := range p.st.OrderedRecords() {
-		clone := p.st.PolicyOf(r).Synchronous()
-		if n := p.st.NodeNamed(p.st.Pairs.Unread(r)); r.Owner == 0 && n != nil {
-			p.send(n, PositionMsg{clone, record.PositionReport{Read: true,
-				Position: new(p.st.Settings.LastKnown(clone))}}.Encode(p.stamp()))
-			return true
-		}
-	}
-	return false
-}
-
-// nextTask returns a service whose task can be done, and the node that does it.
-func (p *planner) nextTask() (next *Record, worker *Node) {
-	records := slices.All(p.st.OrderedRecords())
-	if p.order.reversed {
-		records = slices.Backward(p.st.OrderedRecords())
-	}
-	for _, r := range records {
-		if n := p.worker(r); n != nil {
-			next, worker = r, n
-		}
-		if next != nil && next.Name != p.order.slowest {
-			break
-		}
-	}
-	return next, worker
-}
-
-// worker returns a node that can work on the task of a service now, or nil.
-func (p *planner) worker(r *Record) *Node {
-	switch {
-	case r.Task == record.NoTask, p.st.Constraints.Blocker(r) != nil:
-		return nil
-	case p.st.OwnerLost(r), slices.Contains(p.failed, p.st.Node(r.Owner)):
-		return nil
-	case r.Task != record.TaskProbe:
-		return p.st.Node(r.Owner)
-	}
-	if i := slices.IndexFunc(r.PendingProbes, func(id cluster.NodeID) bool { return p.st.Node(id).Alive() }); i >= 0 {
-		return p.st.Node(r.PendingProbes[i])
-	}
-	return nil // It waits for nodes that have failed.
-}
-
-// playTask plays the task of a service on its worker, and returns the report.
-func (p *planner) playTask(r *Record, worker *Node) ReportMsg {
-	if r.Task == record.TaskProbe {
-		return ReportMsg{Kind: ReportProbed, Service: r.Name, Epoch: r.Epoch, Code: int32(p.probeResult(r, worker.ID))}
-	}
-	p.stopped[r] = p.stopped[r] || r.Task == record.TaskStop
-	return p.outcome(r)
-}
-
-// Forecast is what would follow from an event.
-type Forecast struct {
-	// Event is the event in other words.
-	Event string
-	// Assumed says on what conditions the forecast holds.
-	Assumed string
-	// Result is the answer to a request, or "" for other events.
-	Result string
-	// Reason says why the request would fail, or is "".
-	Reason string
-	// Decisions are those that would be made, in order.
-	Decisions []Decision
-	// Others are the running services that the event interrupts besides those that it is about.
-	Others []api.Interrupted
-	// After is the state that would result.
-	After *State
-}
-
-// Forecast plays an event of PlanUsage on a copy of the state, with the code that would decide. The node self asks,
-// at the Unix time now. Every start and stop is taken to succeed, and fencing too, except for a start on a node that
-// lacks something for it. Errors wrap ErrPlan.
-func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecast, error) {
-	run, err := s.newPlanner(now)
-	if err != nil {
-		return nil, err
-	}
-	st := run.st
-	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
-	what = strings.TrimSpace(what)
-	// "arm" is the older word for the end of maintenance mode.
-	takesArgument := word != "arm"
-	if (what != "") != takesArgument {
-		return nil, fmt.Errorf("%q: %w; choose from: %s", event, ErrPlan, PlanUsage)
-	}
-	p := &Forecast{After: st, Assumed: "every start and stop succeeds"}
-	from := st.LastDecision
-	asker := st.Node(self)
-	if !asker.Alive() {
-		asker = st.Node(st.LowestMember())
-	}
-	if asker == nil {
-		return nil, fmt.Errorf("%q: rgmanager is not active on any node: %w", event, ErrPlan)
-	}
-	switch word {
-	case "kill", "leave", "standby":
-		err = run.playNodeEvent(p, word, what)
-	case "arm":
-		p.Event = "maintenance mode is turned off"
-		run.before = s.Records
-		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
-			p.Assumed += ", and nothing was changed by hand on nodes that did not answer"
-		}
-		run.send(asker, RequestMsg{ID: 1, Request: EndMaintenance{}}.Encode(run.stamp()))
-	case "fail":
-		err = run.playFailedCheck(p, what)
-	default:
-		err = run.playRequest(p, asker, word, what)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%q: %w", event, err)
-	}
-	run.finish()
-	if run.err != nil {
-		return nil, run.err
-	}
-	if run.failedStart != "" {
-		p.Assumed += ", except that " + run.failedStart
-	}
-	p.Others = s.interruptedBy(run, now)
-	for _, r := range run.replies {
-		p.Result, p.Reason = r.Result.String(), r.Reason
-	}
-	for _, d := range st.RecentDecisions() {
-		if d.Serial > from {
-			p.Decisions = append(p.Decisions, d)
-		}
-	}
-	return p, nil
 }

@@ -89,7 +89,7 @@ func (lc *lifecycle) cancelRecovery(r *Record) {
 func (lc *lifecycle) recoverStopped(r *Record, owner cluster.NodeID) {
 	scriptsMayAct := !r.Removed && !r.HealthCheck.Disrupted
 	if lc.Policy.Central && scriptsMayAct {
-		// The table of events comes first.
+		// The event scripts come first. If one of them has acted on the service, the recovery policy does not apply.
 		r.EndAttempt()
 		final := lc.scripts.runTriggers(trigger{Class: classService, Service: r.Name,
 			ServiceState: int(api.ServiceRecovering)})
@@ -116,7 +116,8 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.dropRecord(r)
 		return
 	}
-	policy, exhausted := lc.recoveryFor(r, r.OwnRecovery), lc.failures.exhausted(r, owner)
+	policy := lc.recoveryFor(r, r.OwnRecovery)
+	exhausted := lc.failures.exhausted(r, owner) // It has failed too often on this node.
 	why := "recovery policy " + policy.String() + ordinal(r)
 	if r.HealthCheck.Disrupted {
 		why = "a restart after a failed health check"
@@ -158,7 +159,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 	case policy == recoverRelocate:
 		r.ForgetRestarts()
 		switch {
-		case exhausted:
+		case exhausted: // Skip all nodes on which it has failed too often.
 			r.Exclude(r.BrokenNodes()...)
 		case lc.Policy.Central:
 			r.PlanRelocation(owner, 0) // the last owner comes last
@@ -167,18 +168,25 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		}
 		lc.startOnNextNode(r)
 	default:
-		// A restart for a health check must not bring the service closer to being disabled.
-		exempt := r.HealthCheck.Disrupted && p.Recovery == recoverRestartDisable
-		if p.MaxRestarts > 0 && !exempt {
-			r.CountRestart(lc.now)
-		}
-		if !lc.placer.mayRestartOn(r, owner) {
-			r.Exclude(owner)
-			lc.startOnNextNode(r)
-			return
-		}
-		lc.startOn(r, owner, why)
+		lc.restartInPlace(r, owner, why)
 	}
+}
+
+// restartInPlace counts a restart, and starts a failed service again on the node where it has failed. If that node may
+// no longer run the service, the next node is tried.
+func (lc *lifecycle) restartInPlace(r *Record, owner cluster.NodeID, why string) {
+	p := lc.PolicyOf(r)
+	// A restart for a health check must not bring the service closer to being disabled.
+	exempt := r.HealthCheck.Disrupted && p.Recovery == recoverRestartDisable
+	if p.MaxRestarts > 0 && !exempt {
+		r.CountRestart(lc.now)
+	}
+	if !lc.placer.mayRestartOn(r, owner) {
+		r.Exclude(owner)
+		lc.startOnNextNode(r)
+		return
+	}
+	lc.startOn(r, owner, why)
 }
 
 // expireAndCheckRestarts forgets the restarts that have expired, and reports whether the others reach max_restarts.
@@ -302,26 +310,7 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		return
 	}
 	if r.RetriesFailedStop {
-		lc.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
-			r.Name)
-		was := r.State
-		r.MarkFailed(lc.event(), owner, repeatedStop)
-		lc.addDecision(Decision{
-			Service: r.Name, From: was, To: api.ServiceDisabled, Why: "as requested, although it failed to stop again",
-		})
-		q, _ := r.Serving.Request.(Disable)
-		lc.replyToRequester(r, api.ResultWarning)
-		if q.Force {
-			lc.out.Confirmed = append(lc.out.Confirmed, ConfirmedStop{r.Name, owner})
-			lc.addDecision(Decision{
-				Service: r.Name, From: r.State, To: r.State,
-				Why: "an administrator has confirmed that it is not running on " + lc.NodeName(owner),
-			})
-			lc.endFailedStop(r)
-			r.ForgetReason()
-			r.ClearFailures()
-		}
-		r.EndAttempt()
+		lc.repeatedStopFailed(r)
 		return
 	}
 	if len(r.Tried) > 0 {
@@ -334,6 +323,33 @@ func (lc *lifecycle) stopFailed(r *Record) {
 		res = api.ResultAbort
 	}
 	lc.markFailed(r, owner, res)
+}
+
+// repeatedStopFailed ends an administrator's request to disable a failed service, whose stop has now failed again. The
+// service is disabled all the same. It still counts as possibly running on that node, unless the request has Force,
+// with which the administrator confirms that it is not.
+func (lc *lifecycle) repeatedStopFailed(r *Record) {
+	owner := r.Owner
+	lc.log(owner, platform.LevelAlert, r, "Marking %s as 'disabled', but some resources may still be allocated!",
+		r.Name)
+	was := r.State
+	r.MarkFailed(lc.event(), owner, repeatedStop)
+	lc.addDecision(Decision{
+		Service: r.Name, From: was, To: api.ServiceDisabled, Why: "as requested, although it failed to stop again",
+	})
+	q, _ := r.Serving.Request.(Disable)
+	lc.replyToRequester(r, api.ResultWarning)
+	if q.Force {
+		lc.out.Confirmed = append(lc.out.Confirmed, ConfirmedStop{r.Name, owner})
+		lc.addDecision(Decision{
+			Service: r.Name, From: r.State, To: r.State,
+			Why: "an administrator has confirmed that it is not running on " + lc.NodeName(owner),
+		})
+		lc.endFailedStop(r)
+		r.ForgetReason()
+		r.ClearFailures()
+	}
+	r.EndAttempt()
 }
 
 // endFailedStop notes that a service is no longer running on the node where its stop has failed.

@@ -108,39 +108,38 @@ func (rq *requests) serveCluster(from record.Requester, q Request) api.Result {
 // route serves, queues or refuses a request about the service r, which may be nil. Here and below, done says that
 // the result is known. Otherwise the caller must not reply: that has been done, or follows when the work has ended.
 func (rq *requests) route(r *Record, q record.Pending) (res api.Result, done bool) {
-	failback, isFailback := q.Request.(Failback)
-	_, isDisable := q.Request.(Disable)
 	if r == nil {
 		return api.ResultNoService, true
 	}
+	failback, isFailback := q.Request.(Failback)
+	_, isDisable := q.Request.(Disable)
 	// A removed service can only be disabled, which repeats its failed stop.
 	repeatsStop := isDisable && rq.outlivesRemoval(r)
-	firstDuringRefresh := r.Refresh.Asking() && len(r.Queue) == 0
-	skipsQueue := firstDuringRefresh && needsNoAgent(q.Request)
 	switch {
 	case r.Removed && !repeatsStop:
 		return api.ResultNoService, true
-	case rq.viewPending:
+	case rq.viewPending: // A member has gone, and the state has yet to learn which.
 		return api.ResultAgain, true
 	case rq.OwnerLost(r):
 		return api.ResultFencePending, true
-	case isFailback:
+	case isFailback: // The owner has sent it for rgmanager itself, so nobody waits for a reply.
 		if rq.mayActOn(r) && !rq.Locked {
 			rq.cause = api.ValidatedCause(rq.NodeName(failback.Node))
 			rq.lifecycle.failBack(r, failback.Node, alreadyValidated)
 		}
 		return 0, false
-	case r.Task != record.NoTask && !skipsQueue:
+	case r.Task != record.NoTask && !skipsQueue(r, q.Request):
 		return enqueue(r, q)
 	}
 	return rq.serve(r, q)
 }
 
-// needsNoAgent reports whether a request can be served during a refresh.
-func needsNoAgent(q ServiceRequest) bool {
+// skipsQueue reports whether a request is served although its service has a task. That task must be the probes of a
+// refresh, the request must need no agent, and no other request may be waiting.
+func skipsQueue(r *Record, q ServiceRequest) bool {
 	switch q.(type) {
 	case Freeze, Unfreeze, Refresh:
-		return true
+		return r.Refresh.Asking() && len(r.Queue) == 0
 	}
 	return false
 }
@@ -175,7 +174,7 @@ func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done boo
 	if refusal, why := rq.placer.refusalWith(q.Request, target); refusal != api.ResultOK {
 		rq.amendDecision(asked, ": "+OneLine(why))
 		rq.reply(q.From, Reply{Result: refusal, Owner: r.Owner, Reason: why})
-		return 0, false
+		return 0, false // The reply has just been made.
 	}
 	// A start that waits for its health check has no task, so this request may replace the one that is being served.
 	// That earlier request must still get a reply.
@@ -196,7 +195,9 @@ func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done boo
 	return res, done
 }
 
-// begin passes a request to the function for its type.
+// begin serves the requests that an unmanaged service takes too, and refuses the others for such a service. A service
+// is unmanaged while it is frozen, in maintenance mode, or being refreshed, which means probed for on all nodes.
+// For a managed service, begin passes the request on to serveByType.
 func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done bool) {
 	switch q.Request.(type) {
 	case Freeze:
@@ -217,6 +218,13 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	case rq.Unmanaged(r) && !isDisable:
 		return api.ResultFrozen, true
 	}
+	rq.prepareAttempt(r, q)
+	return rq.serveByType(r, q)
+}
+
+// prepareAttempt forgets the earlier failures that a request overrides. Remedies are the restarts and moves that were
+// tried for a failing health check.
+func (rq *requests) prepareAttempt(r *Record, q record.Pending) {
 	if _, migrates := q.Request.(Migrate); migrates {
 		r.ForgetRemedies()
 	}
@@ -232,6 +240,10 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 		r.ForgetRemedies()
 		r.EndBackOff()
 	}
+}
+
+// serveByType passes a request that starts, stops or moves a service to the function for its type.
+func (rq *requests) serveByType(r *Record, q record.Pending) (res api.Result, done bool) {
 	switch req := q.Request.(type) {
 	case Enable:
 		return rq.serveEnable(r, q.From, req)
@@ -338,12 +350,14 @@ func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api
 // enable starts a service on the node that a request prefers, or else on the best one.
 func (rq *requests) enable(r *Record, from record.Requester, q Enable) (api.Result, bool) {
 	r.EndAttempt()
+	// A request without a node prefers the node that has received it, unless the failover domain is to choose, or the
+	// service has preferences of its own.
 	target := q.Node
 	nodeOpen := q.Node == 0 && !q.ByDomain
 	if nodeOpen && !rq.PolicyOf(r).ranksNodes() {
 		target = from.Node
 	}
-	if q.Node == 0 && rq.placer.unready(r, target) { // Nobody has asked for that node.
+	if q.Node == 0 && rq.placer.unready(r, target) { // That node lacks something, and nobody has named it.
 		target = 0
 	}
 	placement := rq.placer.Place(r, target)

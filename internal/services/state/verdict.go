@@ -30,7 +30,11 @@ type verdict struct {
 	doubt string
 }
 
-// concludeRefresh acts on the answers about a service and those related to it. It reports false if some are missing.
+// moves reports whether the verdict gives a service to another node than its owner.
+func (v verdict) moves(r *Record) bool { return v.keeper != 0 && v.keeper != r.Owner }
+
+// concludeRefresh acts on the answers about a service and the services related to it, which form its group. It reports
+// false if some answers are missing. A preview only collects the answers for a forecast, and corrects nothing.
 func (rf *refresher) concludeRefresh(r *Record) bool {
 	if r.Refresh.Preview {
 		r.EndPreview(rf.event())
@@ -109,10 +113,8 @@ func (rf *refresher) verdictFor(r *Record) (v verdict) {
 func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	x, keeper := &r.Refresh, rf.NodeName(v.keeper)
 	whole := x.On(v.keeper) == record.SeenWhole
-	moves := v.keeper != 0 && v.keeper != r.Owner
+	moves := v.moves(r)
 	newPrimary := moves && rf.PolicyOf(r).Synchronous() != ""
-	ownerAnswered := r.Owner != 0 && x.On(r.Owner) != record.SeenUnknown
-	moveNeedsAgents := len(v.strays) > 0 || rf.needsStart(r, v.keeper)
 	silent := slices.DeleteFunc(rf.silentHosts(r), func(id cluster.NodeID) bool {
 		if id == r.Owner {
 			return !moves // If the service stays, the owner's status checks will find any fault.
@@ -130,14 +132,24 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 		return fmt.Sprintf("is promoted on %s, which may lack acknowledged commits; stop that server, "+
 			`or keep it with "haobox service promote %s %[1]s --accept-loss"`,
 			keeper, strings.TrimPrefix(r.Name, "service:"))
-	case !rf.LeftAlone(r):
-		return ""
-	case moves && moveNeedsAgents:
-		return "was found on " + keeper + ", and will move there when the cluster manages it again"
+	case rf.LeftAlone(r):
+		return rf.postponedWork(r, v)
+	}
+	return ""
+}
+
+// postponedWork is the doubt about a service that is frozen or in maintenance mode, so that no agent may start or stop
+// it. It says which start or stop the verdict needs, and returns "" if correcting the record is enough.
+func (rf *refresher) postponedWork(r *Record, v verdict) string {
+	ownerAnswered := r.Owner != 0 && r.Refresh.On(r.Owner) != record.SeenUnknown
+	moveNeedsAgents := len(v.strays) > 0 || rf.needsStart(r, v.keeper)
+	switch {
+	case v.moves(r) && moveNeedsAgents:
+		return "was found on " + rf.NodeName(v.keeper) + ", and will move there when the cluster manages it again"
 	case len(v.strays) > 0:
 		return "was found on " + rf.NodeNames(v.strays) + ", and will be stopped there when the cluster manages " +
 			"it again"
-	case ownerAnswered && !whole:
+	case ownerAnswered && r.Refresh.On(v.keeper) != record.SeenWhole:
 		return "is not running properly on " + rf.NodeName(r.Owner) + ", and will be recovered when the cluster " +
 			"manages it again"
 	}
@@ -208,7 +220,7 @@ func (rf *refresher) correctRecord(r *Record, v verdict) (next func()) {
 	atOwner, start, cause := r.Refresh.On(r.Owner), rf.needsStart(r, v.keeper), rf.cause
 	r.EndRefresh()
 	rf.out.Refreshed = append(rf.out.Refreshed, r)
-	moves := v.keeper != 0 && v.keeper != r.Owner
+	moves := v.moves(r)
 	switch {
 	case moves && start:
 		r.LoseOwner(rf.event(), r.LocationKnown)

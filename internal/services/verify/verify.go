@@ -90,7 +90,7 @@ const (
 	Unproven
 	// Holding means that it serves, but not yet for Terms.Hold.
 	Holding
-	// Idle is Down within Terms.DownLimit.
+	// Idle means that it is not running as a whole, but not yet for Terms.DownLimit.
 	Idle
 	// Down means that it is not running, or that a part of it is not.
 	Down
@@ -144,7 +144,7 @@ type Watch struct{ seen map[string]*history }
 type history struct {
 	owner                                 string
 	down, failing, rejected, healthySince time.Time
-	// series is api.ServiceHealth.Since as of rejected, in cluster time.
+	// series is when the present health state began, in cluster time. If that changes, rejected begins again.
 	series time.Time
 	// held says that the service has served for its Terms.Hold on owner.
 	held bool
@@ -193,7 +193,7 @@ func (w *Watch) Judge(now time.Time, st *api.Status, subjects ...Subject) []Verd
 	all := make([]Verdict, len(subjects))
 	for i, x := range subjects {
 		h := w.updateHistory(x.Service)
-		all[i] = l.verdict(x.Terms, *x.Service, h)
+		all[i] = l.advance(x.Terms, *x.Service, h)
 		all[i].Name, all[i].Elsewhere = strings.TrimPrefix(x.Service.Name, "service:"), h.elsewhere
 	}
 	return all
@@ -225,7 +225,7 @@ func (w *Watch) updateHistory(s *api.Service) *history {
 // moment is what is true of all subjects at one time.
 type moment struct {
 	now time.Time
-	// anyBusy says that the cluster is working on any service, and working that it is on a subject.
+	// anyBusy says that the cluster is working on any service, and working that one of those is a subject.
 	anyBusy, working bool
 	// starting says that the health of a subject without patience is pending.
 	starting bool
@@ -255,8 +255,8 @@ func (l moment) busy(s *api.Service) string {
 	return s.Busy()
 }
 
-// verdict decides about one service. s is passed by value, because what the terms excuse is removed from it.
-func (l moment) verdict(t Terms, s api.Service, h *history) Verdict {
+// excuse returns the status of a service without the faults that the terms do not hold against it.
+func (t Terms) excuse(s api.Service) api.Service {
 	if t.Unreached {
 		s.Health.Peer = api.HealthUnknown
 	}
@@ -266,19 +266,33 @@ func (l moment) verdict(t Terms, s api.Service, h *history) Verdict {
 			s.State, s.Wait = api.ServiceStarted, api.Wait{}
 		}
 	}
-	busy := l.busy(&s)
-	hasNeededParts := t.Partial || s.Flags&api.FlagPartial == 0
-	whole := s.Up() && hasNeededParts
-	unhealthy := l.trackHealth(t, &s, h)
-	downFor := l.track(&h.down, !whole && !l.working)
-	healthy := s.Unproven() == "" && s.Unhealthy() == ""
-	serves := whole && busy == "" && healthy
+	return s
+}
+
+// trackHold updates for how long a service has been serving, and sets h.held once that is Terms.Hold.
+func (l moment) trackHold(t Terms, serves bool, h *history) {
 	servedFor := l.track(&h.healthySince, serves)
 	if t.Doubted && serves {
 		h.healthySince, servedFor = l.now, 0
 	}
 	longEnough := h.held || servedFor >= t.Hold
 	h.held = serves && longEnough
+}
+
+// advance updates the timers of one service in h, and returns the verdict on it.
+func (l moment) advance(t Terms, s api.Service, h *history) Verdict {
+	s = t.excuse(s)
+	busy := l.busy(&s)
+	hasNeededParts := t.Partial || s.Flags&api.FlagPartial == 0
+	whole := s.Up() && hasNeededParts
+	healthy := s.Unproven() == "" && s.Unhealthy() == ""
+	serves := whole && busy == "" && healthy
+
+	// Each timer must see each status, whatever the verdict is.
+	unhealthy := l.trackHealth(t, &s, h)
+	downFor := l.track(&h.down, !whole && !l.working)
+	l.trackHold(t, serves, h)
+
 	keepsFailing := t.Steady && s.Failures.Repeating && !serves
 	failureCounts := t.Strict || keepsFailing
 
@@ -286,11 +300,7 @@ func (l moment) verdict(t Terms, s api.Service, h *history) Verdict {
 	case unhealthy != "" && busy == "":
 		return Verdict{State: Unhealthy, Text: unhealthy, Cause: "it " + unhealthy}
 	case t.HasFailed(&s) && failureCounts:
-		text := cmp.Or(h.elsewhere, h.trouble, "has failed in the meantime")
-		if s.Reason != "" {
-			return Verdict{State: Faulted, Text: "has failed: " + s.Reason, Cause: s.Reason}
-		}
-		return Verdict{State: Faulted, Text: text + seeWhy(&s), Cause: "it " + text}
+		return faulted(&s, h)
 	// The service was failing before, so the recovery that it is in now is not the caller's doing. It passes.
 	case t.Unhealthy && t.HasFailed(&s):
 		return Verdict{}
@@ -330,6 +340,16 @@ func (l moment) trackHealth(t Terms, s *api.Service, h *history) string {
 		return strings.TrimSuffix("has not passed its health check again: "+s.Health.Text, ": ")
 	}
 	return s.Unhealthy()
+}
+
+// faulted returns the verdict on a service that has failed in the meantime. If the status no longer has the reason,
+// the history may.
+func faulted(s *api.Service, h *history) Verdict {
+	if s.Reason != "" {
+		return Verdict{State: Faulted, Text: "has failed: " + s.Reason, Cause: s.Reason}
+	}
+	text := cmp.Or(h.elsewhere, h.trouble, "has failed in the meantime")
+	return Verdict{State: Faulted, Text: text + seeWhy(s), Cause: "it " + text}
 }
 
 // down returns the verdict on a service that is at rest, and is not running as a whole.

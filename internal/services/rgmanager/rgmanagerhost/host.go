@@ -110,7 +110,8 @@ func (h *daemonHost) start(ctx context.Context) error {
 	h.eventLog = h.d.OpenHistory()
 	h.observer = startObserver(h.d)
 	h.d.Events.Subscribe(h.d.Loop, daemon.OfKind(api.EventServiceChanged), h.metrics.countTransitions)
-	// Newest first: watcher, agents, group and engine end in this order.
+	// The functions for OnStop run in reverse order, so the watcher ends first, then the agents, the group and the
+	// engine.
 	h.d.OnStop(func() {
 		h.Leave()
 		if h.engine != nil {
@@ -118,7 +119,8 @@ func (h *daemonHost) start(ctx context.Context) error {
 		}
 	})
 	var closeAgents func()
-	h.runs.machine, closeAgents = resourceexec.AgentMachine(true)
+	const watchInterfaces = true // This process stays, so it lists the network interfaces again only after a change.
+	h.runs.machine, closeAgents = resourceexec.AgentMachine(watchInterfaces)
 	h.runs.machine.Units = h.units
 	h.lvs.keeper.Open = resourceexec.OpenIPVS
 	h.runs.ctx, h.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -136,23 +138,26 @@ func (h *daemonHost) start(ctx context.Context) error {
 	h.keepMetricsPort()
 	h.d.OnReload(func(*config.Config) { h.keepMetricsPort() })
 	h.d.OnSignal(func(os.Signal) { h.terminate() })
-	go func() {
-		e, err := h.d.OpenEngine(ctx, engineLimit)
-		if err == nil && h.awaitSBD(ctx, e.Local().Name) != nil {
-			e.Close() // The daemon is ending.
-			return
-		}
-		h.d.Loop.Post(func() {
-			if err == nil {
-				err = h.join(e)
-			}
-			if err != nil {
-				h.d.Stop(fmt.Errorf("join the cluster: %w", err))
-			}
-		})
-	}()
+	go h.connect(ctx)
 	h.d.Started()
 	return nil
+}
+
+// connect waits beside the loop for the cluster engine and for SBD, and then has the loop join the cluster.
+func (h *daemonHost) connect(ctx context.Context) {
+	e, err := h.d.OpenEngine(ctx, engineLimit)
+	if err == nil && h.awaitSBD(ctx, e.Local().Name) != nil {
+		e.Close() // The daemon is ending.
+		return
+	}
+	h.d.Loop.Post(func() {
+		if err == nil {
+			err = h.join(e)
+		}
+		if err != nil {
+			h.d.Stop(fmt.Errorf("join the cluster: %w", err))
+		}
+	})
 }
 
 // join has the daemon join the cluster.
@@ -166,7 +171,9 @@ func (h *daemonHost) join(e cluster.Engine) error {
 	if !h.o.StrictExit {
 		saved = h.loadServices()
 		if daemon.SavedServicesOutdated(h.d.Env.FS) {
-			h.unsaved = append([]api.SavedService{}, saved...) // so that the mark goes when there is room
+			// The last process could not write the list, and has marked it as outdated. refresh writes it again, which
+			// removes that mark. The copy is never nil, because nil means that nothing is left to write.
+			h.unsaved = append([]api.SavedService{}, saved...)
 		}
 	}
 	h.eventLog.Share(e)
@@ -210,8 +217,8 @@ func (h *daemonHost) endStartIfWaiting() {
 	h.After(startPatience, h.endStartIfWaiting)
 }
 
-// refresh looks for a configuration that another daemon took over, and tries again
-// to save.
+// refresh is the periodic work of the loop. It looks for a configuration that another daemon has activated and for
+// changes on this host, and repeats the writes that have failed.
 func (h *daemonHost) refresh() {
 	h.d.ShowProgress()
 	h.d.Refresh()

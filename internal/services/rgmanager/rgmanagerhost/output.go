@@ -100,7 +100,7 @@ func (h *daemonHost) newFailure(service, reason string) failure {
 	}}
 }
 
-// queue does not wait.
+// queue has the output of a failure read. It drops the failure if maxUnreadOutputs are waiting already.
 func (r *outputReader) queue(f failure) {
 	select {
 	case r.unread <- f:
@@ -162,7 +162,7 @@ func (h *daemonHost) maskAnswer(answer string) string {
 	}
 	named, err := secrets.Values(h.d.Env.FS)
 	if err != nil {
-		return ""
+		return "" // An answer whose secrets cannot be masked must not be shown.
 	}
 	known := config.NewRedactor()
 	for _, value := range named {
@@ -171,7 +171,8 @@ func (h *daemonHost) maskAnswer(answer string) string {
 	return known.Text(h.Conf().Redactor().Text(answer))
 }
 
-// noteStart takes a change of a service.
+// noteStart records when a service begins to start on this node, so that the output of earlier runs can be left out.
+// It forgets that when the service leaves this node.
 func (h *daemonHost) noteStart(c executor.Changed) {
 	name, r := c.New.Name, &h.output
 	if c.New.Owner != h.Self().Node {
@@ -222,7 +223,8 @@ func (h *daemonHost) announceRecovery(a executor.RunAgent, j resourceexec.Job) {
 		slog.String("node", h.Name()), slog.String("service", a.Service), slog.String(applog.UnitField, unit))
 }
 
-// measureLogs runs beside the loop until the daemon ends. No start waits for it, because their disk may hang.
+// measureLogs runs beside the loop until the daemon ends. It notes the sizes of the log files of each start. No
+// start waits for that, because the disk of those files may hang.
 func (h *daemonHost) measureLogs() {
 	for {
 		select {
@@ -246,6 +248,7 @@ func (h *daemonHost) readOutputs() {
 	}
 }
 
+// readOutput publishes the output of a failure, with all known secrets masked.
 func (h *daemonHost) readOutput(f failure) {
 	out := f.read(h.ctx, h.d.Env, f.start, f.Time)
 	out.Add(applog.Of(f.Output))
@@ -271,6 +274,7 @@ func (f *outputSources) read(
 	if f.units != nil {
 		// The files come first, before a restart adds its lines to them.
 		out.Add(applog.Logs(env.FS, f.units, *cmp.Or(from.logs.Load(), &applog.Sizes{}), from.at, to))
+		// The journal needs a moment for the last lines. The sleep fails only if ctx has ended.
 		_ = env.Clock.Sleep(ctx, applog.JournalDelay-max(0, env.Clock.Now().Sub(to)))
 		out.Add(applog.Journal(ctx, env.Runner, withParts(ctx, f.units), from.at, to))
 	}

@@ -129,7 +129,7 @@ func (x *resourceWatch) forgetService(service string) {
 }
 
 func (x *resourceWatch) forgetKey(key string) {
-	_ = x.watcher.Set(key, nil)
+	_ = x.watcher.Set(key, nil) // Without targets, it fails only if the watcher is closed.
 	delete(x.serviceOf, key)
 	delete(x.checkedAt, key)
 	delete(x.processes, key)
@@ -230,8 +230,10 @@ func (x *resourceWatch) scanAfter(d time.Duration) {
 	})
 }
 
+// scan searches /proc beside the loop, and then watches the processes that it has found. Only one scan runs at a time,
+// and a rest follows each; see scanRest.
 func (x *resourceWatch) scan() {
-	x.rescan = x.scanning
+	x.rescan = x.scanning // A scan that is under way may miss the newest processes.
 	if x.scanning || len(x.services) == 0 {
 		return
 	}
