@@ -37,14 +37,17 @@ type options struct {
 	seed, rounds, jobs int
 	minutes            float64
 	shapes             []shape
-	keep, out          string
-	only, with         []string
-	oracle             bool
+	// keep is a node that no fault may hit, or "". out is the folder for the logs.
+	keep, out string
+	// only and with are the names of actions, from the options -only and -with.
+	only, with []string
+	// oracle says that the promises of "haobox status" are tested.
+	oracle bool
 	// quota is the number of faults after which a lab ends.
 	quota int
 	// events gives the fence user all functions, instead of the five that existing sites grant.
 	events bool
-	// identity says that the rounds are those of identity.go.
+	// identity says that the rounds are those of identity.go, which need a lab of their own.
 	identity bool
 	// limit is the time for a cluster to become well, with LAB_SLACK.
 	limit time.Duration
@@ -93,7 +96,7 @@ func parseOptions(args []string) (o options, err error) {
 		}
 		fmt.Fprintln(f.Output())
 	}
-	_ = f.Parse(args)
+	_ = f.Parse(args) // It exits after an error.
 	if o.only == nil && canLimitMemory() {
 		o.with = append(o.with, "little-memory")
 	}
@@ -138,14 +141,17 @@ func (o options) playsIdentity() (bool, error) {
 			names = append(names, s.name)
 		}
 	}
-	total := len(names)
-	others := len(slices.DeleteFunc(names, func(n string) bool { return slices.Contains(identityActions, find(n)) }))
+	isIdentity := func(name string) bool { return slices.Contains(identityActions, find(name)) }
+	if !slices.ContainsFunc(names, isIdentity) {
+		return false, nil
+	}
+	namesOthers := slices.ContainsFunc(names, func(name string) bool { return !isIdentity(name) })
 	drawsAll := o.only == nil && o.replay == nil
-	mixed := others > 0 || drawsAll || o.keep != ""
-	if others < total && mixed {
+	mixed := namesOthers || drawsAll
+	if mixed || o.keep != "" {
 		return false, errors.New("the actions of identity go neither with others nor with -k: use -only identity")
 	}
-	return others < total, nil
+	return true, nil
 }
 
 // stretch is the number of rounds after which a lab changes between plain and hardened machines. Our choice: the boot
@@ -162,6 +168,7 @@ func (o options) hardens(seed, number int) bool {
 	return (seed+(number-1)/stretch)%2 == 0
 }
 
+// slack returns LAB_SLACK, the factor for time limits on a slow computer. It is 1 unless that is a larger number.
 func slack() time.Duration {
 	n, _ := strconv.Atoi(os.Getenv("LAB_SLACK"))
 	return time.Duration(max(n, 1))
@@ -238,14 +245,14 @@ func run(o options) (stops int, err error) {
 	if err := os.MkdirAll(o.out, 0o755); err != nil {
 		return 0, err
 	}
-	_ = os.Remove(filepath.Join(o.out, "end"))
+	_ = os.Remove(filepath.Join(o.out, "end")) // An earlier run may have left it.
 	end := time.Now().Add(time.Duration(o.minutes * float64(time.Minute)))
 	c := &campaign{options: o, end: end, tally: newTally()}
 	errs := make([]error, o.jobs)
 	var labs sync.WaitGroup
 	for i := range o.jobs {
 		l := model
-		// control groups are of the whole computer
+		// The name is also that of a control group, so it must differ from those of other runs on this computer.
 		l.name = fmt.Sprintf("nemesis%dx%d", time.Now().UnixMicro()%100000, i)
 		labs.Go(func() {
 			if errs[i] = c.work(&l, o.seed+i, o.shapes[i%len(o.shapes)]); errs[i] != nil {
@@ -398,7 +405,7 @@ func (c *campaign) play(r *round, name string) bool {
 	if r.followed != nil {
 		result += ", after " + strings.Join(r.followed, "; ")
 	}
-	load, _ := os.ReadFile("/proc/loadavg")
+	load, _ := os.ReadFile("/proc/loadavg") // It is only a hint in the report.
 	c.say("round %s %q: %s",
 		name, r.plan, strings.Join(append([]string{result, fmt.Sprintf("load %.4s", load)}, r.notes...), ", "))
 	if err != nil || r.notes != nil {

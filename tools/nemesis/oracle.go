@@ -30,6 +30,7 @@ const (
 	watchdogAllowance = 35 * time.Second
 )
 
+// oracleState is the part of a round that is about promises.
 type oracleState struct {
 	// injectedAt is the time of the last fault.
 	injectedAt time.Time
@@ -43,6 +44,7 @@ type oracleState struct {
 	lie atomic.Pointer[final]
 }
 
+// page returns what "haobox status --json" prints on a node.
 func (r *round) page(node string) (page, error) {
 	text, err := r.lab.ask(node, toolLimit, "haobox status --json")
 	if err != nil && text == "" { // its exit status is also 1 for a bad page
@@ -73,7 +75,7 @@ func (r *round) knowable(node string, missed map[string]bool) error {
 	if r.busy.Load() > 0 {
 		return errors.New("a command still runs")
 	}
-	s, _ := r.lab.status(node)
+	s, _ := r.lab.status(node) // Without an answer, no node counts as missed in this call.
 	for _, x := range r.steps {
 		missed[x.node()] = missed[x.node()] || s.misses(x.node())
 		unnoticed := x.is(stalls|late) && !missed[x.node()]
@@ -84,39 +86,53 @@ func (r *round) knowable(node string, missed map[string]bool) error {
 	return nil
 }
 
-// lose asks the judge for the time of the step, while the round's faults last. If it names a node, that one crashes
-// and stays off. Otherwise any member does, to see whether the judge was too cautious.
+// lose plays the action "lose": while the round's other faults last, it crashes one more node, and judges the outcome.
+// It asks status, for as long as the pause of the step, for a node that the cluster can lose. If status names none,
+// any member is crashed, to see whether status was too cautious.
 func (r *round) lose(s step) error {
 	console, missed := r.console(), map[string]bool{}
-	// A command that waits for the repair would be a new fault afterwards, so the judge is not asked then.
-	if err := r.until(r.noticeLimit()+again, func() error { return r.knowable(console, missed) }); err != nil ||
-		r.unseen.Load() {
+	// Nothing is lost unless status can know of all faults, since its answer would be unfair to judge. For example, a
+	// command that waits for the repair would be a new fault afterwards.
+	err := r.until(r.noticeLimit()+again, func() error { return r.knowable(console, missed) })
+	if err != nil {
 		return onlyFinal(err)
 	}
-	rank, _ := strconv.Atoi(s.arg(aRank))
-	var p page
-	err := r.until(s.pause, func() (err error) {
-		r.sleep(again - pollInterval)
-		if p, err = r.page(console); err == nil && p.victim(rank, r.keep) == "" {
-			return errors.New("no node can be lost")
-		}
-		return err
-	})
+	if r.unseen.Load() {
+		return nil
+	}
+	rank, _ := strconv.Atoi(s.arg(aRank)) // All choices of a rank are numbers.
+	p, err := r.awaitLosableNode(console, rank, s.pause)
 	members := r.survey().members[console]
 	if onlyFinal(err) != nil {
 		return err
 	}
 	mayLoseAny := r.keep == "" && len(members) >= 2
 	if err != nil && !mayLoseAny {
-		return nil
+		return nil // Status has named no node, which is its right, and no other may be crashed.
 	}
 	r.lost = p.victim(rank, r.keep)
 	if r.lost == "" {
 		r.lost = members[rank%len(members)]
 	}
-	r.hold(r.ask([]string{console}, whatif.NodeLoss, r.lost), whatif.NodeLoss, []string{r.lost}).gradual = true
+	answer := r.ask([]string{console}, whatif.NodeLoss, r.lost)
+	r.hold(answer, whatif.NodeLoss, []string{r.lost})
+	answer.gradual = true
 	r.takeOut(r.lost, s.arg(aCrash))
 	return r.awaitOutcome()
+}
+
+// awaitLosableNode asks status on console until it names a node that can be lost, or limit is over. It returns the
+// last page, also with an error.
+func (r *round) awaitLosableNode(console string, rank int, limit time.Duration) (page, error) {
+	var last page
+	err := r.until(limit, func() (err error) {
+		r.sleep(again - pollInterval)
+		if last, err = r.page(console); err == nil && last.victim(rank, r.keep) == "" {
+			return errors.New("no node can be lost")
+		}
+		return err
+	})
+	return last, err
 }
 
 // testedPromise reports whether the round has judged a loss that the cluster was said to survive.
@@ -134,8 +150,8 @@ func (r *round) owesPromise() bool {
 	return r.oracle && !needsBothNodes && !r.testedPromise()
 }
 
-// loseAfterwards takes a cluster that has recovered at its word: it loses a node, which the round's line chooses. That
-// is a round of its own, so the earlier faults excuse nothing in it.
+// loseAfterwards tests a promise of the recovered cluster: it crashes a node, which the checksum of the plan selects.
+// That is a round of its own, so the earlier faults excuse nothing in it.
 func (r *round) loseAfterwards() error {
 	sum, ways := r.checksum(), fixedChoices[aCrash]
 	rank, how := 1+sum%r.shape.count, ways[sum/r.shape.count%len(ways)]
@@ -164,6 +180,7 @@ func (r *round) takeOut(node, how string) {
 	}
 }
 
+// onlyFinal returns err if it must end the round (see final), and nil if a wait has merely run out.
 func onlyFinal(err error) error {
 	if errors.As(err, new(final)) {
 		return err
@@ -213,8 +230,8 @@ func (r *round) promisesOf(node string) page {
 	return p
 }
 
-// logPromises is for a fault that no promise is about. Only the first of a round waits for the answer, because the
-// others have to come on time.
+// logPromises writes the current promises into the log, before a fault that tests none of them. It waits for the
+// answer only before the first fault of a round, because later faults have to come on time.
 func (r *round) logPromises() {
 	note := func() { r.promisesOf(cmp.Or(r.member(""), "n1")) }
 	switch {

@@ -218,7 +218,7 @@ const (
 	aCaller    = 'A' // where an operation is called
 	aService   = 'S'
 	aChange    = 'C' // one of badChanges
-	aRank      = 'R' // which of the nodes that the judge names, counted round and round
+	aRank      = 'R' // an index into the nodes that status says can be lost; it wraps around
 	aCrash     = 'H' // how that node is lost
 	anOutage   = 'O' // one of outages
 	aLength    = 'L' // one of lengths
@@ -291,7 +291,7 @@ const (
 	secondAction = 65
 	// lastForFencing is for the rounds in which a node fails and keeps its power.
 	lastForFencing = 60
-	// askOracle is for the rounds in which that is fair.
+	// askOracle is for the rounds whose faults "haobox status" can know of.
 	askOracle = 60
 	// heedAdvice is for the other rounds that stall the ring.
 	heedAdvice = 30
@@ -350,6 +350,11 @@ func (p planner) plan(seed, number int) plan {
 	if round, ok := p.fencingRound(random); ok && number%fencingEvery == 0 {
 		return round
 	}
+	return p.ordinaryRound(random)
+}
+
+// ordinaryRound draws one or two actions, and maybe a last step that tests "haobox status".
+func (p planner) ordinaryRound(random *rand.Rand) plan {
 	steps := []step{p.draw(p.bag, random)}
 	second := p.draw(p.bag, random)
 	compatible := !senseless(steps[0], second) && !senseless(second, steps[0])
@@ -365,14 +370,26 @@ func (p planner) plan(seed, number int) plan {
 	if round.has(needsFencing) && random.IntN(100) < lastForFencing {
 		steps[len(steps)-1].pause = p.fencingPause(random)
 	}
-	fair := p.oracle && !round.has(hidden|needsDatabase)
+	return p.withStatusTest(round, random)
+}
+
+// withStatusTest may add one of two steps to a round. "lose" crashes a node that "haobox status" says the cluster can
+// lose. "advice" does what status advises after the loss of a node.
+//
+// The random numbers are drawn even where their result cannot matter. Skipping one would change the rounds of a seed.
+func (p planner) withStatusTest(round plan, random *rand.Rand) plan {
+	lose := p.step(find("lose"), random)
+	statusCanKnow := p.oracle && !round.has(hidden|needsDatabase)
+	if random.IntN(100) < askOracle && statusCanKnow {
+		// The new step takes over the last pause, so status is asked early, and for as long as the faults would last.
+		last := &round.steps[len(round.steps)-1]
+		lose.pause, last.pause = last.pause, 0
+		round.steps = append(round.steps, lose)
+		return round
+	}
 	losesNode := round.has(stalls) && !round.has(gray|harmless)
 	getsAdvice := p.oracle && losesNode && !p.shape.database
-	if lose := p.step(find("lose"), random); random.IntN(100) < askOracle && fair {
-		// The oracle is asked early, and for as long as the faults would have lasted.
-		lose.pause, steps[len(steps)-1].pause = steps[len(steps)-1].pause, 0
-		round.steps = append(round.steps, lose)
-	} else if random.IntN(100) < heedAdvice && getsAdvice {
+	if random.IntN(100) < heedAdvice && getsAdvice {
 		round.steps = append(round.steps, step{action: find("advice")})
 	}
 	return round
@@ -388,6 +405,7 @@ func (p planner) draw(bag []*action, random *rand.Rand) step {
 	return p.step(bag[random.IntN(len(bag))], random)
 }
 
+// step draws the arguments of an action. A peer differs from the step's node, and the node that is kept is never hit.
 func (p planner) step(a *action, random *rand.Rand) step {
 	s := step{action: a, args: make([]string, len(a.takes))}
 	for i, kind := range []byte(a.takes) {
@@ -398,7 +416,7 @@ func (p planner) step(a *action, random *rand.Rand) step {
 			isHit := kind == aNode || a.name == "link"
 			return x == p.keep && isHit
 		})
-		if kind == aNode && p.shape.database { // it has the most to lose
+		if kind == aNode && p.shape.database { // The primary is drawn twice as often, since it has the most to lose.
 			all = append(all, roles[0])
 		}
 		s.args[i] = all[random.IntN(len(all))]

@@ -6,6 +6,10 @@
 //  5. The logs of the lab must show no harm that the faults do not excuse.
 // A check returns nil if its condition holds, and otherwise an error that says why not. An error of a round is a
 // "stop".
+//
+// The lab keeps three logs: client.log of a client of all services, watch.log of the "watcher", which sees where each
+// server and address is, and power.log of z/VM's logons and logoffs. The errors of commands that inject or end faults
+// are only logged, because a fault cannot always be made (its node may be off), and the checks do not depend on it.
 
 package main
 
@@ -81,8 +85,10 @@ type round struct {
 	// away are those that the round has taken out, and that the operator has to bring back.
 	doomed, panicked map[string]bool
 	away             []string
-	stalled          []step
-	mustHeal, typo   bool
+	// stalled are the steps that have stopped a daemon, which the repair continues.
+	stalled []step
+	// mustHeal says that the network was disturbed. typo says that cluster.conf has a wrong password for z/VM.
+	mustHeal, typo bool
 	// ownLogoffs counts the logoffs that the nemesis has ordered, and fencings those that the cluster has.
 	ownLogoffs, fencings int
 	// powerBefore is the length of z/VM's log when the round began.
@@ -107,7 +113,7 @@ type round struct {
 	// harm says what an action of ordinary.go has cost beyond what it costs without a cluster, or is nil.
 	harm error
 	databaseState
-	// moved is the length of the watcher's log before the last move.
+	// moved is the length of the watcher's log when moveOne began, or 0 if the round has not got that far.
 	moved int
 	// lostParts are those of a site that is lost piece by piece.
 	lostParts []string
@@ -218,47 +224,68 @@ func (r *round) playApplications() error {
 	if err := r.arrange(); err != nil {
 		return fmt.Errorf("beforehand %w", err)
 	}
-	r.lab.remove("n?/expendable")
-	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
-	client := len(r.lab.read("client.log"))
+	r.lab.remove("n?/expendable") // No node is doomed yet.
+	begin := logMarks{
+		watch: len(r.lab.read("watch.log")), power: len(r.lab.read("power.log")),
+		client: len(r.lab.read("client.log")),
+	}
 	r.lab.remove(orders + "starts")
 	watching, stop := context.WithCancel(r.lab.ctx)
 	defer stop()
 	for _, n := range r.shape.nodes() {
 		go r.watchStatus(watching, n)
 	}
-	err := r.injectFaults()
-	if err == nil {
-		r.repair()
-		err = r.recover()
-		starts := r.needlessStarts(r.starts())
-		harm := r.harmless(r.lab.read("client.log")[client:], r.lab.read("power.log")[power:])
-		err = cmp.Or(r.harm, err, starts, harm)
+	playErr := r.injectAndRecover(begin)
+	// Harm in the logs is reported first, because it is graver than a failed recovery, and may be its cause.
+	if err := r.checkLogs(begin); err != nil {
+		return err
 	}
-	if err == nil {
-		err = r.moveOne()
+	if playErr != nil {
+		return playErr
 	}
-	logoffs := r.lab.read("power.log")[power:]
+	return r.honest()
+}
+
+// logMarks has the lengths of the lab's logs before the first fault of a round.
+type logMarks struct{ watch, power, client int }
+
+// injectAndRecover plays the faults, repairs them, waits until the cluster is well, and then moves a service.
+func (r *round) injectAndRecover(begin logMarks) error {
+	if err := r.injectFaults(); err != nil {
+		return err
+	}
+	r.repair()
+	recovery := r.recover()
+	starts := r.needlessStarts(r.starts())
+	grayHarm := r.harmless(r.lab.read("client.log")[begin.client:], r.lab.read("power.log")[begin.power:])
+	if err := cmp.Or(r.harm, recovery, starts, grayHarm); err != nil {
+		return err
+	}
+	return r.moveOne()
+}
+
+// checkLogs returns the harm in the logs of the watcher and of z/VM that the faults do not excuse, or nil. It also
+// adds a note to the round for each node that was logged off more than once.
+func (r *round) checkLogs(begin logMarks) error {
+	logoffs := r.lab.read("power.log")[begin.power:]
 	for _, n := range r.shape.nodes() {
 		if times := logoffsOf(n, logoffs); times > 1 {
 			r.notes = append(r.notes, fmt.Sprintf("%s was logged off %d times", n, times))
 		}
 	}
-	seen := r.lab.read("watch.log")[watch:]
-	if r.moved > 0 { // the last move interrupts a service on purpose
-		err = cmp.Or(blameless(seen[:r.moved-watch], "", r.doomed,
-			r.bystanders(func(n string) bool { return r.doomed[n] })), err)
-	}
+	seen := r.lab.read("watch.log")[begin.watch:]
 	if err := blameless(seen, logoffs, r.doomed, nil); err != nil {
 		return err
 	}
 	if err := r.oneWinner(logoffs); err != nil {
 		return err
 	}
-	if err != nil {
-		return err
+	if r.moved == 0 {
+		return nil // The round has failed already.
 	}
-	return r.honest()
+	// Services that the fault did not concern must have run throughout, until moveOne interrupted one on purpose.
+	bystanders := r.bystanders(func(n string) bool { return r.doomed[n] })
+	return blameless(seen[:r.moved-begin.watch], "", r.doomed, bystanders)
 }
 
 // arrange puts the services where the plan has them, or notes in the plan where they are.
@@ -288,6 +315,8 @@ func (r *round) place(owners []string) error {
 	return r.until(r.limit, r.well)
 }
 
+// injectFaults plays the steps of the plan. If the only step loses a node for good, it also tests what "haobox status"
+// has promised about that loss.
 func (r *round) injectFaults() error {
 	if r.shape.hasSites() {
 		return r.playStory()
@@ -310,9 +339,9 @@ func (r *round) injectFaults() error {
 			continue
 		}
 		r.logPromises()
-		missed, off := len(r.missed), r.hitsNothing(s)
+		missedBefore, hitsNothing := len(r.missed), r.hitsNothing(s)
 		s.inject(r, s)
-		if off && len(r.missed) == missed {
+		if hitsNothing && len(r.missed) == missedBefore { // Some actions record their miss themselves.
 			r.missed = append(r.missed, s.name)
 		}
 		r.injectedAt = time.Now()
@@ -367,8 +396,11 @@ func (r *round) recover() error {
 	if r.spoiled != nil || r.has(calls|outlives) { // these have not ended yet
 		limit *= 2
 	}
-	if err := r.until(limit, op.attend); err != nil || r.conf.set("config_version", 1) == r.first {
+	if err := r.until(limit, op.attend); err != nil {
 		return err
+	}
+	if r.conf.set("config_version", 1) == r.first {
+		return nil // The round has changed nothing but the version.
 	}
 	r.configure(r.first)
 	if err := r.until(r.limit, op.attend); err != nil {
@@ -415,11 +447,18 @@ func (r *round) well() error {
 	})
 }
 
+// toolsWell returns why the commands on a node do not show a healthy cluster, or nil. With a database, only "haobox
+// status" is asked.
 func (r *round) toolsWell(node string) error {
 	p, err := r.page(node)
-	verdict := p.good()
-	if err = cmp.Or(err, verdict); err != nil || r.shape.database {
+	if err != nil {
 		return err
+	}
+	if err := p.good(); err != nil {
+		return err
+	}
+	if r.shape.database {
+		return nil
 	}
 	text, err := r.lab.ask(node, toolLimit,
 		"clustat && fence_tool ls && corosync-cmapctl -g runtime.config.totem.token")
