@@ -35,17 +35,8 @@ func (o *operator) attend() error {
 		}
 		o.away = nil
 	}
-	mayHoldLogon := o.has(outlives) && time.Since(o.repaired) < logonLimit
-	if !mayHoldLogon && o.hasWaitedEnough(idle) {
-		o.helped = time.Now()
-		for _, n := range o.shape.nodes() {
-			if o.lab.is(n, "off") && o.mustReturn(n, o.power()) {
-				return final{fmt.Errorf("%s was fenced, and stays off", n)}
-			}
-			if o.revive(n) {
-				o.notes = append(o.notes, "the operator revives "+n)
-			}
-		}
+	if err := o.reviveIfDue(idle); err != nil {
+		return err
 	}
 	if err := o.endApplicationFaults(); err != nil {
 		return err
@@ -84,23 +75,38 @@ func (o *operator) attend() error {
 	return o.well()
 }
 
-// hasWaitedEnough reports whether it is time to revive the nodes that have not come back. idle says that no command
-// is running.
-func (o *operator) hasWaitedEnough(idle bool) bool {
-	if time.Since(o.helped) > patience*o.lab.slack {
-		return true
+// reviveIfDue helps the nodes that have not come back by themselves, once the operator's patience is over or further
+// waiting is useless. idle says that no command is running. It is an error if a fenced node stays off although the
+// cluster should have switched it on again.
+func (o *operator) reviveIfDue(idle bool) error {
+	if o.has(outlives) && time.Since(o.repaired) < logonLimit {
+		return nil // The cluster may still be holding a logon back, until z/VM has executed its late orders.
 	}
-	return idle && o.atRest()
+	due := time.Since(o.helped) > patience*o.lab.slack
+	if !due && idle {
+		due = o.pollForRest()
+	}
+	if !due {
+		return nil
+	}
+	o.helped = time.Now()
+	for _, n := range o.shape.nodes() {
+		if o.lab.is(n, "off") && o.mustReturn(n, o.power()) {
+			return final{fmt.Errorf("%s was fenced, and stays off", n)}
+		}
+		if o.revive(n) {
+			o.notes = append(o.notes, "the operator revives "+n)
+		}
+	}
+	return nil
 }
 
-// atRest reports whether further waiting is useless, so that the operator may revive the absent nodes early. That is
-// so if all of these hold:
+// pollForRest looks at the lab, and records in o.scene and o.changed what it sees. It returns true if further waiting
+// is useless, so that the operator may revive the absent nodes early. That is so if all of these hold:
 //   - A node is absent, and nothing has changed for the time rest.
 //   - All running nodes have noticed which nodes are absent.
 //   - Either no node has quorum, or no node is left to fence and all services answer.
-//
-// It keeps what it has seen in o.scene and o.changed, for the next call.
-func (o *operator) atRest() bool {
+func (o *operator) pollForRest() bool {
 	var scene, quorate string
 	var running []status
 	var absent []string
@@ -127,12 +133,12 @@ func (o *operator) atRest() bool {
 	if slices.ContainsFunc(running, unaware) {
 		return false
 	}
-	o.changed = time.Now()
+	o.changed = time.Now() // What follows starts a process, so it is repeated only after another rest.
 	if quorate == "" {
 		return true
 	}
 	owners := o.lab.clients()
-	text, _ := o.lab.ask(quorate, toolLimit, "fence_tool ls")
+	text, _ := o.lab.ask(quorate, toolLimit, "fence_tool ls") // Without an answer, the text does not match.
 	return noVictims.MatchString(text) &&
 		!slices.ContainsFunc(o.conf.services(), func(s string) bool { return owners[s] == "" })
 }
@@ -151,6 +157,7 @@ func (o *operator) revive(node string) bool {
 		if o.shape.qdisk {
 			units += " haobox-qdiskd"
 		}
+		// The command fails if no unit is active, so only its output counts.
 		states, _ := o.lab.ask(node, toolLimit, "systemctl is-active "+units)
 		if !strings.Contains(states, "inactive") && !strings.Contains(states, "failed") {
 			return false
@@ -166,9 +173,9 @@ func (o *operator) revive(node string) bool {
 }
 
 // cleanUp frees a service whose stop was made to fail, as haobox status says: stop what is left by hand, disable it,
-// enable it. Any other failed service is a stop.
+// enable it. Any other failed service stays so, and fails the round.
 func (o *operator) cleanUp() {
-	s, _ := o.lab.status(o.console())
+	s, _ := o.lab.status(o.console()) // Without an answer there are no services, and attend tries again.
 	for _, g := range s.Services {
 		name := strings.TrimPrefix(g.Name, "service:")
 		if g.StateName != "failed" || !o.mayFail[name] {
