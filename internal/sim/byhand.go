@@ -44,7 +44,7 @@ func (w *world) switchByHand(s *service, to *host) {
 // mayMoveByHand reports whether the cluster is healthy and idle, and its placement rules allow the service on the
 // host.
 func (w *world) mayMoveByHand(s *service, to *host) bool {
-	if s.only != 0 || s.keepOnAdd {
+	if s.instanceNode != 0 || s.keepOnAdd {
 		return false
 	}
 	if len(w.defects) > 0 || !w.healthy() {
@@ -62,7 +62,7 @@ func (w *world) mayMoveByHand(s *service, to *host) bool {
 		if !slices.Contains(s.Promotes, d.clone) {
 			return false
 		}
-		return d.score == "" || !d.on(to.name).runs()
+		return d.synchronous() || !d.on(to.name).runs()
 	}) && !slices.ContainsFunc(w.services, func(o *service) bool { return o.avoids(s) && o.touches(to) })
 }
 

@@ -63,7 +63,8 @@ type repeat struct {
 	at           []time.Duration
 }
 
-// loadMembers notes what the rules of this file need to know about the resources of a service.
+// loadMembers notes what the rules of this file need to know about the resources of a service. Its "members" are the
+// resources that are checked regularly, and so can have a defect.
 func (s *service) loadMembers(top *resource.Node) {
 	s.members, s.vital, s.noticeLimit, s.hardRecovery = nil, nil, 0, top.Service().HardRecovery
 	top.All(func(n *resource.Node) {
@@ -161,17 +162,18 @@ func (h *host) noteAction(s *service, part, action string) {
 	}
 }
 
-// lastingViolation is violation for a rule that stays broken. The timeline has only its beginning.
+// lastingViolation reports a rule that stays broken once it is broken. Only the first report goes into the timeline.
 func (ck *checker) lastingViolation(rule, format string, args ...any) {
-	if !ck.w.seen[rule] {
+	if !ck.w.brokenRules[rule] {
 		ck.w.violation(rule, format, args...)
 	}
 }
 
-// recent returns the times within loopWindow that follow the last fault and the last request.
+// recent returns those of the sorted times that lie within loopWindow, and follow the last fault and the last request.
 func (ck *checker) recent(times []time.Duration) []time.Duration {
 	from := max(ck.w.sim.Now()-loopWindow, ck.w.disturbedAt)
-	return slices.DeleteFunc(times, func(t time.Duration) bool { return t < from })
+	first, _ := slices.BinarySearch(times, from)
+	return times[first:]
 }
 
 // watchStatus checks now and then what "haobox status" would say on any node.
@@ -236,24 +238,25 @@ func (ck *checker) wanted(st *executor.Status, s *service, x api.Service) bool {
 	switch {
 	case x.Flags&api.FlagFrozen != 0 || st.Locked:
 		return false
-	case x.State == api.ServiceDisabled: // when all daemons have ended, nobody knows who has disabled it
+	case x.State == api.ServiceDisabled: // After other faults, the cluster may have forgotten who disabled it.
 		return !s.userDisable && !ck.w.cfg.Conf.RM.CentralProcessing && ck.onlyDefects()
 	case x.State == api.ServiceStopped:
-		rests := func(n executor.NodeStatus) bool { return n.Standby && n.ID == s.only }
+		rests := func(n executor.NodeStatus) bool { return n.Standby && n.ID == s.instanceNode }
 		return !slices.ContainsFunc(st.Nodes, rests) && ck.hasEligibleNode(st, s)
 	}
 	return true
 }
 
-// repeated returns an action of a service that the cluster keeps repeating, or nil. It also drops the recorded times
-// that are no longer recent.
+// repeated returns an action of a service that the cluster keeps repeating, or nil. The result has only the recent
+// times.
 func (ck *checker) repeated(s *service) *repeat {
+	if s.sensor {
+		return nil // Its start is a measurement, which is repeated on purpose.
+	}
 	for _, r := range s.clients.repeats {
-		r.at = ck.recent(r.at)
-		n := len(r.at)
-		goesOn := n > shownRepeats && ck.w.sim.Now()-r.at[n-1] < holdLimit
-		if goesOn && !s.sensor {
-			return r
+		at := ck.recent(r.at)
+		if len(at) > shownRepeats && ck.w.sim.Now()-at[len(at)-1] < holdLimit {
+			return &repeat{h: r.h, part: r.part, action: r.action, at: at}
 		}
 	}
 	return nil
@@ -287,7 +290,7 @@ func (h *host) noteReset() {
 		return
 	}
 	for _, s := range w.services {
-		s.clients.repeats = nil // those that follow are the reset's doing
+		s.clients.repeats = nil // The reset causes new starts, which are not a loop.
 		s.clients.triedOn = slices.DeleteFunc(s.clients.triedOn, func(o *host) bool { return o == h })
 	}
 	from := max(w.sim.Now()-resetWindow, w.disturbedAt)

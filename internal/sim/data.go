@@ -73,6 +73,9 @@ type database struct {
 	ambush bool
 }
 
+// synchronous reports whether the database has data that it replicates. Otherwise it only has promotion scores.
+func (d *database) synchronous() bool { return d.score == "" }
+
 // replica is a database on one host.
 type replica struct {
 	db  *database
@@ -181,7 +184,7 @@ func (r *replica) report(log position) *resource.Position {
 // replicateData lets the data of all databases move.
 func (w *world) replicateData() {
 	for _, d := range w.databases {
-		if d.score != "" {
+		if !d.synchronous() {
 			continue // Only a synchronous resource has data.
 		}
 		for _, p := range d.replicas {
@@ -237,7 +240,7 @@ func (r *replica) promote(standby *replica) {
 		return
 	}
 	role := w.roleOn(r.h, d.clone)
-	exclusive := role == nil || role.only == 0 // A role that is a clone promotes several instances.
+	exclusive := role == nil || role.instanceNode == 0 // A role that is a clone promotes several instances.
 	for _, o := range d.replicas {
 		wronglyAcked := o.h.wronglyAckedBoot == o.h.bootCount
 		rival := o.promoted && !wronglyAcked

@@ -14,7 +14,7 @@ import (
 
 // This file simulates the resource agent of a replicated database, on top of the model in data.go. A replica is the
 // database on one host; a role is the service that promotes it. There are two kinds of database. A synchronous one has
-// data, and an empty database.score. An OCF one has no data, and tells rgmanager a promotion score instead.
+// data. An OCF one has no data, and tells rgmanager a promotion score instead.
 
 // syncLimit is how long the action sync waits for a standby that does not catch up.
 const syncLimit = 2 * time.Second
@@ -37,6 +37,8 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 	if quiet && asksPrimary {
 		return (&followersQuery{p: p, r: r, facts: &facts}).start
 	}
+	// flow lets the clients commit and the data move, just before and after the effect. Idle clients commit only
+	// around changes, and a check is none.
 	flow := w.replicateData
 	if w.idleClients && action == "status" {
 		flow = func() {}
@@ -55,7 +57,7 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			p.After(w.upTo(100*time.Millisecond), func() { result = executor.AgentEnded{Exit: 1}; end() })
 		}
 		if w.sim.Now() < max(h.shortageUntil[""], h.shortageUntil[r.key]) {
-			result.Unknown = true
+			result.Unknown = true // The node lacks the means to run the agent (see shortage).
 			p.After(10*time.Millisecond, end)
 			return kill
 		}
@@ -64,8 +66,8 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			role.mayRunOn[h.id] = true
 		}
 		d, fails := r.troubles(a.Service, action)
-		flaw := h.defectOf(a)
-		attempted := !fails || w.chance(50)
+		flaw := h.beginAction(a)
+		attempted := !fails || w.chance(50) // Half of the failing agents have had their effect all the same.
 		acts := attempted && flaw.Manner.hasEffect()
 		p.After(w.upTo(d), func() {
 			if over {
@@ -82,10 +84,10 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 			case fails:
 				result = executor.AgentEnded{Exit: 1}
 			case action == resource.ActionFollowers:
-				end()
+				end() // This query has no second half.
 				return
 			case action == resource.ActionSync && result.Exit != 0:
-				d = syncLimit
+				d = syncLimit // The agent waits in vain for the standby.
 			}
 			p.After(w.upTo(d), end)
 		})
@@ -172,34 +174,22 @@ func (r *replica) troubles(service, action string) (d time.Duration, fails bool)
 	return 200 * time.Millisecond, fails
 }
 
-// applyAction is the effect of an action.
+// applyAction carries out an action on the replica, and returns the agent's result. facts is what rgmanager has told
+// the agent about the clone.
 func (r *replica) applyAction(p *rgmanagerProcess, action string, facts *resource.Instance) (end executor.AgentEnded) {
 	d, ok := r.db, true
 	switch {
-	case !r.runs() && action == "status":
-		end.Exit = resource.ExitNotRunning
-	case !r.runs():
-		ok = action == resource.ActionDemote
 	case action == "status":
-		if r.relapsed && r.holdsRole(p) { // The role has come back, and found it promoted.
-			r.promote(nil)
-		}
-		if r.promoted || r.relapsed {
-			end.Exit = resource.ExitPromoted
-		}
-		if d.score == "" {
-			end.Report.Health = r.health()
-		}
-		if d.score != "" && !hasScore(p.Core(), r) {
-			r.setScore(p, runningScore)
-		}
+		return r.applyStatus(p)
+	case !r.runs():
+		ok = action == resource.ActionDemote // A server that is down is not promoted, so only a demotion succeeds.
 	case action == resource.ActionPromote && r.diskPreventsPromotion():
 		ok, r.source = false, nil
 	case action == resource.ActionPromote:
 		r.promote(d.on(facts.SyncStandby))
 	case action == resource.ActionDemote:
 		r.demote()
-		if d.score == "" {
+		if d.synchronous() {
 			r.source, end.Report.Position = nil, r.report(r.log)
 		}
 	case action == resource.ActionFollow:
@@ -207,26 +197,55 @@ func (r *replica) applyAction(p *rgmanagerProcess, action string, facts *resourc
 	case action == resource.ActionReach:
 		end.Report.Position = r.report(r.log)
 		ok = end.Report.Position.Contains(facts.Position)
-	case !r.promoted:
+	case !r.promoted: // The remaining actions need a primary.
 		ok = false
 	case action == resource.ActionFollowers:
 		end.Report.Followers, end.Report.Position = r.followers(), r.safePosition(d.on(facts.SyncStandby))
 	case action == resource.ActionSync:
-		r.h.note("commits of %s on %s wait for %q", d.clone, r.h.name, facts.SyncStandby)
-		r.waitsFor = d.on(facts.SyncStandby)
-		ambushDue := d.ambush && !d.w.faultsOver
-		if ambushDue && r.waitsFor != nil {
-			d.ambush = false
-			r.waitsFor.stall()
-			d.w.soon(syncLimit+time.Second, r.h.dies)
-		}
-		r.send()
-		ok = r.waitsFor == nil || r.waitsFor.streams(r)
+		ok = r.applySync(facts.SyncStandby)
 	}
 	if !ok {
 		end.Exit = 1
 	}
 	return end
+}
+
+// applyStatus is the action "status". Like a real OCF agent, it also sets the promotion score if that is missing.
+func (r *replica) applyStatus(p *rgmanagerProcess) (end executor.AgentEnded) {
+	if !r.runs() {
+		return executor.AgentEnded{Exit: resource.ExitNotRunning}
+	}
+	if r.relapsed && r.holdsRole(p) {
+		// The server had promoted itself, and rgmanager has since started its role here, which makes that right.
+		r.promote(nil)
+	}
+	if r.promoted || r.relapsed {
+		end.Exit = resource.ExitPromoted
+	}
+	switch {
+	case r.db.synchronous():
+		end.Report.Health = r.health()
+	case !hasScore(p.Core(), r):
+		r.setScore(p, runningScore)
+	}
+	return end
+}
+
+// applySync makes the commits of a primary wait for the standby on a node, or for nobody if the name is "". It returns
+// false if that standby does not receive the log.
+func (r *replica) applySync(standby string) bool {
+	d := r.db
+	r.h.note("commits of %s on %s wait for %q", d.clone, r.h.name, standby)
+	r.waitsFor = d.on(standby)
+	// A fault may be waiting for this moment: the new standby stalls, and the primary dies soon after.
+	ambushDue := d.ambush && !d.w.faultsOver
+	if ambushDue && r.waitsFor != nil {
+		d.ambush = false
+		r.waitsFor.stall()
+		d.w.soon(syncLimit+time.Second, r.h.dies)
+	}
+	r.send()
+	return r.waitsFor == nil || r.waitsFor.streams(r)
 }
 
 // diskPreventsPromotion reports whether the server is not promoted yet, and its disk is full or frozen.
@@ -237,7 +256,7 @@ func (r *replica) diskPreventsPromotion() bool {
 // holdsRole reports whether rgmanager has started the role of an OCF resource on the host of this instance.
 func (r *replica) holdsRole(p *rgmanagerProcess) bool {
 	role := r.h.w.roleOn(r.h, r.db.clone)
-	if role == nil || r.db.score == "" {
+	if role == nil || r.db.synchronous() {
 		return false
 	}
 	return slices.ContainsFunc(p.Core().Status().Services, func(x api.Service) bool {
@@ -266,7 +285,7 @@ func (r *replica) changed(c condition) {
 	r.promoted, r.relapsed = false, false
 	r.showRole()
 	p := r.h.rgmanager
-	if p == nil || r.db.score == "" {
+	if p == nil || r.db.synchronous() {
 		return
 	}
 	switch c {

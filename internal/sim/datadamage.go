@@ -20,7 +20,7 @@ import (
 // primary dies shortly before, or all nodes lose their power, so that the damaged node may be the first one back.
 func (r *replica) mislead(primary *replica, damage func()) {
 	d, w := r.db, r.h.w
-	if d.score != "" || d.misled {
+	if !d.synchronous() || d.misled {
 		return
 	}
 	d.misled = true

@@ -12,8 +12,8 @@ import (
 
 // This file has the faults that test the failover of a replicated database, and the checks after them. A replica is
 // the database on one host, and a role is the service that promotes one replica. The "pair" is rgmanager's saved
-// record of the primary and its synchronous standby. A database with an empty score is synchronous and has data; the
-// others are OCF resources with a promotion score.
+// record of the primary and its synchronous standby. A synchronous database has data; the others are OCF resources
+// with a promotion score.
 
 // roleFaultShare of a hundred faults are roleFaults, if the configuration has anything to promote.
 const roleFaultShare = 40
@@ -78,6 +78,7 @@ func (r *replica) stall() {
 	}
 }
 
+// stallAndDie stalls the link of r, and lets the primary die soon after.
 func stallAndDie(r, primary *replica) {
 	r.stall()
 	r.h.w.soon(5*time.Second, primary.h.dies)
@@ -165,7 +166,7 @@ func switchOver(r, primary *replica) {
 // newScore lets an OCF agent change its mind.
 func newScore(r, _ *replica) {
 	p := r.h.rgmanager
-	if p == nil || r.db.score == "" {
+	if p == nil || r.db.synchronous() {
 		return
 	}
 	if r.runs() {
@@ -181,10 +182,10 @@ func (w *world) nameFirstPrimaries() {
 	for _, d := range w.databases {
 		stranded := slices.ContainsFunc(d.replicas, (*replica).stranded)
 		needsPerson := !d.everPromoted || d.misled || stranded || !w.faultsOver
-		if d.score == "" && needsPerson {
+		if d.synchronous() && needsPerson {
 			again = true
 		}
-		if d.score != "" || d.everPromoted {
+		if !d.synchronous() || d.everPromoted {
 			d.attend()
 			continue
 		}
@@ -202,15 +203,16 @@ func (w *world) nameFirstPrimaries() {
 	}
 }
 
-// mayPromote reports whether a role must be able to start on a node, now that all nodes are back. For synchronous
-// data the simulation does not say which node that is, so every instance must be up to it.
+// mayPromote reports whether a role must be able to start on a node, now that all nodes are back. An OCF resource
+// needs a promotion score there. With synchronous data, any node with an instance may be the only one that has all
+// commits, so the role is expected to start only if it is allowed, and fits, on each of them.
 func (w *world) mayPromote(st *executor.Status, s *service, id cluster.NodeID) bool {
 	for _, d := range w.databases {
 		if !slices.Contains(s.Promotes, d.clone) {
 			continue
 		}
 		for _, r := range d.replicas {
-			if d.score != "" {
+			if !d.synchronous() {
 				if r.h.id == id && !r.hasScore() {
 					return false
 				}
@@ -236,7 +238,7 @@ func (ck *checker) checkData(st *executor.Status) {
 	for _, d := range ck.w.databases {
 		for _, p := range d.replicas {
 			role := ck.w.roleOn(p.h, d.clone)
-			if d.score != "" || !p.promoted {
+			if !d.synchronous() || !p.promoted {
 				continue
 			}
 			if role == nil || stateOf(st, role.name) != api.ServiceStarted {

@@ -57,7 +57,7 @@ func (w *world) randomDefect(h *host, s *service) {
 		return
 	}
 	d := Defect{Resource: pick(w, s.members), Once: w.chance(20)}
-	actions := append(w.actionsOf(d.Resource), actionStart)
+	actions := append(w.actionsOf(d.Resource), actionStart) // A start is drawn twice as often as the others.
 	d.Action = pick(w, actions)
 	if slices.Contains(actions, actionPromote) && w.chance(40) {
 		d.Action = actionPromote
@@ -69,7 +69,7 @@ func (w *world) randomDefect(h *host, s *service) {
 	if w.chance(70) {
 		d.Node = h.name
 	}
-	// Nobody can tell what an action has done if the check lies, too.
+	// A resource whose check hides failures gets no second defect, because rgmanager could not find that one.
 	if !slices.ContainsFunc(w.defects, func(o *defect) bool {
 		eitherBlinds := o.blinds() || d.blinds()
 		return o.Resource == d.Resource && eitherBlinds
@@ -133,9 +133,9 @@ func (w *world) addDefect(d Defect) {
 	}
 }
 
-// defectOf records the start of an agent's action, and returns the defect that strikes it. That uses up a defect that
-// strikes only once. If the action works, the result is an empty defect, not nil.
-func (h *host) defectOf(a executor.RunAgent) *defect {
+// beginAction records the start of an agent's action, and returns the defect that strikes it. That uses up a defect
+// that strikes only once. If the action works, the result is an empty defect, not nil.
+func (h *host) beginAction(a executor.RunAgent) *defect {
 	w, part := h.w, a.Call.Node.ID()
 	if !w.cfg.hasDefects() {
 		return &defect{}
@@ -279,6 +279,7 @@ func (w *world) reviveServices() {
 	h := w.hosts[i]
 	for _, x := range h.rgmanager.Core().Status().Services {
 		s := w.service(x.Name)
+		// A service stays away from a node that was reset twice for it, until a person enables it.
 		mayBeBarred := x.State == api.ServiceStopped && x.Failures.Count > 0 && w.res.Counts["resets"] > 1
 		switch {
 		case s == nil || !s.autostart:

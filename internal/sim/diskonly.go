@@ -24,11 +24,11 @@ type DiskOnly struct {
 	Quorumdisk quorumdisk.Config
 	// Votes are those of the disk. 0 means one less than there are nodes.
 	Votes int
-	// Consensus is that of clustersim.Config.
+	// Consensus is how long the engines need for a new ring after the token timeout. 0 means the engine's default.
 	Consensus time.Duration
 	// Cables says that in a random story the daemons watch their networks, and most faults are pulled cables.
 	Cables bool
-	// FullTimeout is that of clustersim.Config.
+	// FullTimeout says that the engines never drop a silent node before the token and consensus timeouts are over.
 	FullTimeout bool
 }
 

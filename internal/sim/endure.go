@@ -204,7 +204,7 @@ func (ck *checker) worksOn(st *executor.Status, s *service, h *host, parts []str
 		if !slices.Contains(s.Promotes, d.clone) {
 			continue
 		}
-		if d.score == "" {
+		if d.synchronous() {
 			return false // only the pair knows who has the data
 		}
 		if h.hasDefect(d.part, actionPromote) {

@@ -56,9 +56,12 @@ func (w *world) eventFault(h *host, s *service) {
 	f := eventFaults[w.rng.IntN(len(eventFaults))]
 	w.count(f.name)
 	w.line(h.id, platform.LevelInfo, "%s: %s", h.name, f.name)
-	w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed()) // who is off now did not lose a race
+	w.excuseFenceRace()
 	f.do(h)
 }
+
+// excuseFenceRace tells checkRaceSurvivor that a node may now go off for another reason than a lost fence race.
+func (w *world) excuseFenceRace() { w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed()) }
 
 // sendGuestEvent sends an event about a host to the subscription of every fenced.
 func (h *host) sendGuestEvent(verb api.VoteVerb) {
@@ -91,9 +94,8 @@ func (w *world) soon(d time.Duration, do func()) {
 }
 
 func (h *host) logOff() {
-	f := h.w.fences
-	f.lastFaultAt = max(f.lastFaultAt, h.w.elapsed())
-	f.hv.Do(zvmsim.Die{Guest: h.guest})
+	h.w.excuseFenceRace()
+	h.w.fences.hv.Do(zvmsim.Die{Guest: h.guest})
 }
 
 func (h *host) panics() {
@@ -104,6 +106,7 @@ func (h *host) panics() {
 	}
 }
 
+// dies ends the host by a logoff or by a panic of its kernel.
 func (h *host) dies() {
 	if h.watched && h.w.chance(70) {
 		h.logOff()
@@ -219,6 +222,7 @@ func (h *host) moveWhileSuccessorsLag(span time.Duration) {
 	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(span)
 }
 
+// diesWithRgmanager ends the host, and soon afterwards kills the rgmanager of a random host.
 func (h *host) diesWithRgmanager() {
 	w, o := h.w, h.w.anyHost()
 	h.dies()
@@ -237,7 +241,8 @@ func (p *rgmanagerProcess) lag(d time.Duration) {
 	p.After(d, p.catchUp)
 }
 
-// holdBack reports whether lag keeps an event for later.
+// holdBack queues a message while the process lags, and then returns true. For any other event it ends the lag and
+// delivers the queued messages, so that the event does not overtake them; the caller must then deliver the event.
 func (p *rgmanagerProcess) holdBack(ev cluster.Event, deliver func(cluster.Event)) bool {
 	if _, is := ev.(cluster.Message); is && p.lagging {
 		p.held = append(p.held, func() { deliver(ev) })
@@ -247,6 +252,7 @@ func (p *rgmanagerProcess) holdBack(ev cluster.Event, deliver func(cluster.Event
 	return false
 }
 
+// catchUp ends the lag, and delivers the queued messages.
 func (p *rgmanagerProcess) catchUp() {
 	held := p.held
 	p.lagging, p.held = false, nil
@@ -268,14 +274,15 @@ func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 		w.violation("fencing who is well", "%s switches %s off early, and nobody has reported a failure",
 			d.h.name, a.Name)
 	}
-	w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed()) // it takes no part in a race
+	w.excuseFenceRace()
 	ring, members := w.sim.Ring(d.h.id)
 	troubled := func(id cluster.NodeID) bool {
 		theirs, _ := w.sim.Ring(id)
 		return theirs != ring || w.sim.Frozen(id) || w.elapsed()-w.host(id).thawedAt < staleLag
 	}
-	fresh := w.sim.Now()-w.healedAt < staleLag || ring.Seq != d.reported[a.Node].Ring
-	if w.partitioned || fresh {
+	// fenced hears of a change a moment after the engine, so it may still act on the disturbed ring.
+	justChanged := w.sim.Now()-w.healedAt < staleLag || ring.Seq != d.reported[a.Node].Ring
+	if w.partitioned || justChanged {
 		return
 	}
 	if !slices.ContainsFunc(members, troubled) {

@@ -44,35 +44,35 @@ func (w *world) scheduleFencingCheck() {
 }
 
 // watchFencing stands in for fenced when Config.Fencing is off. It finds the hosts that a quorate partition
-// misses, and fences them.
+// misses, and fences them. It repeats itself as long as some host is missed.
 func (w *world) watchFencing() {
 	w.fencingCheckDue = false
 	for _, h := range w.hosts {
-		if h.beingFenced {
+		by := w.fencerOf(h)
+		if h.beingFenced || by == nil {
 			continue
 		}
-		missed := false
-		for _, by := range w.hosts {
-			r, ok := w.ringOf(by)
-			if !ok || !r.mayFence(h) {
-				continue
-			}
-			if by == h {
-				continue
-			}
-			missed = true
-			if !h.offNow {
-				w.fenceLater(by, h)
-			}
-			break
+		if !h.offNow {
+			w.fenceLater(by, h)
 		}
-		if missed {
-			w.scheduleFencingCheck()
-			if h.offNow {
-				w.announceOff(h)
-			}
+		w.scheduleFencingCheck()
+		if h.offNow {
+			w.announceOff(h)
 		}
 	}
+}
+
+// fencerOf returns the first other host whose ring has quorum and misses victim, or nil.
+func (w *world) fencerOf(victim *host) *host {
+	for _, by := range w.hosts {
+		if by == victim {
+			continue
+		}
+		if r, ok := w.ringOf(by); ok && r.mayFence(victim) {
+			return by
+		}
+	}
+	return nil
 }
 
 // fenceLater tries to switch a host off after a while.
@@ -83,7 +83,7 @@ func (w *world) fenceLater(by, h *host) {
 		r, ok := w.ringOf(by)
 		switch {
 		case !ok || !r.mayFence(h):
-			return // it came back, or the one that shoots is gone itself
+			return // The victim is back, or the fencing node has itself lost its engine or its quorum.
 		case w.sim.Now() < w.fencingFailsUntil:
 			w.line(by.id, platform.LevelInfo, "fencing of %s fails", h.name)
 			return
@@ -207,9 +207,7 @@ func (w *world) commonFault(h *host, s *service) {
 	case n < 66:
 		w.breakFencing()
 	case n < 82:
-		if !w.sim.Frozen(h.id) {
-			h.endDaemon(n)
-		}
+		w.daemonFault(h, n)
 	case n < 84:
 		w.update()
 	default:
@@ -275,33 +273,56 @@ func (w *world) breakFencing() {
 	w.fencingFailsUntil = w.sim.Now() + w.upTo(30*time.Second)
 }
 
-// endDaemon ends the host's engine, fenced or rgmanager. n is the number that commonFault has drawn, from 66 to 81; it
-// selects the daemon, and whether rgmanager is killed or restarted cleanly.
-func (h *host) endDaemon(n int) {
-	w, d, p, life := h.w, h.fenced, h.rgmanager, h.bootCount
+// daemonFault ends one daemon of a host, unless the host is frozen. percentile is the number that commonFault has
+// drawn, from 66 to 81.
+func (w *world) daemonFault(h *host, percentile int) {
 	switch {
-	case n < 70:
+	case w.sim.Frozen(h.id):
+		return
+	case percentile < 70:
 		if h.poweredOn && h.engineUp {
 			h.loseEngine()
 		}
-	case n < 72 && w.fences != nil:
-		if d != nil {
-			h.note("fenced of %s is killed", h.name)
-			d.end()
-			w.sim.Kill(d.engine)
-			h.After(w.between(200*time.Millisecond, 5*time.Second), h.startFenced)
-		}
-	case p == nil:
-		return // The remaining faults need a running rgmanager.
-	case n < 78:
-		h.note("rgmanager of %s is killed", h.name)
-		p.kill()
-		w.sim.After(w.between(200*time.Millisecond, 5*time.Second), func() { h.startRgmanager(life) })
+	case percentile < 72 && w.fences != nil:
+		h.killFenced()
+	case percentile < 78:
+		h.killRgmanager()
 	default:
-		keep := w.chance(50)
-		h.note("rgmanager of %s is restarted, services kept: %v", h.name, keep)
-		p.Step(executor.Shutdown{Keep: keep})
+		h.restartRgmanager()
 	}
+}
+
+// killFenced kills the host's fenced, if it runs, and starts another one a little later.
+func (h *host) killFenced() {
+	w, d := h.w, h.fenced
+	if d == nil {
+		return
+	}
+	h.note("fenced of %s is killed", h.name)
+	d.end()
+	w.sim.Kill(d.engine)
+	h.After(w.between(200*time.Millisecond, 5*time.Second), h.startFenced)
+}
+
+// killRgmanager kills the host's rgmanager, if it runs, and starts another one a little later.
+func (h *host) killRgmanager() {
+	if h.rgmanager == nil {
+		return
+	}
+	w, life := h.w, h.bootCount
+	h.note("rgmanager of %s is killed", h.name)
+	h.rgmanager.kill()
+	w.sim.After(w.between(200*time.Millisecond, 5*time.Second), func() { h.startRgmanager(life) })
+}
+
+// restartRgmanager shuts the host's rgmanager down cleanly, if it runs. Its End starts the next one.
+func (h *host) restartRgmanager() {
+	if h.rgmanager == nil {
+		return
+	}
+	keep := h.w.chance(50)
+	h.note("rgmanager of %s is restarted, services kept: %v", h.name, keep)
+	h.rgmanager.Step(executor.Shutdown{Keep: keep})
 }
 
 // mute keeps fenced and rgmanager of the host from hearing each other for a while. Afterwards rgmanager gets only
@@ -325,7 +346,7 @@ func (h *host) mute() {
 		h.note("fenced of %s is stopped", h.name)
 		w.fences.toldToLeave[d.Self()] = true
 		for _, s := range w.services {
-			s.forgetIfStopped(h) // a node that leaves in order speaks for its earlier lives, too
+			s.forgetIfStopped(h) // A clean leave also settles what ran in the node's earlier boots.
 		}
 		d.Terminate()
 	}
@@ -457,11 +478,11 @@ func (w *world) splitUnlessOver() {
 
 // update gives all nodes the next configuration, one after the other.
 func (w *world) update() {
-	if w.version >= len(w.cfg.Updates) {
+	if w.appliedUpdates >= len(w.cfg.Updates) {
 		return
 	}
-	conf := w.cfg.Updates[w.version]
-	w.version++
+	conf := w.cfg.Updates[w.appliedUpdates]
+	w.appliedUpdates++
 	w.loadServices(conf)
 	w.line(0, platform.LevelInfo, "configuration %d", conf.Version)
 	for _, h := range w.hosts {
@@ -554,13 +575,13 @@ func (w *world) migrateByHand(s *service) {
 	}
 	st := h.rgmanager.Core().Status()
 	if slices.ContainsFunc(st.Nodes, func(n executor.NodeStatus) bool { return n.Leaving }) {
-		return // nobody would find it there
+		return // An rgmanager that is leaving would not find the guest on its node.
 	}
 	for _, x := range st.Services {
 		startedHere := x.State == api.ServiceStarted && x.Owner == h.id
 		supervised := startedHere && x.Flags&api.FlagFrozen == 0
 		if x.Name == s.name && !supervised {
-			return // or nobody would look after it
+			return // rgmanager does not check this service here, so it would not notice the move.
 		}
 	}
 	w.line(0, platform.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
@@ -606,6 +627,8 @@ func (w *world) failed(s *service) bool {
 	return false
 }
 
+// sendRequest submits an administrator's request on a host, unless no rgmanager can take it there. It also tells the
+// checker which services a person has frozen, disabled or put under maintenance, because less is expected of those.
 func (w *world) sendRequest(h *host, r state.Request) {
 	if p := h.rgmanager; p != nil && !w.sim.Frozen(h.id) {
 		service := ""
@@ -656,49 +679,56 @@ func (w *world) repair() {
 		}
 	}
 	w.sim.After(checkDecisionsAfter, w.check.checkDecisions)
-	// People undo what people did.
-	for i := range 4 {
-		w.sim.After(time.Duration(i)*time.Minute+90*time.Second, func() {
-			if w.fences != nil && i > 0 {
-				w.fences.restartCutOffNodes()
+	for round := range 4 {
+		w.sim.After(time.Duration(round)*time.Minute+90*time.Second, func() { w.administer(round) })
+	}
+}
+
+// administer is one visit of the administrator after the repair. The rounds count from 0.
+func (w *world) administer(round int) {
+	if w.fences != nil && round > 0 {
+		w.fences.restartCutOffNodes()
+	}
+	i := slices.IndexFunc(w.hosts, func(h *host) bool { return h.rgmanager != nil && h.rgmanager.Core().Ready() })
+	if i < 0 {
+		return
+	}
+	if w.appliedUpdates > 0 {
+		for _, h := range w.hosts {
+			if h.rgmanager != nil {
+				h.rgmanager.Reload()
 			}
-			for _, h := range w.hosts {
-				if h.rgmanager == nil || !h.rgmanager.Core().Ready() {
-					continue
-				}
-				if w.version > 0 {
-					for _, o := range w.hosts {
-						if o.rgmanager != nil {
-							o.rgmanager.Reload()
-						}
-					}
-				}
-				st := h.rgmanager.Core().Status()
-				if st.MaintenanceUntil != 0 && i == 2 { // the last round repairs what shows then
-					w.sendRequest(h, state.EndMaintenance{})
-				}
-				if st.Locked {
-					w.sendRequest(h, state.Unlock{})
-				}
-				for _, n := range st.Nodes {
-					if n.Standby {
-						w.sendRequest(h, state.EndStandby{Node: n.ID})
-					}
-				}
-				for _, x := range st.Services {
-					if x.Flags&api.FlagFrozen != 0 {
-						w.sendRequest(h, state.Unfreeze{Service: x.Name})
-					}
-					if x.Flags&api.FlagPartial != 0 {
-						w.sendRequest(h, state.Convalesce{Service: x.Name})
-					}
-					if w.needsEnabling(x, i) {
-						w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true, Lenient: true})
-					}
-				}
-				break
-			}
-		})
+		}
+	}
+	w.undoRequests(w.hosts[i], round)
+}
+
+// undoRequests asks the rgmanager of h to take back whatever people have ordered, as far as its status shows that.
+func (w *world) undoRequests(h *host, round int) {
+	// Maintenance mode ends in the last round but one, so that the last round can repair what shows only then.
+	const endMaintenanceRound = 2
+	st := h.rgmanager.Core().Status()
+	if st.MaintenanceUntil != 0 && round == endMaintenanceRound {
+		w.sendRequest(h, state.EndMaintenance{})
+	}
+	if st.Locked {
+		w.sendRequest(h, state.Unlock{})
+	}
+	for _, n := range st.Nodes {
+		if n.Standby {
+			w.sendRequest(h, state.EndStandby{Node: n.ID})
+		}
+	}
+	for _, x := range st.Services {
+		if x.Flags&api.FlagFrozen != 0 {
+			w.sendRequest(h, state.Unfreeze{Service: x.Name})
+		}
+		if x.Flags&api.FlagPartial != 0 {
+			w.sendRequest(h, state.Convalesce{Service: x.Name})
+		}
+		if w.needsEnabling(x, round) {
+			w.sendRequest(h, state.Enable{Service: x.Name, ByDomain: true, Lenient: true})
+		}
 	}
 }
 

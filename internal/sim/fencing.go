@@ -47,7 +47,7 @@ type fenceWorld struct {
 	wasMember, toldToLeave map[cluster.Member]bool
 	attempts               []*attempt
 	// orders are those that went out to a fence device. calledOff records each time that a fenced has reported a
-	// victim as off.
+	// victim as off. A deed names the process that has acted, and its victim.
 	orders, calledOff []deed
 	// decisions are what fenced has on the disk of each host.
 	decisions map[cluster.NodeID]fencing.MaintenanceDecision
@@ -226,7 +226,8 @@ func newFences(w *world) *fenceWorld {
 		toldToLeave: map[cluster.Member]bool{}, ledgers: map[boot]*agentproto.Ledger{},
 	}
 	f.decisions = map[cluster.NodeID]fencing.MaintenanceDecision{}
-	layout, _ := layoutZVM(w.cfg.Conf, w.story != nil || w.spread) // Assumptions tells of an error
+	spread := w.story != nil || w.spread
+	layout, _ := layoutZVM(w.cfg.Conf, spread) // After an error z/VM is left out, and Assumptions says so.
 	if len(layout.guests) == 0 {
 		return f
 	}
@@ -355,7 +356,7 @@ func (h *host) startFenced() {
 	}
 	e, err := h.w.sim.Engine(h.id)
 	if err != nil {
-		return
+		return // The engine is down. Its next start also starts fenced.
 	}
 	d := &fencedProcess{
 		h: h, engine: e, stopped: map[cluster.Member]bool{}, reported: map[cluster.NodeID]reportedNode{},
@@ -493,6 +494,7 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 	case fenced.Restarting:
 		answer(oneIf(d.restarting), nil)
 	case fenced.DiskMaster:
+		return func() {} // It gets no answer here, because the simulated qdiskd publishes its master.
 	default:
 		answer(0, nil)
 	}
@@ -532,7 +534,7 @@ func (d *fencedProcess) End(silently bool) {
 			w.sim.Kill(d.engine)
 			return
 		}
-		_ = d.engine.Close()
+		_ = d.engine.Close() // The simulated engine never fails to close.
 	})
 	h.After(w.between(time.Second, 5*time.Second), h.startFenced)
 }
@@ -638,12 +640,12 @@ func (d *fencedProcess) running() bool { return d != nil && !d.dead && !d.h.w.si
 // A change needs a moment to reach all daemons, so the rules are judged after disksim.RuleGrace.
 func (d *fencedProcess) checkAttemptStart(at *attempt) {
 	h, w := d.h, d.h.w
-	before, quorateNow := d.ring()
+	before, quorateAtStart := d.ring()
 	// The votes of a disk come and go without a new ring.
 	if w.disk != nil && w.disk.Member(h.id).JustQuorate() {
-		quorateNow = true
+		quorateAtStart = true
 	}
-	var others []*attempt // of nodes that are together with this one
+	var others []*attempt // against the same victim, by nodes of the same ring
 	for _, o := range w.fences.attempts {
 		if o == at || o.victim != at.victim {
 			continue
@@ -660,7 +662,7 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 			return
 		}
 		mine, quorate := d.ring()
-		if !quorate && !quorateNow {
+		if !quorate && !quorateAtStart {
 			w.violation("fencing without quorum", "%s fences %s", h.name, at.victim.name)
 		}
 		for _, o := range others {
@@ -794,7 +796,7 @@ func (d *fencedProcess) Changed() {
 		return
 	}
 	if t := d.Core().Transfers(); t != d.transfers {
-		d.transfers, d.wasMember = t, false // what was said before is void
+		d.transfers, d.wasMember = t, false // fenced has taken over the state of others, so its reports start over.
 		clear(d.reported)
 		clear(d.stopped)
 		d.witnessed = nil
@@ -804,7 +806,7 @@ func (d *fencedProcess) Changed() {
 		return n.ID == h.id && n.State == api.NodeMember
 	})
 	for _, n := range nodes {
-		if o := w.host(n.ID); n.Ring != 0 && o != nil { // else it does not say anything at the moment
+		if o := w.host(n.ID); n.Ring != 0 && o != nil { // With ring 0, the entry says nothing yet.
 			d.checkReportedNode(n, o, self)
 		}
 	}
@@ -813,55 +815,67 @@ func (d *fencedProcess) Changed() {
 }
 
 // checkReportedNode compares n, which fenced now reports of the host o, with its previous report and with the truth.
-// Then it records n as the previous report. self is true if fenced's own node is a member. The rules are:
+// Then it records n as the previous report. selfIsMember is about this fenced's own node. The rules are:
 //   - A node is reported as off only after the boot in which it was a member or became a victim has ended.
 //   - A victim whose same daemon becomes a member again must pass checkRejoin.
 //   - A victim does not just disappear from the reports (checkNotForgotten).
-func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, self bool) {
+func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, selfIsMember bool) {
 	w, f := d.h.w, d.h.w.fences
 	old, seen := d.reported[n.ID]
 	was := cluster.Member{Node: n.ID, Instance: old.Instance}
 	is := cluster.Member{Node: n.ID, Instance: n.Instance}
+	// Services may have run beside a process of fenced only if some node has counted it as a member.
 	wasReliedOnVictim := old.State == api.NodeVictim && f.wasMember[was]
-	if n.State == api.NodeMember {
-		f.wasMember[is] = true
-		f.lastMemberAt[n.ID] = w.sim.Now()
-	}
 	if n.ProvenOffAt != 0 && o.runsBoot(f.bootOf[is]) {
 		w.violation("called off", "fenced of %s calls the member %s off, which runs", d.h.name, o.name)
 	}
-	if n.State == api.NodeOff && wasReliedOnVictim {
-		f.calledOff = append(f.calledOff, deed{d.Self(), was})
-	}
-	sameVictim := wasReliedOnVictim && is == was
-	wasLost := sameVictim || slices.Contains(f.calledOff, deed{d.Self(), is})
-	wasOutside := seen && old.State != api.NodeMember
-	returns := n.State == api.NodeMember && wasOutside
-	if returns && wasLost {
-		d.checkRejoin(is)
-	}
 	now := reportedNode{n, old.bootCount}
-	switch {
-	case n.State == api.NodeMember, n.State == api.NodeVictim && n.Instance != 0:
+	switch n.State {
+	case api.NodeMember:
+		f.wasMember[is] = true
+		f.lastMemberAt[n.ID] = w.sim.Now()
 		now.bootCount = f.bootOf[is]
-	case n.State == api.NodeVictim && old.State != api.NodeVictim:
-		now.bootCount = 0
-		wasUnknown := seen && old.State == api.NodeUnknown
-		if wasUnknown && o.poweredOn {
-			now.bootCount = o.bootCount
+		// The very process that this fenced has treated as a victim, or has called off, may be a member again.
+		wasOutside := seen && old.State != api.NodeMember
+		sameVictim := wasReliedOnVictim && is == was
+		wasLost := sameVictim || slices.Contains(f.calledOff, deed{d.Self(), is})
+		if wasOutside && wasLost {
+			d.checkRejoin(is)
 		}
-	case n.State == api.NodeOff:
+	case api.NodeVictim:
+		now.bootCount = d.bootToFence(n, o)
+	case api.NodeOff:
+		if wasReliedOnVictim {
+			f.calledOff = append(f.calledOff, deed{d.Self(), was})
+		}
 		mayHaveRun := old.State == api.NodeVictim || old.State == api.NodeMember
 		stillRuns := o.runsBoot(old.bootCount) && o.wronglyAckedBoot != o.bootCount
 		if mayHaveRun && stillRuns {
 			w.violation("called off", "fenced of %s calls %s off, which runs", d.h.name, o.name)
 		}
-	case n.State != api.NodeVictim:
-		if self && d.wasMember {
+	default:
+		// Only a fenced that has been a member throughout has to keep track of its victims.
+		if selfIsMember && d.wasMember {
 			d.checkNotForgotten(n, old, o)
 		}
 	}
 	d.reported[n.ID] = now
+}
+
+// bootToFence returns the boot of the host o that must end, now that fenced reports it as the victim n. It returns 0
+// if no particular boot is meant. Call it before n is recorded in d.reported.
+func (d *fencedProcess) bootToFence(n api.FenceNode, o *host) int {
+	old, seen := d.reported[n.ID]
+	wasUnknown := seen && old.State == api.NodeUnknown
+	switch {
+	case n.Instance != 0: // The report names a process, so it means the boot in which that process started.
+		return d.h.w.fences.bootOf[cluster.Member{Node: n.ID, Instance: n.Instance}]
+	case old.State == api.NodeVictim: // The node is still a victim for the same boot.
+		return old.bootCount
+	case wasUnknown && o.poweredOn: // Nothing was known of the node, so whatever runs on it now must end.
+		return o.bootCount
+	}
+	return 0
 }
 
 // checkNotForgotten checks a node that fenced now calls neither a member, nor a victim, nor off. A victim, or a member
@@ -874,6 +888,7 @@ func (d *fencedProcess) checkNotForgotten(n api.FenceNode, old reportedNode, o *
 	if old.Instance == 0 || !mustEndOff {
 		return
 	}
+	// fenced may drop a node that has come back as a member, if it has a new process or the old one never counted.
 	back := f.newest[n.ID] != old.Instance || !f.wasMember[was]
 	for _, i := range d.Core().Info().Nodes {
 		excused := i.LastHow == api.HowMember && back

@@ -43,8 +43,8 @@ type host struct {
 	resets          []time.Duration          // when it went down by itself
 	backlog         []func()                 // what waits while it is frozen
 	paused          bool                     // it was frozen since its rgmanager last asked
-	offRing         uint64                   // known to be off as of this ring; 0 for not
-	offNow          bool
+	offRing         uint64                   // the ring as of which offNow is known; 0 for none
+	offNow          bool                     // the stand-in for fenced has fenced it since its last boot
 	startFailsUntil map[string]time.Duration
 	stopFailsUntil  map[string]time.Duration
 	slowUntil       map[string]time.Duration // agents hang until then
@@ -56,7 +56,7 @@ type host struct {
 	engineStartedAt       time.Duration
 	mutedUntil            time.Duration // its fenced and rgmanager do not hear each other
 	stoppedUntil          time.Duration // nobody starts its fenced
-	beingFenced           bool
+	beingFenced           bool          // the stand-in for fenced is about to switch it off
 	fenced                *fencedProcess
 	qdiskd                *qdiskdProcess
 	guest                 string // of z/VM, "" if it is none

@@ -160,7 +160,7 @@ func (s *story) roughOutage() {
 	w.note("the network goes down; z/VM is cut off: %v", hv.Unreachable)
 	s.splitsAtPermit = w.chance(30)
 	if w.chance(50) {
-		hv.Do(faultOfOrders("not-executed")) // So their targets live to come back.
+		hv.Do(faultOfOrders("not-executed")) // The victims then survive, and can rejoin.
 	}
 	away := s.shuffledHosts()
 	for i := range away {
@@ -171,6 +171,7 @@ func (s *story) roughOutage() {
 	s.duringOutage()
 	w.note("the network comes back")
 	hv.Unreachable = hv.Unreachable && w.chance(30)
+	// Two nodes find each other first, and then the others join them one by one.
 	for away = s.shuffledHosts()[2:]; len(away) > 0; away = away[1:] {
 		w.isolate(away)
 		s.duringOutage()

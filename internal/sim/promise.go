@@ -67,7 +67,8 @@ type trial struct {
 	boots  map[string]int
 	// missing are the hosts that were not members then.
 	missing []*host
-	// down names those of them that are missing in the end. outage is when the last of the others came back.
+	// down names the services of served that clients cannot use in the end. outage is how long it took until the last
+	// of the other services came back.
 	down   []string
 	outage time.Duration
 }
@@ -93,6 +94,7 @@ func (h *host) facts() statuspage.Facts {
 // member reports whether the host is a working member with quorum.
 func (h *host) member() bool { return h.ready() && h.rgmanager.quorate && h.fenced.running() }
 
+// members returns the hosts that are working members with quorum.
 func (w *world) members() []*host {
 	return slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.member() })
 }
@@ -142,7 +144,7 @@ func (w *world) served() (names []string) {
 			continue
 		}
 		withholdsCommits := func(r *replica) bool {
-			return r.db.score == "" && slices.Contains(s.Promotes, r.db.clone) && !r.commits()
+			return r.db.synchronous() && slices.Contains(s.Promotes, r.db.clone) && !r.commits()
 		}
 		if !slices.ContainsFunc(h.replicas, withholdsCommits) {
 			names = append(names, s.confName)
@@ -224,7 +226,8 @@ func (t *trial) owed() []string {
 // fed to expire. If time runs out, a service that was down within that last while counts as down.
 func (t *trial) await() {
 	w, totem := t.w, t.w.cfg.Conf.Totem
-	began, restless, steadyAt := w.sim.Now(), w.sim.Now(), map[string]time.Duration{}
+	began, changedAt := w.sim.Now(), w.sim.Now()
+	steadyAt := map[string]time.Duration{} // from when each service counts as up, if it does not fail again
 	hold := max(totem.Token+totem.Consensus, holdLimit) + 3*lookEvery
 	if w.disk != nil {
 		hold = max(hold, w.disk.Members[0].Setup.Watchdog+3*lookEvery)
@@ -238,16 +241,16 @@ func (t *trial) await() {
 		}
 		changing := !slices.Equal(down, t.down) || now < w.faultEnd
 		if changing || !w.atRest() {
-			restless = now
+			changedAt = now
 		}
 		for _, name := range down {
 			steadyAt[name] = now + hold
 		}
 		t.down = down
-		since, content := now-max(began, w.faultEnd), len(t.owed()) == 0
-		if content && now-restless >= hold {
+		if len(t.owed()) == 0 && now-changedAt >= hold {
 			return
 		}
+		since := now - max(began, w.faultEnd)
 		outOfPatience := !t.binds() && since >= t.patience
 		if since >= promiseLimit || outOfPatience {
 			t.down = slices.DeleteFunc(slices.Clone(t.served), func(s string) bool { return now >= steadyAt[s] })
@@ -295,7 +298,7 @@ func (t *trial) leftBehind() string {
 	}
 	for _, s := range t.w.services {
 		h := t.w.host(s.node)
-		if h == nil || s.only != 0 {
+		if h == nil || s.instanceNode != 0 {
 			continue
 		}
 		stays := func(e whatif.Effect) bool {

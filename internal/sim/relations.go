@@ -39,7 +39,7 @@ func (ck *checker) checkRelations(h *host, s *service) {
 			ck.w.violation("apart", "%s is started on %s beside %s", s.name, h.name, o.name)
 		}
 		sameClone := s.Instances > 0 && o.confName == s.confName
-		if sameClone && o.touches(ck.w.host(o.only)) {
+		if sameClone && o.touches(ck.w.host(o.instanceNode)) {
 			instances++
 		}
 	}
@@ -133,7 +133,7 @@ func (ck *checker) fits(st *executor.Status, s *service, h *host) bool {
 			return true
 		}
 		// A successor gives way to all but the instances of clones.
-		return s.only != 0 && slices.ContainsFunc(st.Services, func(x api.Service) bool {
+		return s.instanceNode != 0 && slices.ContainsFunc(st.Services, func(x api.Service) bool {
 			return x.Name == o.name && x.Successor == h.name
 		})
 	})

@@ -26,13 +26,15 @@ type rgmanagerProcess struct {
 	quorate       bool
 	ring          ring
 	runningAgents int
-	wake          uint64
+	wake          uint64                    // numbers the timers that Stepped sets; only the newest one has an effect
 	announcedOff  map[cluster.NodeID]uint64 // the ring as of which each host was announced as off
 	query         *followersQuery           // the one that holds its answer back, or nil
-	lagging       bool
-	held          []func() // see lag
-	saving        bool     // see saveSettings
-	unsaved       []state.Setting
+	// While lagging is true, the messages of the group wait in held (see lag).
+	lagging bool
+	held    []func()
+	// saving is true while a simulated write of the settings is under way. It will write unsaved (see saveSettings).
+	saving  bool
+	unsaved []state.Setting
 }
 
 // startRgmanager starts rgmanager, if the host is still in the boot that life counts.
@@ -49,10 +51,11 @@ func (h *host) startRgmanager(life int) {
 		}
 		e, err := h.w.sim.Engine(h.id)
 		if err != nil {
-			return
+			return // The engine is down. Its next start also starts rgmanager.
 		}
 		p := &rgmanagerProcess{h: h, engine: e, announcedOff: map[cluster.NodeID]uint64{}}
 		opt := executor.Options{Newest: h.w.randomProtocolVersion()}
+		// Without a meter there are no regular Ticks from which rgmanager could tell that it was frozen, so it asks.
 		if h.w.meter == nil {
 			opt.Awake = func() bool {
 				paused := h.paused
@@ -214,7 +217,7 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 func (p *rgmanagerProcess) End(int) {
 	h, life := p.h, p.h.bootCount
 	p.end()
-	_ = p.engine.Close()
+	_ = p.engine.Close() // The simulated engine never fails to close.
 	h.w.sim.After(h.w.between(time.Second, 5*time.Second), func() { h.startRgmanager(life) })
 }
 
@@ -270,7 +273,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		end(10*time.Millisecond, func() int { return 1 }, true)
 		return
 	}
-	flaw := h.defectOf(a)
+	flaw := h.beginAction(a)
 	starts := a.Call.Action == "start" || a.Call.Action == "recover" // in place, after a check that failed
 	switch a.Call.Action {
 	case "start", "recover":

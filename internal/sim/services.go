@@ -18,16 +18,16 @@ import (
 // service is the true state of a simulated service.
 type service struct {
 	resource.Relations
-	name      string
-	confName  string         // its name in cluster.conf
-	only      cluster.NodeID // the node of an instance of a clone, or 0
-	parts     []string       // resources with a start action
-	keys      []string       // theirs in host.parts
-	checked   []string       // those of them with a status action
-	domain    *resource.Domain
-	autostart bool
-	exclusive int                     // 0 for not
-	mayRunOn  map[cluster.NodeID]bool // where it may run, as far as anybody can know
+	name         string
+	confName     string         // its name in cluster.conf
+	instanceNode cluster.NodeID // the node of an instance of a clone, or 0
+	parts        []string       // resources with a start action
+	keys         []string       // theirs in host.parts
+	checked      []string       // those of them with a status action
+	domain       *resource.Domain
+	autostart    bool
+	exclusive    int                     // 0 for not
+	mayRunOn     map[cluster.NodeID]bool // where it may run, as far as anybody can know
 
 	members      []string      // the resources that can have a defect
 	vital        []string      // the keys of the resources that its clients need
@@ -81,7 +81,7 @@ func (w *world) loadServices(c *config.Config) {
 			continue
 		}
 		for _, h := range w.hosts {
-			w.loadService(set, n, resource.InstanceName(n.ID(), h.name)).only = h.id
+			w.loadService(set, n, resource.InstanceName(n.ID(), h.name)).instanceNode = h.id
 		}
 	}
 	for _, n := range set.Tree {
@@ -117,7 +117,9 @@ func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *s
 }
 
 // canExistOn reports whether the service is an ordinary one, or the instance of a clone on a node.
-func (s *service) canExistOn(id cluster.NodeID) bool { return s.only == 0 || s.only == id }
+func (s *service) canExistOn(id cluster.NodeID) bool {
+	return s.instanceNode == 0 || s.instanceNode == id
+}
 
 // allows reports whether the failover domain lets the service run on a node.
 func (s *service) allows(id cluster.NodeID) bool {
@@ -311,7 +313,7 @@ func (ck *checker) eligible(st *executor.Status, s *service, h *host) bool {
 		if o == nil || o == s {
 			return false
 		}
-		if o.only != 0 || s.only != 0 {
+		if o.instanceNode != 0 || s.instanceNode != 0 {
 			return false // Clones run beside exclusive services.
 		}
 		if x.State != api.ServiceStarted || x.Owner != h.id {

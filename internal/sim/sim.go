@@ -103,7 +103,8 @@ type Line struct {
 	At time.Duration
 	// Node is 0 for what is outside of all nodes.
 	Node cluster.NodeID
-	// Fault is true for a line of the simulation, and false for a line of the node's log.
+	// Fault is true for every line that the simulation itself writes: faults, repairs and violations. It is false for
+	// a line from the log of a daemon.
 	Fault bool
 	Level slog.Level
 	Text  string
@@ -149,44 +150,64 @@ type Result struct {
 
 // world is the state of one run.
 type world struct {
+	cfg      Config
+	sim      *clustersim.Sim // the engine, and the virtual time with its timers
+	rng      *rand.Rand
+	clockRNG *rand.Rand // apart from rng, so that the clocks do not change which faults a seed has
+	scenario
+
+	hosts     []*host
+	services  []*service
+	databases []*database
+	fences    *fenceWorld      // nil without Config.Fencing
+	disk      *disksim.Cluster // nil without a quorum disk
+	qnetd     *qnetd           // nil without a quorum device, and in runs without sites
 	geography
-	cfg               Config
-	sim               *clustersim.Sim
-	rng               *rand.Rand
-	clockRNG          *rand.Rand // apart from rng, so that the clocks do not change which faults a seed has
-	hosts             []*host
-	services          []*service
-	res               *Result
-	check             *checker
-	faultsOver        bool
-	seen              map[string]bool
-	version           int // of Updates
-	faults            int
-	fencingFailsUntil time.Duration
-	fencingCheckDue   bool
-	noFaultsUntil     time.Duration
-	fences            *fenceWorld      // nil without Config.Fencing
-	disk              *disksim.Cluster // nil without a quorum disk
-	qnetd             *qnetd           // nil without a quorum device, and in runs without sites
-	spread            bool             // the guests of an SSI cluster run on different members
-	partitioned       bool
-	side              []cluster.NodeID // one side of the last split
-	linksCut          bool             // that split has cut the replication, too
-	databases         []*database
-	doubts            *int // while it is set, violations are only counted there
-	healedAt          time.Duration
+	networkState
+	faultState
+	// fencingCheckDue is true while a call of watchFencing is scheduled.
+	fencingCheckDue bool
+	// skipped is the idle time that skipTo has left out. It skips nothing until the cluster has been healthy for
+	// failureMemory.
+	skipped, failureMemory time.Duration
+
+	res         *Result
+	check       *checker
+	brokenRules map[string]bool // the rules that Result.Violations has already
+	// trialViolations is nil except during a trial check (see passes). Violations are then only counted there.
+	trialViolations *int
+}
+
+// scenario has the switches that set the kinds of runs apart. All are zero when a user's configuration is run by Run.
+type scenario struct {
+	story       *story // nil unless a Story is run
+	meter       *meter // nil unless a test counts what the daemons do
+	spread      bool   // the guests of a z/VM cluster (SSI) run on different members
+	diskOnly    bool   // the nodes run only qdiskd, see DiskOnly
+	idleClients bool   // the clients of databases commit only right before and after each change
+	manual      bool   // nothing restarts by itself
+	sameClocks  bool   // all clocks show the true time
+}
+
+// networkState describes the last split of the network.
+type networkState struct {
+	partitioned bool             // the split still lasts
+	side        []cluster.NodeID // one of its sides
+	linksCut    bool             // it has cut the replication of databases, too
+	healedAt    time.Duration
+}
+
+// faultState records the faults and requests so far. Its times are those of sim.Now.
+type faultState struct {
+	faults            int  // how many have been injected
+	faultsOver        bool // the final repair has begun, so no new fault may start
+	appliedUpdates    int  // how many of Config.Updates have been handed to the nodes
 	decisions         []*decision
 	defects           []*defect     // those of Config.Defects come first
-	disturbedAt       time.Duration // of the last fault or request
-	story             *story        // nil when a user's configuration is simulated
-	diskOnly          bool          // see DiskOnly
-	idleClients       bool          // they commit only right before and after each change
-	manual            bool          // nothing restarts by itself
-	meter             *meter        // nil unless a test counts what the daemons do
-	sameClocks        bool          // all clocks show the true time
-	// skipped is the idle time that skipTo has left out. It skips nothing before faultEnd, the end of the last fault,
-	// and nothing until the cluster has been healthy for failureMemory.
-	skipped, faultEnd, failureMemory time.Duration
+	disturbedAt       time.Duration // when the last fault or request began
+	faultEnd          time.Duration // when the last fault ends; skipTo skips nothing before that
+	fencingFailsUntil time.Duration
+	noFaultsUntil     time.Duration
 }
 
 // meter is told of each message and of each timer of the daemons. With one, rgmanager has the regular Ticks of a real
@@ -231,14 +252,24 @@ func Run(cfg Config) (r *Result) {
 }
 
 // newWorld returns an empty world. stream is any constant; it gives each kind of run its own random numbers.
+//
+// The world begins with an engine that has no nodes, because the timeline and recordPanic need a clock even before the
+// configuration is known. build replaces that engine.
 func newWorld(cfg Config, stream uint64) *world {
-	w := &world{cfg: cfg, sim: clustersim.New(clustersim.Config{}), rng: rand.New(rand.NewPCG(cfg.Seed, stream)),
-		res: &Result{Seed: cfg.Seed, Counts: map[string]int{}}, seen: map[string]bool{}}
-	w.check, w.clockRNG = &checker{w}, rand.New(rand.NewPCG(cfg.Seed, 0x636c6f636b73))
+	w := &world{
+		cfg:         cfg,
+		sim:         clustersim.New(clustersim.Config{}),
+		rng:         rand.New(rand.NewPCG(cfg.Seed, stream)),
+		clockRNG:    rand.New(rand.NewPCG(cfg.Seed, 0x636c6f636b73)),
+		res:         &Result{Seed: cfg.Seed, Counts: map[string]int{}},
+		brokenRules: map[string]bool{},
+	}
+	w.check = &checker{w}
 	return w
 }
 
-// runProtected calls play, and turns a panic into Result.Failure.
+// runProtected calls play, and turns a panic into Result.Failure. It does not close the daemons after a panic: one of
+// them may be half-way through a step, and closing it could panic again.
 func (w *world) runProtected(play func(*world)) (r *Result) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -261,10 +292,14 @@ func (w *world) build() {
 		sc.Sent = w.meter.sent
 	}
 	if w.story != nil {
-		sc.Token, sc.Consensus, sc.LinkUp = w.story.token, 0, w.story.token/2
+		sc.Token = w.story.token
+		sc.Consensus = 0              // This selects the engine's default, a fifth of the token.
+		sc.LinkUp = w.story.token / 2 // Real links (knet) were seen to need this long.
 	}
-	setups, why := diskSetups(c)
-	votesLeftOut := c.Qdevice != nil || why != ""
+	setups, whyDiskLeftOut := diskSetups(c)
+	// The configured expected votes may include those of a quorum device or disk that is not simulated. The engine
+	// then adds up the votes that it has.
+	votesLeftOut := c.Qdevice != nil || whyDiskLeftOut != ""
 	if c.Cman.ExpectedVotes > 0 && !votesLeftOut {
 		sc.Expected = c.Cman.ExpectedVotes
 	}
@@ -319,6 +354,7 @@ func (w *world) play() {
 	}
 	w.run(end)
 	if w.res.Stopped {
+		w.closeRgmanagers()
 		return
 	}
 	w.repair()
@@ -399,14 +435,14 @@ func (w *world) addLine(l Line, format string, args ...any) {
 
 // violation records a broken rule, once for each rule. During a trial check (see passes), it only counts.
 func (w *world) violation(rule, format string, args ...any) {
-	if w.doubts != nil {
-		*w.doubts++
+	if w.trialViolations != nil {
+		*w.trialViolations++
 		return
 	}
 	text := fmt.Sprintf("%v %s: ", w.elapsed().Round(time.Millisecond), rule) + fmt.Sprintf(format, args...)
 	w.line(0, slog.LevelError, "VIOLATION %s", text)
-	if !w.seen[rule] {
-		w.seen[rule] = true
+	if !w.brokenRules[rule] {
+		w.brokenRules[rule] = true
 		w.res.Violations = append(w.res.Violations, text)
 	}
 }
@@ -415,8 +451,8 @@ func (w *world) violated() bool { return len(w.res.Violations) > 0 }
 
 // conf is the newest configuration.
 func (w *world) conf() *config.Config {
-	if w.version > 0 {
-		return w.cfg.Updates[w.version-1]
+	if w.appliedUpdates > 0 {
+		return w.cfg.Updates[w.appliedUpdates-1]
 	}
 	return w.cfg.Conf
 }
@@ -424,12 +460,13 @@ func (w *world) conf() *config.Config {
 // pauseLimit returns the longest pause of a machine that rgmanager does not notice (executor.Options.Pause).
 func (w *world) pauseLimit() time.Duration { return executor.PauseFor(w.cfg.Conf) }
 
-// finish completes the statistics of the run.
+// finish completes the statistics of the run, and closes its rgmanagers.
 func (w *world) finish() {
 	now := w.elapsed()
 	for _, s := range w.services {
-		if s.only != 0 && !s.allows(s.only) {
-			continue
+		isInstance := s.instanceNode != 0
+		if isInstance && !s.allows(s.instanceNode) {
+			continue // The clone's failover domain excludes this node, so the instance never exists.
 		}
 		w.accountTime(s, now)
 		if s.node != 0 && w.cfg.Trace {
@@ -444,13 +481,20 @@ func (w *world) finish() {
 		if !h.poweredOn {
 			h.recordSpan("off", h.offSince)
 		}
-		if h.rgmanager != nil {
-			h.rgmanager.Close()
-		}
 	}
+	w.closeRgmanagers()
 	w.res.Faults, w.res.Length = w.faults, now
 	if w.disk != nil {
 		w.res.Disk = &w.disk.Stats
+	}
+}
+
+// closeRgmanagers ends the coroutines of the jobs that are still under way. They would otherwise outlive the run.
+func (w *world) closeRgmanagers() {
+	for _, h := range w.hosts {
+		if h.rgmanager != nil {
+			h.rgmanager.Close()
+		}
 	}
 }
 

@@ -88,7 +88,7 @@ func (s *siteStory) begin() {
 		s.oldDisk = s.disk.Disk.Snapshot()
 	}
 	for _, x := range s.services {
-		if x.only == 0 && s.chance(35) {
+		if x.instanceNode == 0 && s.chance(35) {
 			s.sendRequest(s.anyHost(), state.Relocate{Service: x.name, Node: s.anyHost().id})
 		}
 	}

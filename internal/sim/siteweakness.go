@@ -100,7 +100,7 @@ func crashService(s *siteStory, h *host) bool {
 // lackSomething lets the starts of a service fail on a node whose check of readiness knows why.
 func lackSomething(s *siteStory, h *host) bool {
 	x := s.anyService()
-	if x.only != 0 || x.touches(h) {
+	if x.instanceNode != 0 || x.touches(h) {
 		return false
 	}
 	h.lacks = append(h.lacks, api.Shortfall{Service: x.name, Text: "its disk is read-only"})

@@ -86,11 +86,11 @@ func (w *world) recovered() bool { return w.healthy() && w.passes(w.check.checkR
 
 // passes reports whether a check finds no violation, and records none.
 func (w *world) passes(check func()) bool {
-	doubts := 0
-	w.doubts = &doubts
+	violations := 0
+	w.trialViolations = &violations
 	check()
-	w.doubts = nil
-	return doubts == 0
+	w.trialViolations = nil
+	return violations == 0
 }
 
 // healthy reports whether nothing is wrong and no change is under way.

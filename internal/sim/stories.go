@@ -173,7 +173,7 @@ func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 }
 
 // clusterConf writes the cluster.conf of the story. Guests may run on any member of
-// the z/VM cluster, so one device names all members.
+// the z/VM cluster, so one device names all members. With a quorum disk, it also sets s.token (see diskConf).
 func (s *story) clusterConf() string {
 	r := s.w.rng
 	var b strings.Builder
@@ -230,8 +230,8 @@ func (s *story) clusterConf() string {
 	return b.String()
 }
 
-// diskConf writes the elements that make a quorum disk which leaves a last man
-// standing, and sets the token that goes with it.
+// diskConf returns the elements for a random quorum disk with enough votes to keep a single node quorate. It also
+// raises s.token to what the timeouts of that disk need.
 func (s *story) diskConf() string {
 	r := s.w.rng
 	flag := func(set bool) int {
@@ -241,17 +241,23 @@ func (s *story) diskConf() string {
 		return 0
 	}
 	tko := 4 + r.IntN(3)
-	up := max(2, tko/3)
-	upgrade, master := 1+r.IntN(2), max(tko/2, up+1)
-	s.token = max(10, time.Duration(tko+upgrade+master+1)) * time.Second
+	tkoUp := max(2, tko/3)
+	upgradeWait, masterWait := 1+r.IntN(2), max(tko/2, tkoUp+1)
+	s.token = max(10, time.Duration(tko+upgradeWait+masterWait+1)) * time.Second
+	reboot := flag(r.IntN(4) > 0)
+	allowKill := flag(r.IntN(4) > 0)
+	ioTimeout := flag(r.IntN(4) == 0)
+	paranoid := flag(r.IntN(8) == 0)
+	stopCman := flag(r.IntN(8) == 0)
+	maxErrorCycles := 3 * flag(r.IntN(6) == 0)
+	masterWins := flag(s.Nodes == 2 && r.IntN(2) == 0)
 	return fmt.Sprintf("<cman expected_votes=\"%d\" quorum_dev_poll=\"%d\"/>\n", 2*s.Nodes-1, s.token.Milliseconds()) +
 		fmt.Sprintf("<quorumd label=\"story\" interval=\"1\" tko=\"%d\" tko_up=\"%d\" upgrade_wait=\"%d\" "+
 			"master_wait=\"%d\" votes=\"%d\" "+
 			"reboot=\"%d\" allow_kill=\"%d\" io_timeout=\"%d\" paranoid=\"%d\" stop_cman=\"%d\" "+
 			"max_error_cycles=\"%d\" master_wins=\"%d\"/>",
-			tko, up, upgrade, master, s.Nodes-1, flag(r.IntN(4) > 0), flag(r.IntN(4) > 0), flag(r.IntN(4) == 0),
-			flag(r.IntN(8) == 0),
-			flag(r.IntN(8) == 0), 3*flag(r.IntN(6) == 0), flag(s.Nodes == 2 && r.IntN(2) == 0))
+			tko, tkoUp, upgradeWait, masterWait, s.Nodes-1, reboot, allowKill, ioTimeout, paranoid, stopCman,
+			maxErrorCycles, masterWins)
 }
 
 // advance runs the story for d, or until a rule is broken.
@@ -362,8 +368,8 @@ func (s *story) serviceProblem() string {
 	return ""
 }
 
-// split is the story of a race: two nodes that are well lose each other, while what
-// decides the race is changing.
+// split is the story of a fence race: two healthy nodes lose each other, just while their weights or the master of the
+// disk are changing. Exactly one of them must survive.
 func (s *story) split() {
 	w := s.w
 	s.await("two nodes", 5*time.Minute, s.fencingProblem)
@@ -375,59 +381,67 @@ func (s *story) split() {
 		return
 	}
 	for range w.rng.IntN(6) {
-		w.sim.After(w.upTo(20*time.Millisecond), func() {
-			d := w.anyHost().fenced
-			diskDecides := d == nil || s.Race == fencing.RaceQdisk
-			if s.Disk && diskDecides {
-				return // The disk decides, and an evicted node may be down.
-			}
-			if s.Race == fencing.RaceQdisk {
-				d.Step(fencing.QuorumDisk{Master: w.anyHost().id})
-			} else {
-				d.Step(fencing.Weight{Weight: uint32(w.rng.IntN(3))})
-			}
-		})
+		w.sim.After(w.upTo(20*time.Millisecond), s.changeRaceInput)
 	}
 	s.advance(w.upTo(25 * time.Millisecond))
 	w.note("split")
-	split, lives := w.sim.Now(), w.hosts[0].bootCount+w.hosts[1].bootCount
+	bootCounts := func() int { return w.hosts[0].bootCount + w.hosts[1].bootCount }
+	splitAt, bootsAtSplit := w.sim.Now(), bootCounts()
 	w.sim.Partition([]cluster.NodeID{1})
 	if s.Refusals {
 		s.refuseOrders()
 	}
 	s.advance(3 * time.Minute)
 	alive := slices.DeleteFunc(slices.Clone(w.hosts), func(h *host) bool { return !h.poweredOn })
-	if s.w.violated() {
+	switch {
+	case s.w.violated():
 		return
-	}
-	if len(alive) == 2 && w.hosts[0].bootCount+w.hosts[1].bootCount != lives {
-		return // one lost the disk as well and rebooted: it waits for the other, or for a person
-	}
-	if s.Refusals && s.fencingProblem() == "" {
-		return // The loser of the merge was back with new daemons before the next order.
-	}
-	if len(alive) != 1 {
+	case len(alive) == 2 && bootCounts() != bootsAtSplit:
+		return // One node lost the disk as well and rebooted. It waits for the other node, or for a person.
+	case s.Refusals && s.fencingProblem() == "":
+		return // The link came back, and one node rejoined with new daemons before z/VM took the next order.
+	case len(alive) != 1:
 		w.violation("fence race", "%d of 2 nodes survived the split", len(alive))
-		return
+	default:
+		w.count("races")
+		s.checkRaceWinner(alive[0], master, splitAt)
 	}
-	w.count("races")
-	h := alive[0]
+}
+
+// changeRaceInput tells a random fenced of another weight or master of the disk, whichever decides the fence race.
+func (s *story) changeRaceInput() {
+	w := s.w
+	d := w.anyHost().fenced
+	switch {
+	case s.Disk && d == nil:
+		return // A node that the quorum disk has evicted may be down.
+	case s.Disk && s.Race == fencing.RaceQdisk:
+		return // The simulated qdiskd names the master.
+	case s.Race == fencing.RaceQdisk:
+		d.Step(fencing.QuorumDisk{Master: w.anyHost().id})
+	default:
+		d.Step(fencing.Weight{Weight: uint32(w.rng.IntN(3))})
+	}
+}
+
+// checkRaceWinner checks h, the only survivor of a split. master is the node that was the master of the quorum disk
+// and so had to win, or 0 if either node may win.
+func (s *story) checkRaceWinner(h *host, master int, splitAt time.Duration) {
+	w := s.w
 	if master != 0 {
 		if h.id != cluster.NodeID(master) {
 			w.violation("fence race", "node %d had the master of the disk and did not survive the split", master)
 		}
 		// The master must fence first. Its delay is the time for the engine to notice the split, up to 3 s of
 		// post_fail_delay, and up to 4 s of the node's delay. The node that comes second waits longer than all that.
-		late := w.fences.lastAttemptAt - split
+		late := w.fences.lastAttemptAt - splitAt
 		if s.Race == fencing.RaceQdisk && late > s.token+s.token/5+8*time.Second {
 			w.violation("fence race",
 				"node %d has the master of the disk and fences %v after the split: as if it came second", master, late)
 		}
 	}
-	if h.fenced == nil ||
-		slices.ContainsFunc(h.fenced.Core().Nodes(), func(n api.FenceNode) bool {
-			return n.ID != h.id && n.State != api.NodeOff
-		}) {
+	otherNotOff := func(n api.FenceNode) bool { return n.ID != h.id && n.State != api.NodeOff }
+	if h.fenced == nil || slices.ContainsFunc(h.fenced.Core().Nodes(), otherNotOff) {
 		w.violation("fence race", "the node that survived does not know that the other is off")
 	}
 }
@@ -437,7 +451,9 @@ func (s *story) split() {
 // one node loses its path to the disk, its qdiskd or its clock. The other node stays intact.
 func (s *story) beforeSplit() (master int) {
 	w, q := s.w, s.w.disk
-	mine, last, k := q.Members[w.rng.IntN(2)], w.upTo(q.Span), w.rng.IntN(6)
+	mine := q.Members[w.rng.IntN(2)]
+	last := w.upTo(q.Span) // how long its fault lasts
+	k := w.rng.IntN(6)     // 0 to 3 select a fault; 4 and 5 have none
 	if k > 3 {
 		// The lowest node becomes master first. Stop its qdiskd cleanly, so that the other node takes over.
 		if d := q.Members[0].Host.Daemon(); k == 5 && d != nil {

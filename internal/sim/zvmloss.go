@@ -86,7 +86,7 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 	}
 	w.bootWithServicesOn(lost)
 	before := slices.DeleteFunc(slices.Clone(w.services), func(s *service) bool {
-		return s.node == 0 || slices.Contains(lost, w.host(s.only)) // an instance ends with its node
+		return s.node == 0 || slices.Contains(lost, w.host(s.instanceNode)) // an instance ends with its node
 	})
 	for _, s := range before {
 		s.stats.Longest = 0
@@ -144,7 +144,7 @@ func (w *world) bootWithServicesOn(to []*host) {
 	w.run(RecoveryLimit)
 	for i, s := range w.services {
 		h := w.host(s.node)
-		if h == nil || s.only != 0 {
+		if h == nil || s.instanceNode != 0 {
 			continue
 		}
 		if !slices.Contains(to, h) {

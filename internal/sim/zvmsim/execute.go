@@ -12,7 +12,8 @@ import (
 
 // This file carries out the SMAPI functions, and builds their answers. An image is SMAPI's word for a guest, and a
 // member is one z/VM system of an SSI cluster. With pretend, a function returns its answer but changes nothing;
-// injected faults use that to report work that was not done.
+// injected faults use that to report work that was not done. checkSyntax has accepted the parameters of each request,
+// so they are decoded here without checks. answer.arrayAt counts from 1, so 1 means an array at the start of the data.
 
 // execute does what a request asks for that was admitted. With pretend it
 // works out the answer and changes nothing.
@@ -35,7 +36,7 @@ func (c *Core) executeFunction(j *job, pretend bool) answer {
 			return c.recycle(j, g, pretend)
 		})
 	case smapi.ImageDeactivate:
-		text, _, _ := smapi.CutString(j.req.Params) // checkSyntax has seen it
+		text, _, _ := smapi.CutString(j.req.Params)
 		ft, _ := smapi.ParseForceTime(text)
 		return c.each(j, rsSomeNotDeactivated, func(g *guest) (int, int) {
 			return c.deactivate(j, g, ft, pretend)
@@ -174,44 +175,47 @@ func (c *Core) eventStreamAdd(j *job, pretend bool) answer {
 	return answer{}
 }
 
-// each calls do for the request's target, which is one guest or a list of guests. some is the reason code if do fails
-// for any guest of a list.
-func (c *Core) each(j *job, some int, do func(*guest) (ret, reason int)) answer {
-	s := j.conn.member.sys
-	names := []string{smapi.Upper(j.req.Target)}
-	list := c.images(j)
-	switch {
-	case list != nil:
-		names = list
-	case len(names[0]) > smapi.MaxNameLength:
-		return answer{ret: rcImage, reason: rsNoList}
-	}
-	var failing []smapi.Failing
-	var a answer
-	for _, name := range names {
-		// IBM's tables have "no such image" for Image_Activate and
-		// Image_Recycle only.
-		a.ret, a.reason = rcImage, rsNoImage
-		if g := s.byName[name]; g != nil {
-			a.ret, a.reason = do(g)
-		} else if j.fn.Name == smapi.ImageDeactivate {
-			a.reason = rsNotActive
+// each calls do for the request's target, which is one guest or a list of guests. partlyFailed is the reason code if
+// do fails for any guest of a list.
+func (c *Core) each(j *job, partlyFailed int, do func(*guest) (ret, reason int)) answer {
+	doByName := func(name string) (ret, reason int) {
+		if g := j.conn.member.sys.byName[name]; g != nil {
+			return do(g)
 		}
-		if a.ret != 0 {
-			failing = append(failing, smapi.Failing{Name: name, Return: a.ret, Reason: a.reason})
+		if j.fn.Name == smapi.ImageDeactivate {
+			return rcImage, rsNotActive // IBM's table for this function lacks "no such image".
 		}
+		return rcImage, rsNoImage
 	}
-	if list != nil {
-		a.ret, a.reason = rcOK, 0
+	if list := c.images(j); list != nil {
+		var failing []smapi.Failing
+		for _, name := range list {
+			if ret, reason := doByName(name); ret != rcOK {
+				failing = append(failing, smapi.Failing{Name: name, Return: ret, Reason: reason})
+			}
+		}
 		if len(failing) > 0 {
-			a.ret, a.reason = rcImage, some
+			return answer{ret: rcImage, reason: partlyFailed}.withCounts(len(list), failing)
 		}
+		return answer{}.withCounts(len(list), nil)
 	}
-	if list == nil && a.ret == 0 {
-		return a // no counters for one guest, as recorded of Image_Activate on z/VM 7.1
+	name := smapi.Upper(j.req.Target)
+	if len(name) > smapi.MaxNameLength {
+		return answer{ret: rcImage, reason: rsNoList} // Only a list can have so long a name.
 	}
-	// The array stands behind two counters.
-	a.data, a.arrayAt = smapi.EncodeImageCounts(len(names)-len(failing), len(failing), failing), 8+1
+	ret, reason := doByName(name)
+	a := answer{ret: ret, reason: reason}
+	if ret == rcOK {
+		return a // A success for one guest has no counters, as recorded of Image_Activate on z/VM 7.1.
+	}
+	return a.withCounts(1, []smapi.Failing{{Name: name, Return: ret, Reason: reason}})
+}
+
+// withCounts adds the output of a function on total guests: how many succeeded and failed, and the array of failures.
+func (a answer) withCounts(total int, failing []smapi.Failing) answer {
+	const countersSize = 8
+	a.data = smapi.EncodeImageCounts(total-len(failing), len(failing), failing)
+	a.arrayAt = countersSize + 1
 	return a
 }
 
@@ -406,8 +410,13 @@ func (c *Core) relocations(j *job) answer {
 	for _, g := range m.sys.guests {
 		user, one := strings.CutPrefix(which, "USER ")
 		switch {
-		case g.moveTo == nil, one && user != g.name, which == "INCOMING" && g.moveTo != m,
-			which == "OUTGOING" && g.member != m:
+		case g.moveTo == nil: // It is not being relocated.
+			continue
+		case one && user != g.name:
+			continue
+		case which == "INCOMING" && g.moveTo != m:
+			continue
+		case which == "OUTGOING" && g.member != m:
 			continue
 		}
 		elapsed := c.now.Sub(g.moveBegan)

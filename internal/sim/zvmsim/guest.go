@@ -42,6 +42,7 @@ func (c *Core) logoffTime(g *guest) time.Duration {
 	return c.spread(delay(g.def.Logoff, g.sys.Delays.Logoff), g.sys.Delays.LogoffSpread)
 }
 
+// delay returns the guest's own delay if it has one, and otherwise that of its system.
 func delay(own *time.Duration, common time.Duration) time.Duration {
 	if own != nil {
 		return *own
@@ -153,7 +154,8 @@ func (c *Core) completeLogoff(g *guest) {
 	}
 }
 
-// endGuest ends a guest by itself or with its member.
+// endGuest logs a guest off at once, because it has crashed or its member has gone. If an Image_Recycle was under
+// way, the guest starts again.
 func (c *Core) endGuest(g *guest, cause string) {
 	wasOn := g.running()
 	g.cause = cause
@@ -166,7 +168,7 @@ func (c *Core) endGuest(g *guest, cause string) {
 		if !g.member.state.Gone() {
 			c.operatorLine(g.member, "GRAF %s LOGOFF AS %s USERS = %d", g.terminal, g.name, c.users(g.member))
 		}
-		if cause == g.name { // it crashed
+		if cause == g.name { // The guest is its own cause, so it has crashed.
 			c.push(g, smapi.GuestFailure, smapi.GuestLogoff)
 		} else {
 			c.push(g, smapi.GuestLogoff)
@@ -246,6 +248,7 @@ func (c *Core) pushEvent(g *guest, list ...smapi.GuestEvent) {
 	c.publish(g.member, smapi.EncodeGuestEvents(list...), g.name)
 }
 
+// publish sends an event to those subscribers at a member whose match key is a prefix of key.
 func (c *Core) publish(m *member, e smapi.Event, key string) {
 	if m.state == MemberHung {
 		return
@@ -387,7 +390,7 @@ func (c *Core) setGuest(g *guest, m *member, to State) error {
 	return nil
 }
 
-// deactivate is Image_Deactivate for one guest.
+// deactivate is Image_Deactivate for one guest. After a success, the reason code is the grace period in seconds.
 func (c *Core) deactivate(j *job, g *guest, ft smapi.ForceTime, pretend bool) (ret, reason int) {
 	sw := &g.sys.Switches
 	if g.state == Off {
@@ -409,6 +412,7 @@ func (c *Core) deactivate(j *job, g *guest, ft smapi.ForceTime, pretend bool) (r
 		if !pretend {
 			c.retryHook(g)
 		}
+		// A second order is refused, unless it may turn a logoff with a grace period into an immediate one.
 		shortens := immediate && !g.immediate && sw.ImmediateOverrides
 		if !shortens {
 			return rcImage, rsBeingDeactivated

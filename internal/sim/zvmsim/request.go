@@ -21,11 +21,11 @@ type job struct {
 	conn *conn
 	req  smapi.Request
 	fn   smapi.Function
-	// fault is the error answer to a request that is malformed or names an unknown function; no worker sees such a
-	// request. effect is that of an injected Fault.
-	fault  *answer
-	effect Effect
-	id     uint32
+	// rejection is the error answer to a request that is malformed or names an unknown function; no worker sees such
+	// a request. effect is that of an injected Fault.
+	rejection *answer
+	effect    Effect
+	id        uint32
 	// slot is the worker server, -1 before one took the job.
 	slot int
 	// requester is who asks, once that is known.
@@ -60,7 +60,7 @@ func (c *Core) request(ev Request) {
 		return
 	}
 	cn.asked = true
-	if cn.member.state == MemberHung || cn.member.state == MemberFull {
+	if cn.member.state == MemberHung || cn.member.state == MemberFull { // The request is logged, but never answered.
 		c.emit(Audit{
 			Time: c.now, Member: cn.member.name, Peer: cn.peer, Remote: cn.remote,
 			Function: ev.Request.Function, User: ev.Request.User, Target: ev.Request.Target,
@@ -78,12 +78,12 @@ func (c *Core) request(ev Request) {
 		RequestID: j.id, Function: j.req.Function, User: smapi.Upper(j.req.User), Target: smapi.Upper(j.req.Target),
 	}
 	if ret, reason, ok := smapi.RequestFault(ev.Err); ok {
-		j.fault = &answer{ret: ret, reason: reason}
+		j.rejection = &answer{ret: ret, reason: reason}
 	} else if fn, ok := smapi.LookupFunction(j.req.Function); !ok {
-		j.fault = &answer{ret: rcServer, reason: rsUnknownFunction}
+		j.rejection = &answer{ret: rcServer, reason: rsUnknownFunction}
 	} else {
 		j.fn = fn
-		j.fault = c.checkSyntax(j)
+		j.rejection = c.checkSyntax(j)
 	}
 	if r := c.pickFault(atRequest, j.req.Function, j.req.Target, cn.member.name, j.req.User); r != nil {
 		j.effect, j.audit.Fault = r.Effect, r.ID
@@ -99,12 +99,13 @@ func (c *Core) accept(j *job) {
 		c.auditEnd(j, notAnswered)
 		return
 	}
+	// With OneWrite the id goes out together with the response, unless the fault cuts the response off.
 	separateID := e.Cut != CutBeforeID && !e.OneWrite
 	if e.Cut == CutAfterID || separateID {
 		c.send(j, withID, withoutBody)
 	}
-	if j.fault != nil {
-		j.answer = *j.fault
+	if j.rejection != nil {
+		j.answer = *j.rejection
 		c.finish(j)
 		return
 	}
@@ -158,8 +159,9 @@ func (c *Core) work(j *job) answer {
 		return answer{ret: rcAsync, data: smapi.AppendInt4(nil, j.id)}
 	}
 	if granted {
-		a = c.execute(j, how != ExecuteYes)
-		j.audit.Executed = how == ExecuteYes
+		pretend := how != ExecuteYes
+		a = c.execute(j, pretend)
+		j.audit.Executed = !pretend
 		if how == ExecuteLate {
 			c.schedule(e.Late, timer{kind: timerLate, job: j})
 		}
@@ -205,8 +207,9 @@ func (c *Core) finish(j *job) {
 		c.subscribers = append(c.subscribers, j.conn)
 	default:
 		c.saveResponse(j)
-		c.auditEnd(j, c.conns[j.conn.id] != nil)
-		c.send(j, e.OneWrite, withBody)
+		clientIsThere := c.conns[j.conn.id] != nil
+		c.auditEnd(j, clientIsThere)
+		c.send(j, e.OneWrite, withBody) // With OneWrite, accept has not sent the id.
 		if e.Cut == CutInside {
 			c.closeConn(j.conn.id, e.End)
 		} else {
@@ -214,7 +217,7 @@ func (c *Core) finish(j *job) {
 		}
 	}
 	if j.slot < 0 {
-		return
+		return // No worker has taken the job.
 	}
 	m.busy[j.slot] = false
 	for len(m.queue) > 0 && slices.Contains(m.busy, false) {
