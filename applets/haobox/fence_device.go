@@ -77,7 +77,8 @@ func (d *deviceCommands) flags() []cli.Flag {
 	}
 }
 
-// input returns what the command line says. No error repeats a word that may be a password.
+// input returns what the command line says. No error repeats a word that may be a password. It goes on after a
+// fault, so that it always hides the passwords from the list of processes.
 func (d *deviceCommands) input(c *cli.Context, add bool) (in fencedevice.DeviceEdit, fault error) {
 	in.Spec = fencedevice.Spec{Name: c.Args().First(), Method: c.String("method"), First: c.Bool("first")}
 	in.Unset, in.ChangeOptions = d.unset, changeOptions(c)
@@ -122,6 +123,7 @@ func (d *deviceCommands) change(add bool) cli.ActionFunc {
 		if err != nil {
 			return usage(c, "%w", err)
 		}
+		// If passwords are missing, the result of this call is replaced by that of a second one.
 		out, err := call(c, d.connection, op, in)
 		for _, p := range out.Missing {
 			value, err := d.askSecret(c)(p.Prompt)

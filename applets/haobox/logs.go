@@ -63,17 +63,19 @@ func (l logsCommand) query(c *cli.Context) (q logs.Query, err error) {
 	}
 	now := l.env.Clock.Now().In(cmdline.Zone(l.env))
 	q.Since, err = parseLogTime(c.String("since"), now)
-	if err == nil && c.IsSet("until") {
-		q.Until, err = parseLogTime(c.String("until"), now)
+	if err != nil {
+		return q, err
 	}
-	// The default of --since is an age. With --until, it counts back from that time instead of from now.
-	if c.IsSet("until") && !c.IsSet("since") {
-		q.Since = q.Until.Add(q.Since.Sub(now))
+	if c.IsSet("until") {
+		if q.Until, err = parseLogTime(c.String("until"), now); err != nil {
+			return q, err
+		}
+		if !c.IsSet("since") { // The default of --since is an age, which then counts back from --until.
+			q.Since = q.Until.Add(q.Since.Sub(now))
+		}
 	}
 	untilIsValid := !c.Bool("follow") && !q.Until.Before(q.Since)
 	switch {
-	case err != nil:
-		return q, err
 	case c.Int("lines") < 1 || c.Int("lines") > logs.MaxLines:
 		return q, fmt.Errorf("--lines takes a number from 1 to %d; --until shows older lines", logs.MaxLines)
 	case c.IsSet("until") && !untilIsValid:
@@ -137,12 +139,13 @@ func (l logsCommand) show(c *cli.Context, q logs.Query) error {
 		return err
 	}
 	r.Trim(c.Int("lines"))
-	r.Lines = append([]logs.Line{}, r.Lines...)
+	r.Lines = append([]logs.Line{}, r.Lines...) // JSON must have [], and not null.
 	err = l.result(c, r, l.text(r.Lines, nodes))
 	if err != nil {
 		return err
 	}
-	for _, note := range l.notes(r, !c.IsSet("lines") || len(r.Lines) < c.Int("lines")) {
+	cutOnRequest := c.IsSet("lines") && len(r.Lines) >= c.Int("lines")
+	for _, note := range l.notes(r, !cutOnRequest) {
 		l.progress(note)
 	}
 	if r.Missing == nil {
@@ -172,15 +175,19 @@ func chosenNodes(conf *config.Config, names []string) (nodes []string, err error
 
 // follow prints new lines until Ctrl-C. With --json, each is a JSON object on a line of its own.
 func (l logsCommand) follow(c *cli.Context, f *logs.Follower, nodes []string) error {
-	var told []string
-	for first, most := true, c.Int("lines"); ; first, most = false, len(nodes)*logs.MaxLines {
+	var told []string // These notes of the previous round are not repeated.
+	for first := true; ; first = false {
 		r, err := f.Next(c.Context)
 		if c.Err() != nil {
 			return nil
 		} else if err != nil {
 			return err
 		}
-		r.Trim(most)
+		if first { // --lines limits only the lines from the past.
+			r.Trim(c.Int("lines"))
+		} else {
+			r.Trim(len(nodes) * logs.MaxLines)
+		}
 		text := l.text(r.Lines, nodes)
 		if c.Bool("json") {
 			text = jsonLines(r.Lines)

@@ -1,3 +1,6 @@
+// This file has "haobox roll", a rolling update: it takes one node at a time out of service, runs a command there,
+// and may reboot it. The update goes on without this command, which only starts it and follows its progress.
+
 package haobox
 
 import (

@@ -104,7 +104,7 @@ func permissionSection(title, prefix string, all []option, has []access.Permissi
 	return s
 }
 
-// grant applies the boxes that were changed, and notes them for the audit log.
+// grant returns has with the boxes that were changed, and appends these changes to r.action for the audit log.
 func (r accountPages) grant(s *section, has []access.Permission) []access.Permission {
 	for _, f := range s.Fields {
 		if !f.changed() {
@@ -153,6 +153,7 @@ func (r accountPages) userPage() error {
 	} else {
 		p.Buttons = []button{{Label: "Delete", Style: "danger", Post: userURL(u.Name) + "/delete"}}
 	}
+	var clusterSections []*section
 	names := r.s.stored("clusters")
 	if len(names) > maxSidebar {
 		p.Search = "Find a cluster"
@@ -160,36 +161,40 @@ func (r accountPages) userPage() error {
 	for _, name := range paginate(r.request, p,
 		slices.DeleteFunc(names, func(name string) bool { return !matches(r.FormValue("q"), name) })) {
 		boxes := permissionSection(name, name+".", clusterPermissions, u.Clusters[name])
-		p.Form.Sections = append(p.Form.Sections, r.s.withServices(boxes, u.Clusters[name]))
+		clusterSections = append(clusterSections, r.s.withServices(boxes, u.Clusters[name]))
 	}
-	return r.serveForm(p, func() (string, error) {
-		r.action = fmt.Sprintf("Change user %s; role=%s; new password: %t",
-			u.Name, account.get("role").Value, account.get("password").on())
-		lock := account.get("locked")
+	p.Form.Sections = append(p.Form.Sections, clusterSections...)
+	return r.serveForm(p, func() (string, error) { return "/admin", r.saveUser(u, global, account, clusterSections) })
+}
+
+// saveUser applies the sections that userPage has read to the record of u. Only what was changed is written.
+func (r accountPages) saveUser(u *user, global, account *section, clusters []*section) error {
+	r.action = fmt.Sprintf("Change user %s; role=%s; new password: %t",
+		u.Name, account.get("role").Value, account.get("password").on())
+	lock := account.get("locked")
+	if lock.changed() {
+		r.action += fmt.Sprintf("; locked=%t", lock.on())
+		// These calls end the logins and tokens of a locked user, so that an unlock does not bring them back.
+		defer r.s.pruneLogins()
+		defer r.s.pruneTokens()
+	}
+	return r.s.updateUser(u.Name, mustExist, func(u *user) error {
 		if lock.changed() {
-			r.action += fmt.Sprintf("; locked=%t", lock.on())
-			// These calls end the logins and tokens of a locked user, so that an unlock does not bring them back.
-			defer r.s.pruneLogins()
-			defer r.s.pruneTokens()
+			u.Locked = lock.on()
 		}
-		return "/admin", r.s.updateUser(u.Name, mustExist, func(u *user) error {
-			if lock.changed() {
-				u.Locked = lock.on()
+		u.Global = r.grant(global, u.Global)
+		if account.get("role").changed() {
+			u.Role = account.get("role").Value
+		}
+		for _, s := range clusters {
+			u.Clusters[s.Title] = r.grant(s, u.Clusters[s.Title])
+			if len(u.Clusters[s.Title]) == 0 {
+				delete(u.Clusters, s.Title)
 			}
-			u.Global = r.grant(global, u.Global)
-			if account.get("role").changed() {
-				u.Role = account.get("role").Value
-			}
-			for _, s := range p.Form.Sections[2:] {
-				u.Clusters[s.Title] = r.grant(s, u.Clusters[s.Title])
-				if len(u.Clusters[s.Title]) == 0 {
-					delete(u.Clusters, s.Title)
-				}
-			}
-			passwordErr := u.setTypedPassword(account.get("password"))
-			auditErr := r.record() // updateUser saves the user only if this has worked.
-			return cmp.Or(passwordErr, auditErr)
-		})
+		}
+		passwordErr := u.setTypedPassword(account.get("password"))
+		auditErr := r.record() // updateUser saves the user only if this has worked.
+		return cmp.Or(passwordErr, auditErr)
 	})
 }
 

@@ -1,4 +1,6 @@
-// This file gives each operation of the node API an address in luci's API.
+// This file gives each operation of the node API an address in luci's API. luci checks the user's permissions, writes
+// the audit log, and forwards the call to a node. Clients see cluster.conf only with its secrets masked, so luci puts
+// the secrets back into an input, and masks them in the reply.
 
 package luci
 
@@ -69,8 +71,9 @@ func (r *nodeCall) serve(to route) error {
 	if err := r.decode(); err != nil {
 		return r.noteRefusal(to, invalid(errors.New(quoted(err.Error(), maxQuoted))))
 	}
-	// What only administrators may read can have secrets.
-	if !r.row.ReadOnly || r.row.Permission == access.Administer {
+	// Each change goes into the audit log. So does a query that only administrators may make: it can return secrets.
+	audited := !r.row.ReadOnly || r.row.Permission == access.Administer
+	if audited {
 		r.action = quoted(strings.TrimSpace(r.row.Name+" "+targetOf(r.in)), maxQuoted)
 	}
 	if !r.scope.permits(r.row.Spec, r.in) {
@@ -106,8 +109,10 @@ func (r *nodeCall) serve(to route) error {
 		return &webapi.Error{Kind: webapi.Unknown, Text: err.Error()}
 	}
 	r.api.answer = reply.Output
-	// This is nil if err is nil.
-	return rpc.Unreachable(err)
+	if err != nil { // Nothing has changed, so the client may try again.
+		return rpc.Unreachable(err)
+	}
+	return nil
 }
 
 // decode reads the options from the address, and the input from the body of a POST or the address of a GET.
@@ -148,6 +153,7 @@ func fileIn(v any) *clusterops.XML {
 }
 
 // unmaskInput puts the secrets back into a cluster.conf in the input, and returns the lines that it changes.
+// It also sets r.secrets, whether the input has a file or not.
 func (r *nodeCall) unmaskInput() (diff []string, err error) {
 	r.secrets = r.scope.state.conf.Redactor()
 	file := fileIn(r.in)
@@ -246,20 +252,20 @@ func (r *nodeCall) forwardQuery(ctx context.Context, call rpc.Request, progress 
 // forwardChange forwards a call as a job, and waits for as long as the client does.
 func (r *nodeCall) forwardChange(_ context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
 	var reply rpc.Reply
-	var lost error
+	var callErr error
 	to, limit := r.scope.c.endpoint(r.row.Spec, r.on, r.in), r.row.TimeLimit()+rpc.ReplyMargin
 	t := task{Title: r.action, User: r.user.Name, Steps: []string{"running"},
 		private: r.row.Permission == access.Administer}
 	j, err := r.scope.c.startJob(t, func(ctx context.Context, j *job) error {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
-		reply, lost = to.Call(ctx, call, func(line string) { j.progress(r.secrets.Text(line)) })
+		reply, callErr = to.Call(ctx, call, func(line string) { j.progress(r.secrets.Text(line)) })
 		if reply.Error != nil {
 			// Only the errors of changes are masked. Any viewer can cause the error of a query and choose a part of
 			// its text, and could then see whether a guessed password comes back masked.
 			hideTexts(reflect.ValueOf(reply.Error), r.secrets.Text)
 		}
-		return failureOf(reply, lost)
+		return failureOf(reply, callErr)
 	})
 	if err != nil {
 		return rpc.Reply{}, rpc.Unreachable(err)
@@ -273,8 +279,8 @@ func (r *nodeCall) forwardChange(_ context.Context, call rpc.Request, progress f
 			for len(j.lines) > 0 {
 				progress(<-j.lines)
 			}
-			_ = j.collect() // reply and lost say the same.
-			return reply, lost
+			_ = j.collect() // reply and callErr say the same.
+			return reply, callErr
 		case <-r.connection.Done():
 			r.scope.leaveJob(j)
 			return rpc.Reply{}, nil // Nobody reads it.

@@ -121,9 +121,10 @@ func (r memberPages) removeNodes(names []string) error {
 			Node: name, Force: force, Reason: "luci: Remove node " + name,
 		})
 	}
+	by := peers[i]
 	finish := func(out lifecycle.Retirement) {
 		if slices.Contains(names, out.Node) {
-			r.finishRemoval(out.Node, peers[i], out)
+			r.finishRemoval(out.Node, by, out)
 		}
 	}
 	// A removal may take the node out of the cluster, but leave steps undone. press treats that as a failure and does
@@ -131,10 +132,10 @@ func (r memberPages) removeNodes(names []string) error {
 	incomplete := make(chan lifecycle.Retirement, 1)
 	err = press(r.scope, lifecycle.RemoveNode, order[lifecycle.Retirement]{
 		title: "Remove nodes " + strings.Join(names, ", ") + withForce(force), doing: "removing", button: "Remove",
-		tab: "nodes", on: peers[i], lasting: true, done: finish,
+		tab: "nodes", on: by, lasting: true, done: finish,
 		explain: func(p *page) { p.Form.Sections = []*section{{Fields: r.dialogs.forceField()}} },
 		ended: func(out lifecycle.Retirement, err error) {
-			c.reload(peers[i].Name)
+			c.reload(by.Name)
 			if errors.Is(err, lifecycle.ErrIncomplete) {
 				incomplete <- out
 			}
@@ -151,7 +152,8 @@ func (r memberPages) removeNodes(names []string) error {
 	return err
 }
 
-// finishRemoval tells the user the result of a removal.
+// finishRemoval completes a removal with dismissMachine, and tells the user the result. Steps that are left undone go
+// into r.failure.
 func (r memberPages) finishRemoval(name string, by *peer, removal lifecycle.Retirement) {
 	r.notify(good, "Node %s is removed.", name)
 	for _, note := range removal.Notes {
@@ -184,9 +186,10 @@ func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 		r.notify(idle, "luci can still reach %s, and wipes it directly.", p.Name)
 		ids = r.enrollment.wipe(p.Name)
 	}
-	left, err := ask(r, by, (*client.Client).Trusts)
+	// If this question fails, stillTrusted is empty. Nothing is revoked then, and the error is reported below.
+	stillTrusted, err := ask(r, by, (*client.Client).Trusts)
 	ids = slices.DeleteFunc(ids, func(id string) bool {
-		return !slices.ContainsFunc(left, func(t trust.Trust) bool { return t.ID == id })
+		return !slices.ContainsFunc(stillTrusted, func(t trust.Trust) bool { return t.ID == id })
 	})
 	if len(ids) > 0 {
 		err = r.enrollment.revoke([]string{by.Name}, ids, nil)

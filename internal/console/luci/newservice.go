@@ -1,4 +1,5 @@
-// This file is the dialog for "haobox service add".
+// This file is the dialog for "haobox service add". Unlike the other dialogs, it makes no pending change: it turns its
+// fields into the options of that command, and a node adds and starts the service at once.
 
 package luci
 
@@ -161,6 +162,13 @@ func (f *serviceForm) check(x *field) string {
 	return ""
 }
 
+// hasResource reports whether the service would have a resource. A clone to promote counts as one.
+func (f *serviceForm) hasResource() bool {
+	const resourcesSection = 1
+	return slices.ContainsFunc(f.Sections[resourcesSection].Fields, func(x field) bool { return x.on() }) ||
+		f.get("promote").on()
+}
+
 func (f *serviceForm) input(dryRun bool) service.Edit {
 	name := f.get("name").Value
 	in := service.Edit{Name: service.Name{Service: name}, ChangeOptions: clusterops.ChangeOptions{
@@ -214,12 +222,11 @@ func (r servicePages) newServicePage() error {
 	if !r.readForm(p.Form) {
 		return r.show(p)
 	}
-	// Sections[1] is the section Resources.
-	if !slices.ContainsFunc(f.Sections[1].Fields, func(x field) bool { return x.on() }) && !f.get("promote").on() {
+	if !f.hasResource() {
 		r.reject(p.Form, errors.New("enter at least one resource, such as a systemd unit or an IP address"))
 		return r.show(p)
 	}
-	in := f.input(r.PostForm.Has("more"))
+	in := f.input(r.PostForm.Has("more")) // The form's second button, "more", is Dry Run.
 	return press(r.scope, service.Add, order[service.Result]{
 		title: "Add service " + in.Service, doing: "adding", tab: "services", patient: true, lasting: true,
 		done: func(out service.Result) { p.Notices = r.additionNotices(out, in.Check) },

@@ -93,24 +93,28 @@ func (r memberPages) revokeTrust() error {
 	return r.redirect(r.scope.url("trust"))
 }
 
-// revoke ends the cluster's trust in the certificates or keys ids, and in the removed nodes. One of the nodes in by
-// does that for all members. luci then informs the nodes that were missed, and tells the user the result.
-func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
-	state := r.scope.c.snapshot()
-	var first *peer
-	for _, name := range by {
-		p := state.peer(name)
+// revoker returns the reachable node among names that is to carry out a revocation, or nil. A member is best, because
+// it can pass the revocation on.
+func (s *snapshot) revoker(names []string) (fallback *peer) {
+	for _, name := range names {
+		p := s.peer(name)
 		if p.reachable() != nil {
 			continue
 		}
-		if state.member(name) { // A member is best, because it can pass the revocation on.
-			first = p
-			break
+		if s.member(name) {
+			return p
 		}
-		if first == nil {
-			first = p
-		}
+		fallback = cmp.Or(fallback, p)
 	}
+	return fallback
+}
+
+// revoke ends the cluster's trust in the certificates or keys ids, and in the removed nodes. One of the nodes in by
+// does that for all members. luci then informs the nodes that were missed, and tells the user the result.
+// It returns an error only if that first call fails. What is left undone after it goes into r.failure.
+func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
+	state := r.scope.c.snapshot()
+	first := state.revoker(by)
 	if first == nil {
 		return errNoNode
 	}
@@ -119,7 +123,7 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	if err != nil {
 		return err
 	}
-	whole := len(report.Left) == 0
+	complete := len(report.Left) == 0
 	for _, name := range nodeNames(state.conf.Doc) {
 		if !slices.ContainsFunc(report.Missed, func(m trust.Missed) bool { return m.Node == name }) {
 			continue
@@ -128,7 +132,7 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 			return truststore.Exchange.Call(ctx, c, truststore.Delivery{Revocations: report.Revocations})
 		})
 		if err != nil {
-			whole, r.failure = false, fmt.Errorf("node %s was not reached", name)
+			complete, r.failure = false, fmt.Errorf("node %s was not reached", name)
 			r.notify(busy, "Node %s was not reached. It learns of the revocation when it joins the cluster. %s",
 				name, sentence(err))
 		}
@@ -137,7 +141,7 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 		r.failure = errors.New(text)
 		r.notify(bad, "Left to do on %s: %s.", first.Name, text)
 	}
-	if whole {
+	if complete {
 		r.notify(good, "The trust was revoked on all nodes.")
 	}
 	for _, text := range report.Done {
@@ -149,7 +153,11 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	return nil
 }
 
-// wipe removes all that a deleted node has of the cluster, and returns the IDs of its certificates.
+// wipe removes all that a deleted node has of the cluster, and returns the IDs of its certificates. It reports
+// failures to the user as notices. The steps are:
+//  1. Stop the cluster on the node.
+//  2. Delete the cluster's secrets there, but keep the node's trust in luci for the last step.
+//  3. End that trust. This is tried even after a failure, unless the node is known to be silent.
 func (r nodeEnrollment) wipe(name string) (ids []string) {
 	var report trust.Report
 	p, err := r.scope.state.peer(name), error(errNotConnected)

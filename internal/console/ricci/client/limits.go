@@ -110,38 +110,25 @@ func tooLarge(limit int) error {
 // measure scans a JSON text without decoding it. It returns the text, with long strings cut if b.cutTexts is set, and
 // its weight. It stops as soon as the weight exceeds b.perNode; out is then incomplete, and the caller must refuse it.
 func (b budget) measure(text string) (out []byte, weight int) {
-	const outside = -1 // This is the length of the present string while there is none.
-	var open []byte    // These brackets have not been closed yet.
-	for i, length := 0, outside; i < len(text) && weight+len(out) <= b.perNode; i++ {
+	const outside = -1
+	length := outside // This counts what the present string has so far; it is outside between strings.
+	var open []byte   // These brackets have not been closed yet.
+	for i := 0; i < len(text) && weight+len(out) <= b.perNode; i++ {
 		c := text[i]
 		switch {
-		case length == outside && c == '"':
+		case length == outside && c == '"': // A string begins.
 			length = 0
 		case length == outside:
-			switch c {
-			case '[', '{':
-				open = append(open, c)
-			case ']', '}':
-				open = open[:max(0, len(open)-1)]
-			case ',':
-				// Charge for each further element of a list. The fields of a nested object cost nothing, because a
-				// struct has memory for them anyway. The outermost object may be decoded into a map, so its entries
-				// are charged.
-				if len(open) <= 1 || open[len(open)-1] == '[' {
-					weight += itemSize
-				}
-			}
-		case c == '"':
+			var cost int
+			open, cost = weighPunctuation(open, c)
+			weight += cost
+		case c == '"': // The string ends.
 			length = outside
-		case b.cuts(length) && utf8.RuneStart(c):
-			for ; i < len(text) && text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
-			}
+		case b.cuts(length) && utf8.RuneStart(c): // Replace the rest of the string by dots, and close it.
+			i = closingQuote(text, i)
 			out = append(out, "…"...)
 			c, length = '"', outside
-		case c == '\\':
+		case c == '\\': // Copy an escape as a whole, so that no cut can split it.
 			end := min(i+len(`\n`), len(text))
 			if strings.HasPrefix(text[i:], `\u`) {
 				end = min(i+len(`\u0000`), len(text))
@@ -155,11 +142,39 @@ func (b budget) measure(text string) (out []byte, weight int) {
 			length++
 		}
 		out = append(out, c)
-		if length == outside && c == '[' {
-			weight += itemSize
-		}
 	}
 	return out, weight + len(out)
+}
+
+// weighPunctuation takes a byte of JSON outside a string, and the brackets that are open before it. It returns those
+// that are open after it, and the weight that the byte adds.
+func weighPunctuation(open []byte, c byte) (stillOpen []byte, weight int) {
+	switch c {
+	case '[': // This charges for the first element of the list.
+		return append(open, c), itemSize
+	case '{':
+		return append(open, c), 0
+	case ']', '}':
+		return open[:max(0, len(open)-1)], 0
+	case ',':
+		// Charge for each further element of a list. The fields of a nested object cost nothing, because a struct has
+		// memory for them anyway. The outermost object may be decoded into a map, so its entries are charged.
+		if len(open) <= 1 || open[len(open)-1] == '[' {
+			return open, itemSize
+		}
+	}
+	return open, 0
+}
+
+// closingQuote returns the index of the quote that ends the JSON string in which text[i] lies. If the string does not
+// end, the result is len(text) or more.
+func closingQuote(text string, i int) int {
+	for ; i < len(text) && text[i] != '"'; i++ {
+		if text[i] == '\\' {
+			i++
+		}
+	}
+	return i
 }
 
 // cuts reports whether a text that has reached this length ends there.
