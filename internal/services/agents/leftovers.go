@@ -134,7 +134,7 @@ func (c *Call) StopProgram(
 	case cannotRun != nil:
 		c.Warnf("%v; killing the processes that it started instead", cannotRun)
 		wait = 0
-	case c.cgroupOf("/proc/self/") == "":
+	case c.cgroupOf("/proc/self/") == "": // This machine has no control groups.
 		return nil
 	}
 	if !c.EndLeftovers(ctx, kill, wait) {
@@ -160,6 +160,8 @@ func (c *Call) EndLeftovers(ctx context.Context, kill Kill, wait time.Duration) 
 // Terminate ends the processes of a list, first with SIGTERM and then with SIGKILL. That
 // includes those that start meanwhile. It reports whether the list is empty.
 func (c *Call) Terminate(ctx context.Context, kill Kill, list func() []int) bool {
+	// end sends a signal once to each process of the list, and waits for the list to become empty. left is always the
+	// latest list, and lastSignal has the signal that each process got last.
 	left, lastSignal := list(), map[int]int{}
 	end := func(signal int, wait time.Duration) bool {
 		return len(left) == 0 || c.Poll(ctx, PollInterval, wait, func() bool {
@@ -181,7 +183,8 @@ func (c *Call) Terminate(ctx context.Context, kill Kill, list func() []int) bool
 	if end(SIGTERM, SignalWait) {
 		return true
 	}
-	// A killed process may be waiting for a paused disk, or freeing much memory.
+	// A killed process may be waiting for a paused disk, or freeing much memory. So the wait is repeated as long as
+	// the killed processes are busy.
 	wait := max(SignalWait, c.Tolerance)
 	for ctx.Err() == nil {
 		killed, before := slices.Clone(left), c.Work(left)

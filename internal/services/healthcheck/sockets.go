@@ -150,7 +150,7 @@ func (w *watch) takeScan(a attempt, all []Listener, err error) {
 		if !w.Check.Configured() {
 			*r = Report{}
 		}
-	case !judgedBySockets || w.sockets.asking:
+	case !judgedBySockets || w.sockets.asking: // The configured check or the pending request decides, if anything.
 		return
 	case err != nil:
 		w.count(a, Result{Outcome: Unknown, Text: "cannot list its sockets: " + err.Error()})
@@ -234,31 +234,45 @@ func (w *watch) askPage(a attempt, all []Listener) {
 	if i < 0 && w.Relearn {
 		r.Page, r.PageOK, w.PageOK = "", false, false
 	}
-	w.Relearn = false
+	w.Relearn = false // The service listens again, so whatever it loses from now on is a fault.
 	switch {
-	case i < 0 && r.Page != "":
+	case i >= 0:
+		w.requestPage(a, web[i])
+	case r.Page != "": // The port of the known page is closed.
 		w.count(a, notListening(resource.HealthCheck{URL: r.Page}.Port()))
-		return
-	case i < 0:
+	default:
 		w.count(a, Result{Outcome: Passed})
-		if len(web) == 0 || time.Duration(w.sockets.guesses)*WatchInterval > w.Check.Grace {
-			return
-		}
-		i = w.sockets.guesses % len(web)
-		w.sockets.guesses++
+		w.guessPage(a, web)
 	}
-	page := PageCheck(w.Check, pageAt(web[i].At.Port()))
+}
+
+// guessPage tries the next of the web ports, unless the guesses have gone on for the grace period.
+func (w *watch) guessPage(a attempt, web []Listener) {
+	if len(web) == 0 || time.Duration(w.sockets.guesses)*WatchInterval > w.Check.Grace {
+		return
+	}
+	next := web[w.sockets.guesses%len(web)]
+	w.sockets.guesses++
+	w.requestPage(a, next)
+}
+
+// requestPage requests the front page at a socket. The answer counts as an attempt only if a page is known by then.
+func (w *watch) requestPage(a attempt, l Listener) {
+	r := &w.report
+	page := PageCheck(w.Check, pageAt(l.At.Port()))
 	page.Status = GoodStatuses
-	if at := web[i].At.Addr().Unmap(); !at.IsUnspecified() {
+	if at := l.At.Addr().Unmap(); !at.IsUnspecified() {
 		page.Address = at
 	}
 	w.sockets.asking = true
 	w.m.world.Check(page, func(res Result) {
 		w.sockets.asking = false
 		good, refused := res.Outcome == Passed, res.Status/100 == 4
-		if refused && w.PageOK {
+		// w.PageOK is from before the start, and ends with the first accepted answer.
+		switch {
+		case refused && w.PageOK:
 			res.Text += ", but it had no error before"
-		} else if good || refused {
+		case good, refused:
 			r.Page, r.PageOK = page.URL, good
 			w.PageOK = false
 			res = Result{Outcome: Passed}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -86,13 +87,14 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 		return nil, fmt.Errorf("query the server in %s: %w", data, err)
 	}
 	s.Standby, s.HasLogin, s.verifier = row[0] == "t", row[1] == "t", row[7]
-	if row[2] != c.Param("port") {
-		s.Params = append(s.Params, agents.Param{Name: "port", Value: row[2]})
+	port, configFile := row[2], row[3]
+	if port != c.Param("port") {
+		s.Params = append(s.Params, agents.Param{Name: "port", Value: port})
 	}
-	if file := path.Join("/", strings.TrimPrefix(row[3], env.FS.Path("/"))); path.Dir(file) != s.own.data {
+	if file := path.Join("/", strings.TrimPrefix(configFile, env.FS.Path("/"))); path.Dir(file) != s.own.data {
 		s.Params = append(s.Params, agents.Param{Name: "config_file", Value: file})
 	}
-	s.findObstacles(row[4] == "t", row[5] == "t", row[6] == "t")
+	s.Obstacles = s.findObstacles(abilities{sends: row[4] == "t", waits: row[5] == "t", listens: row[6] == "t"})
 	return s, nil
 }
 
@@ -125,31 +127,47 @@ func unitOf(ctx context.Context, c *agents.Call, main int) string {
 	return unit
 }
 
-func (s *Server) findObstacles(sends, waits, listens bool) {
-	note := func(found bool, text string) {
-		if found {
-			s.Obstacles = append(s.Obstacles, text)
-		}
+// abilities are what the settings of a server must allow for replication.
+type abilities struct {
+	// sends says that it has WAL senders and slots, and waits that its commits would wait for a synchronous standby.
+	sends, waits bool
+	// listens says that listen_addresses has a wildcard, or is not set.
+	listens bool
+}
+
+// findObstacles returns Server.Obstacles.
+func (s *Server) findObstacles(can abilities) (found []string) {
+	if !can.sends {
+		found = append(found, "it cannot replicate to a standby; remove wal_level, "+
+			"max_wal_senders and max_replication_slots from its settings, and restart it")
 	}
-	note(!sends, "it cannot replicate to a standby; remove wal_level, "+
-		"max_wal_senders and max_replication_slots from its settings, and restart it")
-	note(!waits, "its commits would not wait for a standby; set synchronous_commit = on")
-	note(!listens, "it would not listen on the service's address; set listen_addresses = '*', and restart it")
+	if !can.waits {
+		found = append(found, "its commits would not wait for a standby; set synchronous_commit = on")
+	}
+	if !can.listens {
+		found = append(found,
+			"it would not listen on the service's address; set listen_addresses = '*', and restart it")
+	}
 	if m := ownSettings().FindStringSubmatch(s.own.dir.readData("postgresql.auto.conf")); m != nil {
-		note(true, "the cluster must set "+m[1]+"; run ALTER SYSTEM RESET "+m[1])
+		found = append(found, "the cluster must set "+m[1]+"; run ALTER SYSTEM RESET "+m[1])
 	}
-	// Each unlogged table has such a file (PostgreSQL documentation, "Database File Layout").
-	for _, pattern := range []string{"/base/*/*_init", "/pg_tblspc/*/*/*/*_init"} {
-		var found []string
-		_ = s.own.asOwner(func() (err error) {
-			found, err = filepath.Glob(s.own.call.Env.FS.Path(s.own.data) + pattern)
+	if s.hasUnloggedTables() {
+		found = append(found, "it has unlogged tables, which every start would empty; run ALTER TABLE ... SET LOGGED")
+	}
+	return found
+}
+
+// hasUnloggedTables looks for the file that each unlogged table has (PostgreSQL documentation, "Database File
+// Layout"). It reports false if it cannot search the data folder.
+func (s *Server) hasUnloggedTables() bool {
+	return slices.ContainsFunc([]string{"/base/*/*_init", "/pg_tblspc/*/*/*/*_init"}, func(pattern string) bool {
+		var files []string
+		err := s.own.asOwner(func() (err error) {
+			files, err = filepath.Glob(s.own.call.Env.FS.Path(s.own.data) + pattern)
 			return err
 		})
-		if found != nil {
-			note(true, "it has unlogged tables, which every start would empty; run ALTER TABLE ... SET LOGGED")
-			return
-		}
-	}
+		return err == nil && files != nil
+	})
 }
 
 // HasPassword reports whether the role Login had this password when the server was found.
@@ -219,16 +237,17 @@ func Examine(
 		return nil, err
 	}
 	var found []string
-	note := func(good bool, text string) {
+	require := func(good bool, text string) {
 		if !good {
 			found = append(found, text)
 		}
 	}
-	note(row[0] == "t", "pg_rewind needs full_page_writes, and data checksums or wal_log_hints")
-	note(row[1] == "t", "the role "+Login+" is missing, or may not log in for replication")
+	require(row[0] == "t", "pg_rewind needs full_page_writes, and data checksums or wal_log_hints")
+	require(row[1] == "t", "the role "+Login+" is missing, or may not log in for replication")
 	if row[1] == "t" {
-		note(verifies(row[2], password), "the password of the role "+Login+" differs from the cluster's")
-		note(row[3] == "t", "the role "+Login+" may not call the functions that pg_rewind needs")
+		require(verifies(row[2], password),
+			"the password of the role "+Login+" differs from the cluster's")
+		require(row[3] == "t", "the role "+Login+" may not call the functions that pg_rewind needs")
 	}
 	return found, nil
 }

@@ -49,7 +49,7 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 	if system := control["Database system identifier"]; system != to.system {
 		return fmt.Errorf("the backup is from a different database (system identifier %s, not %s)", system, to.system)
 	}
-	reader, err := r.archiveReader()
+	reader, err := r.putSettingsAside()
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,8 @@ import (
 // dataDir is the data folder of an instance, with its configuration files and the programs of its major version. It
 // keeps no state and needs no server. The server's user controls everything in the folder, so each access runs with
 // that user's rights or through the confined file system of the call.
+//
+// The methods that return only a text drop their errors: a file that cannot be read counts as a missing one.
 type dataDir struct{ *action }
 
 // readData reads a small file of the data folder, or returns "".
@@ -80,20 +82,29 @@ func (d dataDir) version() string {
 // command returns the command for one of PostgreSQL's programs, as the server's user. It runs in the control group of
 // the resource, so that a stop finds it even after a crash of rgmanager.
 func (d dataDir) command(version, program string, args ...string) (platform.Cmd, error) {
-	dir, err := d.binFolder(version)
-	// Both also work with older servers. The data may be of a version that is gone, or that has only its server left.
-	versionGone := program == "psql" && err != nil
-	isClient := program == "psql" || program == "pg_basebackup"
-	clientGone := isClient && err == nil && !d.call.Exists(dir+"/"+program)
-	if versionGone || clientGone {
-		dir, err = d.binFolder("")
-	}
+	dir, err := d.programFolder(version, program)
 	cmd := d.call.Command(dir+"/"+program, args...)
 	cmd.Env = append(cmd.Env, "PGPASSFILE="+d.call.Env.FS.Path(d.passFile()))
 	if d.m.IsRoot {
 		cmd.Path, cmd.Args = "runuser", append([]string{"runuser", "-u", d.call.Param("user"), "--"}, cmd.Args...)
 	}
 	return cmd, err
+}
+
+// programFolder returns the folder from which a program is run for data of a version. psql and pg_basebackup also work
+// with older servers, so the newest installed version can stand in for them.
+func (d dataDir) programFolder(version, program string) (string, error) {
+	dir, err := d.binFolder(version)
+	isClient := program == "psql" || program == "pg_basebackup"
+	switch {
+	case err != nil && program == "psql": // The version of the data is not installed.
+		return d.binFolder("")
+	case err != nil:
+		return dir, err
+	case isClient && !d.call.Exists(dir+"/"+program): // Only the server of that version is installed.
+		return d.binFolder("")
+	}
+	return dir, nil
 }
 
 // control returns the lines of pg_controldata by their labels. After an error, they are only hints.

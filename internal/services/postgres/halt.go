@@ -5,6 +5,8 @@
 //  3. SIGQUIT asks for an immediate shutdown.
 //  4. SIGKILL ends all processes that are left. On a disk that hangs, the stop begins here.
 //  5. standby.signal is written, so that the next start is that of a standby.
+//
+// The errors of signals are dropped. A process may have ended already, and each step checks which ones are left.
 
 package postgres
 
@@ -76,7 +78,7 @@ func (sv server) dataMayChange() bool {
 // exited yet.
 func (sv server) terminate(ctx context.Context) (gone bool, err error) {
 	main := sv.procs.postmaster()
-	ours := main != 0
+	ours := main != 0 // Otherwise somebody else may have started a server in the data folder.
 	if !ours {
 		main = sv.procs.list().Main()
 	}
@@ -136,32 +138,44 @@ func (sv server) awaitShutdown(ctx context.Context, failed bool, main int, gone 
 		defer cancel()
 	}
 	// archiver is from the end of the previous pass, so an archiver that is alone gets another archiverWait.
-	for archiver := 0; !sv.poll(ctx, archiverWait, gone); archiver = sv.lastArchiver(ctx, main) {
+	archiver := 0
+	for !sv.poll(ctx, archiverWait, gone) {
 		if ctx.Err() != nil {
 			return false
 		}
-		if archiver == 0 {
-			continue
+		if archiver != 0 {
+			return sv.endArchiver(ctx, archiver, gone)
 		}
-		_ = sv.m.Kill(archiver, agents.SIGTERM) // it begins no further file, and their .ready files stay
-		if !sv.poll(ctx, archiverLimit, gone) {
-			sv.call.Warnf("The archive_command of the server in %s is not finishing; its WAL stays in pg_wal", sv.data)
-			_ = sv.m.Kill(-archiver, agents.SIGKILL) // it leads a process group, and the postmaster ends with it
-		}
-		return sv.poll(ctx, abortLimit, gone)
+		sv.resumeStopped()
+		archiver = sv.lastArchiver(ctx, main)
 	}
 	return true
 }
 
-// lastArchiver returns the process ID of the archiver if the shutdown waits for nothing else, and otherwise 0. The WAL
-// senders end by themselves once their standbys have the last checkpoint. As a side effect, it sends SIGCONT to the
-// processes that a signal has stopped.
-func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
-	senders := false
+// endArchiver ends an archiver that alone holds up the shutdown. It reports whether the server has then ended.
+func (sv server) endArchiver(ctx context.Context, archiver int, gone func() bool) bool {
+	_ = sv.m.Kill(archiver, agents.SIGTERM) // it begins no further file, and their .ready files stay
+	if !sv.poll(ctx, archiverLimit, gone) {
+		sv.call.Warnf("The archive_command of the server in %s is not finishing; its WAL stays in pg_wal", sv.data)
+		_ = sv.m.Kill(-archiver, agents.SIGKILL) // it leads a process group, and the postmaster ends with it
+	}
+	return sv.poll(ctx, abortLimit, gone)
+}
+
+// resumeStopped continues the processes of the server that a signal has stopped. The shutdown would wait for them.
+func (sv server) resumeStopped() {
 	for _, pid := range sv.procs.list().InData() {
 		if sv.procs.activityOf(pid).stopped() {
 			_ = sv.m.Kill(pid, int(syscall.SIGCONT))
 		}
+	}
+}
+
+// lastArchiver returns the process ID of the archiver if the shutdown waits for nothing else, and otherwise 0. The WAL
+// senders end by themselves once their standbys have the last checkpoint.
+func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
+	senders := false
+	for _, pid := range sv.procs.list().InData() {
 		words := strings.Fields(strings.ReplaceAll(sv.call.ReadText(agents.ProcFile(pid, "cmdline")), "\x00", " "))
 		senders = senders || slices.Contains(words, "walsender")
 		if slices.Contains(words, "archiver") && pid != main {

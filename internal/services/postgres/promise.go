@@ -99,7 +99,7 @@ func (p promiseState) track(present []exemption, now string) (all []trackedExemp
 		} else if old.to == "" {
 			old.to = now
 		}
-		if old.to == "" || !old.disabled {
+		if old.to == "" || !old.disabled { // A disabled subscription commits nothing, so it leaves no effect.
 			all = append(all, old)
 		}
 	}
@@ -208,7 +208,11 @@ func (rl replication) inspectPromise(ctx context.Context, standby bool, _ *resou
 	watch := rl.sql.watch
 	watch.with(func() { tracked = watch.promise.track(present, next.at) })
 	for _, e := range tracked {
-		if e.to == "" || rl.hasEffect(ctx, &e) {
+		lasts := e.to == ""
+		if !lasts {
+			lasts, e.end = rl.remainingEffect(ctx, e)
+		}
+		if lasts {
 			next.exemptions = append(next.exemptions, e)
 		}
 	}
@@ -248,17 +252,21 @@ const effectSQL = `SELECT %t AND EXISTS (SELECT FROM pg_stat_activity
 	CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() END,
 	(SELECT min(flush_lsn) FROM pg_stat_get_wal_senders() WHERE sync_priority > 0)`
 
-// hasEffect reports whether a failover may still lose commits of an exemption that has ended. It sets e.end.
-func (rl replication) hasEffect(ctx context.Context, e *trackedExemption) bool {
+// remainingEffect reports whether a failover may still lose commits of an exemption that has ended. If the server does
+// not answer, it assumes so. end is the new value for e.end.
+func (rl replication) remainingEffect(ctx context.Context, e trackedExemption) (lasts bool, end lsn) {
 	row, err := rl.sql.row(ctx, 3, fmt.Sprintf(effectSQL, e.subscription == "", pgsql.Literal(e.role),
 		pgsql.Literal(e.database), e.from, e.to))
-	if err != nil || row[0] == "t" {
-		return true
+	hasSessions, written, flushed := row[0] == "t", row[1], row[2]
+	if err != nil || hasSessions {
+		return true, e.end
 	}
-	if e.end == 0 {
-		e.end = parseLSN(row[1])
+	end = e.end
+	if end == 0 {
+		end = parseLSN(written)
 	}
-	return row[2] != "" && parseLSN(row[2]) < e.end // A new synchronous standby catches up first.
+	// flushed is "" without a synchronous standby. A new one catches up before it counts.
+	return flushed != "" && parseLSN(flushed) < end, end
 }
 
 // reportPromise adds the findings to the result of a check, and uses up one of checksLeft. The findings come first,

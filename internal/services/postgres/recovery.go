@@ -88,10 +88,10 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 	err = r.asOwner(func() error {
 		// The WAL would make a missing tablespace again, where the present one is.
 		for _, link := range append(r.live.tablespaceLinks(), walFolder) {
-			present, unknown := r.call.Env.FS.Stat(r.live.data + "/" + link)
+			present, presentErr := r.call.Env.FS.Stat(r.live.data + "/" + link)
 			own, err := r.call.Env.FS.Stat(r.data + "/" + link)
-			if unknown != nil {
-				continue
+			if presentErr != nil {
+				continue // The present data lack this folder, so the recovery cannot change it.
 			}
 			if err != nil || os.SameFile(present, own) {
 				return fmt.Errorf("the backup in %s has no %s of its own, "+
@@ -106,9 +106,9 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 	return r.dir.control(ctx)
 }
 
-// archiveReader returns the restore_command for the recovery. That of the backup tool comes first, because it may
-// name the folder. The settings of the backup are put aside.
-func (r *recovery) archiveReader() (command string, err error) {
+// putSettingsAside renames the backup's postgresql.auto.conf to restoredSettings, and returns the restore_command for
+// the recovery. A command that the backup tool has written there comes first, because it may name the folder.
+func (r *recovery) putSettingsAside() (command string, err error) {
 	err = r.asOwner(func() error {
 		err := r.call.Env.FS.Rename(r.data+"/"+autoConf, r.data+"/"+restoredSettings)
 		command = servers.PostgresSetting(r.call, r.data+"/"+restoredSettings, "restore_command")
@@ -175,13 +175,14 @@ wal_keep_size = '512MB'
 wal_retrieve_retry_interval = '1s'
 `, confQuote(r.call.Env.FS.Path(r.data)), confQuote(r.call.Env.FS.Path(r.pidFile())),
 		confQuote(private+"/pg_hba.conf"), confQuote(`"`+private+`"`))
-	for _, s := range [][2]string{
+	// These must fit the data. They come from the live settings, or else from that label in the control file.
+	for _, s := range []struct{ name, label string }{
 		{"wal_level", "wal_level"}, {"track_commit_timestamp", "track_commit_timestamp"},
 		{"max_prepared_transactions", "max_prepared_xacts"}, {"max_locks_per_transaction", "max_locks_per_xact"},
 		{"max_replication_slots", ""},
 	} {
-		if value := cmp.Or(r.live.adminSetting(s[0]), control[s[1]+" setting"]); value != "" {
-			text += s[0] + " = " + confQuote(value) + "\n"
+		if value := cmp.Or(r.live.adminSetting(s.name), control[s.label+" setting"]); value != "" {
+			text += s.name + " = " + confQuote(value) + "\n"
 		}
 	}
 	return text

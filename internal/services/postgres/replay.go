@@ -56,6 +56,9 @@ func newReplay(sql session) replay {
 
 // endBlockers ends sessions until the replay no longer waits for one at its present record. Lowering
 // max_standby_streaming_delay would not do: a replay that waits reads no settings.
+//
+// It ends one session first, and twice as many in each further pass, to spare those that are not in the way. Errors
+// are dropped, because the caller watches the replay, and calls again while it is stuck.
 func (rp replay) endBlockers(ctx context.Context) {
 	at, err := rp.sql.row(ctx, 1, "SELECT pg_last_wal_replay_lsn()")
 	stuck := "pg_last_wal_replay_lsn() = '" + parseLSN(at[0]).String() + "'"
@@ -75,7 +78,7 @@ func (rp replay) endBlockers(ctx context.Context) {
 		}
 		_, _ = rp.sql.await(ctx, reactionWait,
 			"NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid IN ("+strings.Join(pids, ",")+"))")
-		_ = rp.m.Kill(rp.procs.postmaster(), agents.SIGHUP) // it sleeps for up to a second between two looks
+		_ = rp.m.Kill(rp.procs.postmaster(), agents.SIGHUP) // The replay sleeps for up to a second otherwise.
 		if moved, _ := rp.sql.await(ctx, wakeWait, "NOT "+stuck); moved {
 			return
 		}
@@ -104,23 +107,25 @@ recovery_target_xid = ''
 // unblock ends whatever holds up the replay: a pause, or conflicting queries. idle is true if the standby finds no
 // more WAL to replay.
 func (rp replay) unblock(ctx context.Context) (idle bool, err error) {
+	// A query that fails returns empty fields, which count as a running replay. The caller asks again soon.
 	row, _ := rp.sql.row(ctx, 2, "SELECT pg_is_wal_replay_paused(), (SELECT wait_event"+startupSQL+")")
-	if row[1] == "RecoveryApplyDelay" {
+	paused, waitEvent := row[0] == "t", row[1]
+	if waitEvent == "RecoveryApplyDelay" {
 		return false, errDelay
 	}
-	if row[0] != "t" {
+	if !paused {
 		rp.endBlockers(ctx)
-		return row[1] == "RecoveryRetrieveRetryInterval", nil
+		return waitEvent == "RecoveryRetrieveRetryInterval", nil
 	}
 	// At a target, pg_wal_replay_resume would promote the server.
-	free, err := rp.sql.isTrue(ctx,
+	noTarget, err := rp.sql.isTrue(ctx,
 		"concat(current_setting('recovery_target'), current_setting('recovery_target_lsn'), "+
 			"current_setting('recovery_target_name'), current_setting('recovery_target_time'), "+
 			"current_setting('recovery_target_xid')) = ''")
-	if err == nil && !free {
+	if err == nil && !noTarget {
 		return false, errTarget
 	}
-	if free {
+	if noTarget {
 		rp.call.Noticef("Resuming the replay in %s, which was paused", rp.data)
 		_, _ = rp.sql.query(ctx, "SELECT pg_wal_replay_resume()") // the next look shows the result
 	}
@@ -173,14 +178,16 @@ func (rp replay) awaitReplay(ctx context.Context, end lsn, promoting bool) (err 
 	return err
 }
 
-// watchReplay takes one look for awaitReplay.
+// watchReplay takes one look for awaitReplay, and updates w. It also helps a replay that is slow: it wakes the server,
+// and ends what blocks it.
 func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, err error) {
 	ctx, cancel := platform.WithLimit(ctx, reportInterval)
 	defer cancel()
 	row, why := rp.sql.row(ctx, 3, "SELECT pg_is_in_recovery(), pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn()")
-	replayed, now := parseLSN(row[1]), w.clock.Now()
+	inRecovery, position, received := row[0], row[1], row[2] // All are "" if the server has not answered.
+	replayed, now := parseLSN(position), w.clock.Now()
 	switch {
-	case row[0] == "f", !w.promoting && replayed >= w.end:
+	case inRecovery == "f", !w.promoting && replayed >= w.end:
 		return true, nil
 	case !agents.Alive(rp.call, w.main):
 		return false, fmt.Errorf("the server in %s exited during promotion: %s", rp.data,
@@ -189,9 +196,9 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		return false, why
 	case errors.Is(why, errBlocked) && rp.sql.phase(ctx).isPrimary(): // A prepared transaction keeps its locks.
 		return true, nil
-	case row[1] != w.progress:
+	case position != w.progress:
 		rp.call.NoteProgress()
-		w.progress, w.advanced, w.busy = row[1], now, now
+		w.progress, w.advanced, w.busy = position, now, now
 	case min(now.Sub(w.advanced), w.work.quiet()) > promoteStall:
 		return false, fmt.Errorf("the promotion of the server in %s is stuck: it has made no progress for %v; "+
 			"check its disk and %s", rp.data, phrase.Duration(promoteStall), serverLog{rp.action}.place())
@@ -200,27 +207,34 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		w.woken = now
 		_ = rp.m.Kill(w.main, agents.SIGHUP)
 	}
-	left := max(w.end, parseLSN(row[2])).since(replayed)
+	left := max(w.end, parseLSN(received)).since(replayed)
 	if now.Sub(w.reported) > reportInterval {
 		w.reported = now
 		rp.call.Warnf("The promotion of the server in %s is in progress, with %d bytes left to replay", rp.data, left)
 	}
-	hasBacklog := row[0] != "" && left != 0
+	hasBacklog := inRecovery != "" && left != 0
 	if !hasBacklog || now.Sub(w.began) < queryGrace {
 		return false, nil
 	}
+	return false, rp.pushReplay(ctx, w, replayed, now)
+}
+
+// pushReplay unblocks a replay that has a backlog. Before the promotion, it fails if a setting holds the replay, or if
+// the standby has found no more WAL for idleLimit. Neither is an error once the server has been told to promote;
+// checkPromotion then verifies the result.
+func (rp replay) pushReplay(ctx context.Context, w *replayWatch, replayed lsn, now time.Time) error {
 	idle, err := rp.unblock(ctx)
 	if w.promoting {
-		return false, nil
+		return nil
 	}
 	if !idle {
 		w.busy = now
 	}
 	if now.Sub(w.busy) > idleLimit {
-		return false, fmt.Errorf("the server in %s has WAL up to %v, but cannot replay it beyond %v; "+
+		return fmt.Errorf("the server in %s has WAL up to %v, but cannot replay it beyond %v; "+
 			"promote another instance, and see %s", rp.data, w.end, replayed, serverLog{rp.action}.place())
 	}
-	return false, err
+	return err
 }
 
 // awaitStandby returns nil if the server answers. It waits for a recovery as long as that advances, because pg_ctl

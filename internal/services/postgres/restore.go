@@ -314,7 +314,7 @@ func (r *Restore) recover(ctx context.Context) error {
 	}
 	present, _ := r.live.dir.control(ctx) // there may be no data
 	related := present["Database system identifier"] == control["Database system identifier"]
-	reader, err := b.archiveReader()
+	reader, err := b.putSettingsAside()
 	if err != nil {
 		return err
 	}

@@ -80,7 +80,7 @@ func (ck checker) status(ctx context.Context) error {
 		return ck.statusWithoutServer(ctx, state)
 	}
 	if v.answered && v.stopping {
-		ck.sql.close() // A smart shutdown would wait for it.
+		ck.sql.close() // A smart shutdown would wait for the agent's session.
 	}
 	if v.locked {
 		ck.monitor.endAbandonedLogins()
@@ -89,7 +89,7 @@ func (ck checker) status(ctx context.Context) error {
 	failure := ck.failure(v, state)
 	knownToFail := failure != nil && !platform.Unknown(failure)
 	ck.watch.with(func() { ck.watch.failed = v.stalled != "" || knownToFail })
-	if failure != nil && v.stalled == "" { // a stall may be its cause, and rgmanager decides about that
+	if failure != nil && v.stalled == "" { // A stall may have caused the failure, and rgmanager judges stalls.
 		return failure
 	}
 	// Without a new answer, the server is promoted if we or the last answer say so.
@@ -120,7 +120,7 @@ func (ck checker) failure(v liveness, state string) error {
 	case v.hung != "":
 		why = v.hung
 	case !v.answered, errors.Is(v.err, errBlocked):
-		return nil // it is slow
+		return nil // The server is only slow, or a lock holds the login up.
 	case v.stopping:
 		why = "it is being shut down outside the cluster"
 	case errors.Is(v.err, errNotReady) && state != statePromoted:
@@ -131,14 +131,14 @@ func (ck checker) failure(v liveness, state string) error {
 		return nil // A login may have to write a file. That is a stall, because the standby's disk may be full too.
 	case refused && meetsEveryClient(refusal):
 		why = refusal.Message
-	case noAnswer:
+	case noAnswer: // The probe has found nothing out, for example for lack of memory.
 		return v.err
-	case !v.known:
+	case !v.known: // The login has failed, and the files do not tell the role of the server.
 		return platform.NoAnswer(v.err)
 	case v.standby && state == statePromoted:
 		why = "it has not finished its promotion"
 	default:
-		return nil
+		return nil // The server works, or refuses only the agent, which reportHealth reports.
 	}
 	return agents.Fail(code, "the server in %s serves no clients: %s", ck.data, why)
 }
@@ -152,10 +152,7 @@ func meetsEveryClient(refusal *pgsql.Error) bool {
 // inspection.
 func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
 	locked := ck.monitor.trackWaiting(&ck.watch.locked, 0, v.locked)
-	loginFailed := v.answered && v.err != nil && !errors.Is(v.err, errNotReady)
-	// While clients use all connections, the agent goes on with the session that it has.
-	keepsItsSession := isFull(v.err) && ck.sql.isOpen()
-	lockedOut := loginFailed && !keepsItsSession
+	lockedOut := ck.isLockedOut(v) // The inspections may open or close the session, so this comes first.
 	responsive := v.answered && v.stalled == ""
 	canQuery := v.err == nil || ck.sql.isOpen()
 	if responsive && canQuery {
@@ -188,6 +185,14 @@ func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
 	ck.reportClientView(v, standby, &found)
 	ck.replication.reportPromise(standby, &found)
 	ck.call.Report.Health = &found
+}
+
+// isLockedOut reports whether the agent has no way into a server that has finished its start.
+func (ck checker) isLockedOut(v liveness) bool {
+	loginFailed := v.answered && v.err != nil && !errors.Is(v.err, errNotReady)
+	// While clients use all connections, the agent goes on with the session that it has.
+	keepsItsSession := isFull(v.err) && ck.sql.isOpen()
+	return loginFailed && !keepsItsSession
 }
 
 // isFull reports whether the server has refused a login because all of its connections are in use.

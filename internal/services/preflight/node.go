@@ -124,6 +124,11 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 	if q.Comparison != nil {
 		return n.answerComparison(ctx, q.Comparison)
 	}
+	return n.answerForServices(ctx, q)
+}
+
+// answerForServices checks the services of a question that this node may run, or takes their units over.
+func (n Node) answerForServices(ctx context.Context, q Question) []api.Finding {
 	var candidates []candidate
 	var claims []rivals.Claim
 	var found []api.Finding
@@ -139,14 +144,7 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 		if len(set.Tree) == 0 {
 			return n.unknown(errors.New("rgmanager lacks a resource agent"))
 		}
-		doc.Root.Child("rm").Elements()[0].Walk(func(e *xmldoc.Element) {
-			if e.Name != resource.HealthCheckElement && n.Rules.Find(e.Name) == nil { // The tree leaves it out.
-				found = append(found, api.Finding{
-					Verdict: severity.Problem, Fix: "install it, and restart haobox-rgmanager there",
-					Text: fmt.Sprintf("rgmanager on %s has no agent for <%s>", n.Name, e.Name),
-				})
-			}
-		})
+		found = append(found, n.unknownTypes(doc.Root.Child("rm").Elements()[0])...)
 		c := candidate{Service: s, top: set.Tree[0], fresh: n.freshResources(set.Tree[0])}
 		candidates = append(candidates, c)
 		claims = append(claims, slices.DeleteFunc(rivals.Claims(set, ""), func(x rivals.Claim) bool {
@@ -157,7 +155,28 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 		return n.answerForUnits(ctx, claims, q)
 	}
 	found = append(found, n.answerForUnits(ctx, claims, q)...)
-	held := n.held(q.Replaced)
+	found = append(found, n.checkCandidates(ctx, candidates, n.held(q.Replaced))...)
+	if ctx.Err() != nil {
+		return n.unknown(fmt.Errorf("it takes more than %v", phrase.Duration(q.Limit())))
+	}
+	return problemsFirst(found)
+}
+
+// unknownTypes reports the elements of a service for which rgmanager has no agent. The resource tree leaves them out.
+func (n Node) unknownTypes(service *xmldoc.Element) (found []api.Finding) {
+	service.Walk(func(e *xmldoc.Element) {
+		if e.Name != resource.HealthCheckElement && n.Rules.Find(e.Name) == nil {
+			found = append(found, api.Finding{
+				Verdict: severity.Problem, Fix: "install it, and restart haobox-rgmanager there",
+				Text: fmt.Sprintf("rgmanager on %s has no agent for <%s>", n.Name, e.Name),
+			})
+		}
+	})
+	return found
+}
+
+// checkCandidates checks the new resources of all services in parallel. held is the result of Node.held.
+func (n Node) checkCandidates(ctx context.Context, candidates []candidate, held []string) []api.Finding {
 	results := make([][]api.Finding, len(candidates))
 	var all sync.WaitGroup
 	for i, c := range candidates {
@@ -165,11 +184,12 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 		all.Go(func() { results[i] = n.checkNewResources(ctx, c) })
 	}
 	all.Wait()
-	if ctx.Err() != nil {
-		return n.unknown(fmt.Errorf("it takes more than %v", phrase.Duration(q.Limit())))
-	}
-	// An answer has room for only so many findings, and must lose no problem.
-	found = append(found, slices.Concat(results...)...)
+	return slices.Concat(results...)
+}
+
+// problemsFirst moves the problems to the front. An answer has room for only so many findings, and must lose none of
+// its problems.
+func problemsFirst(found []api.Finding) []api.Finding {
 	isProblem := func(f api.Finding) bool { return f.Verdict == severity.Problem }
 	problems := slices.DeleteFunc(slices.Clone(found), func(f api.Finding) bool { return !isProblem(f) })
 	return append(problems, slices.DeleteFunc(found, isProblem)...)
@@ -295,15 +315,15 @@ func (n Node) missingAgent(x *resource.Node) string {
 	case errors.Is(err, fs.ErrNotExist):
 		return "the agent " + file + " is not installed"
 	case err != nil:
-		return ""
+		return "" // This does not prove that the agent is missing.
 	case !info.Mode().IsRegular() || info.Mode()&0o111 == 0:
 		return "the agent " + file + " is not executable"
 	}
 	return ""
 }
 
-// prepare lists the checks of a service. held is as in agents.PreflightResource. borrowed are the folders in which
-// other services may provide what this one needs.
+// prepare lists the checks of a service. held has the addresses, mount points and devices of the services that the
+// change replaces. borrowed are the folders in which other services may provide what this one needs.
 func (c *candidate) prepare(held, borrowed []string) {
 	c.validations = executor.Validations(c.top, false)
 	for i := range c.validations {
@@ -313,6 +333,7 @@ func (c *candidate) prepare(held, borrowed []string) {
 		Held: held, Nodes: c.Nodes, Active: c.active, LateDisks: c.active && borrowed != nil,
 	}
 	c.top.All(func(x *resource.Node) { next.OnVolume = next.OnVolume || x.Resource.Rule.Type == "lvm" })
+	// This walk runs no agent. It only visits the resources in the order of a start.
 	resource.OperateNode(resource.Validate, c.top, resource.Shell{Run: func(call resource.Call) int {
 		x := call.Node
 		next.Type, next.Name, next.Params = x.Resource.Rule.Type, x.Resource.Name(), nil
@@ -322,7 +343,7 @@ func (c *candidate) prepare(held, borrowed []string) {
 			}
 		}
 		c.examined = append(c.examined, examinedResource{next, x})
-		if c.active && catalog.MayProvide(next.Type) {
+		if c.active && catalog.MayProvide(next.Type) { // Its start may bring what the later resources need.
 			next.LateDisks, next.LateNetworks = true, true
 		}
 		return 0

@@ -69,7 +69,8 @@ type Change struct {
 	Rules    resource.Rules
 }
 
-// Run tries the services that the change adds or alters. It does not read t.Config.
+// Run checks the services that the change adds or alters. With t.TakeOver, it then takes their units over, unless it
+// has found a problem. It does not read t.Config.
 func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.PreflightResult, error) {
 	old, now := c.Old.Set(c.Rules.Clone()), c.New.Set(c.Rules.Clone())
 	var replaced []string
@@ -102,7 +103,7 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 			takeOvers = append(takeOvers, q)
 		}
 	}
-	if !t.TakeOver { // A takeover follows a preflight that has tried them.
+	if !t.TakeOver { // A takeover follows a preflight that has made these checks.
 		r.findings = append(r.findings, c.checksOfOneNode(old, now)...)
 		if err := c.compareNodes(ctx, old, now, ask, &r); err != nil {
 			return api.PreflightResult{}, err
@@ -118,16 +119,23 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 	if !t.TakeOver || len(result.Steps) == 0 {
 		return result, nil
 	}
-	// Force does not apply to the takeover. A unit that could not be stopped would run beside the one that the cluster
-	// starts.
+	return takeOver(ctx, takeOvers, ask, result)
+}
+
+// takeOver has the members stop and disable the units. It returns the result of the check, with the problems and steps
+// replaced by those of the takeover.
+func takeOver(
+	ctx context.Context, questions []Question, ask Ask, result api.PreflightResult,
+) (api.PreflightResult, error) {
 	var done report
-	for _, q := range takeOvers {
+	for _, q := range questions {
 		answers, err := ask(ctx, q)
 		if err != nil {
 			return result, err
 		}
 		done.add(q, answers)
 	}
+	// Force does not apply here. A unit that could not be stopped would run beside the one that the cluster starts.
 	after := done.result(strict)
 	result.Problems, result.Steps = after.Problems, after.Steps
 	return result, nil
@@ -145,6 +153,7 @@ func (c Change) unchanged(old, now *resource.Set, top *resource.Node) bool {
 	return a.XML == b.XML && slices.Equal(a.Nodes, b.Nodes)
 }
 
+// describe returns a service of set as the members get it. Its nodes are those of conf that may run it.
 func describe(conf *config.Config, set *resource.Set, top *resource.Node) (s Service) {
 	var flatten func(n *resource.Node) *xmldoc.Element
 	flatten = func(n *resource.Node) *xmldoc.Element {
@@ -228,7 +237,9 @@ func (r *report) hasProblem() bool {
 	return slices.ContainsFunc(r.findings, func(f api.Finding) bool { return f.Verdict == severity.Problem })
 }
 
-// add takes the answers to a question, and reports whether a node has something to take over.
+// add takes the answers to a question, and reports whether a node has something to take over. A finding with
+// api.VerdictFileSystem is not a fault: it has a device as its text, and the UUID that the node sees there. It leads
+// to a problem only if two nodes see different UUIDs.
 func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) {
 	first := map[string]api.Finding{} // by file system
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
@@ -266,7 +277,8 @@ func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) 
 // strict is the argument of result with which no problem is reduced to a warning.
 const strict = false
 
-// result makes one line of what several nodes say alike. Whatever is unknown counts as a problem.
+// result makes one line of what several nodes say alike. Whatever is unknown counts as a problem. force turns all
+// problems into warnings.
 func (r *report) result(force bool) (out api.PreflightResult) {
 	// The name of the node is replaced by a placeholder, so that the same text from several nodes becomes one line. In
 	// the end, the placeholder is replaced by the names of all those nodes.

@@ -202,29 +202,34 @@ func (s *inspection) checkEnabled(
 			return err
 		}
 		for _, cause := range causes {
-			endedByAgent := s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service"
-			if endedByAgent {
-				continue
-			}
-			fix, byHand := autostartFix(cause)
-			level := severity.Warning
-			takesOver := s.beforeStart && c.Own && f.Has(cause.Name)
-			if byHand && takesOver {
-				level = severity.Problem
-			}
-			if !f.Has(cause.Name) {
-				fix += ", or keep it from starting " + u.Name
-			}
-			s.add(level, nil, fix,
-				"%s is enabled on %s: after a boot it can start a second instance of %s",
-				cause.Name, s.Name, c.Resource)
-			canDisable := !byHand && cause.File != "static"
-			if f.Has(cause.Name) && canDisable {
-				s.remedyWith("disable", cause.Name)
-			}
+			s.reportBootCause(c, f, u.Name, cause)
 		}
 	}
 	return nil
+}
+
+// reportBootCause reports an enabled unit, cause, that makes a boot start the unit started of the group f. If cause
+// belongs to the group and systemctl can disable it, that is the remedy.
+func (s *inspection) reportBootCause(c *Claim, f *initsys.UnitGroup, started string, cause platform.Unit) {
+	endedByAgent := s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service"
+	if endedByAgent {
+		return
+	}
+	fix, byHand := autostartFix(cause)
+	inGroup, level := f.Has(cause.Name), severity.Warning
+	takesOver := s.beforeStart && c.Own
+	switch {
+	case !inGroup: // The node may need that unit for something else.
+		fix += ", or keep it from starting " + started
+	case byHand && takesOver: // The takeover cannot disable it.
+		level = severity.Problem
+	}
+	s.add(level, nil, fix, "%s is enabled on %s: after a boot it can start a second instance of %s",
+		cause.Name, s.Name, c.Resource)
+	canDisable := !byHand && cause.File != "static"
+	if inGroup && canDisable {
+		s.remedyWith("disable", cause.Name)
+	}
 }
 
 // autostartFix says how to keep a boot from starting a unit. byHand means that "systemctl disable" would succeed and

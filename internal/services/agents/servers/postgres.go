@@ -210,7 +210,7 @@ func (p postgres) start(ctx context.Context, c *agents.Call) error {
 	}
 	if !c.Exists(postgresSockets) { // pg_ctlcluster(1) makes it too
 		err := c.Env.FS.MkdirAll(postgresSockets, 0o755)
-		if err == nil {
+		if err == nil { // The server may have its socket elsewhere, so a failure does not stop the start.
 			c.Warn(chownFolder(ctx, c, postgresSockets, user))
 		}
 	}
@@ -219,7 +219,7 @@ func (p postgres) start(ctx context.Context, c *agents.Call) error {
 	agents.LabelLike(ctx, c, at.config, to)
 	agents.LabelLike(ctx, c, postgresSockets, path.Dir(s.pidFile))
 	agents.LabelLike(ctx, c, "/var/log/postgresql", logs)
-	// The files of the user name both folders.
+	// The server's user chooses the folders of the lock files, so root must not remove anything there.
 	if err := agents.AsServerUser(c, func() error { return p.removeStaleLocks(c, at.data) }); err != nil {
 		return err
 	}

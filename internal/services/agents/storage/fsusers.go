@@ -56,7 +56,7 @@ func (v userFinder) users(c *agents.Call) []User {
 func (v userFinder) allUsers(c *agents.Call) []User {
 	sockets := boundSockets(c)
 	here, _ := c.Env.FS.Readlink("/proc/self/ns/mnt")
-	tables := map[string][]agents.Mount{}
+	tables := map[string][]agents.Mount{} // the result of mountsOf, by namespace
 	var out []User
 	for _, p := range agents.Processes(c) {
 		if p.PID == v.PID {
@@ -68,16 +68,7 @@ func (v userFinder) allUsers(c *agents.Call) []User {
 		}
 		mounts, known := tables[space]
 		if !known {
-			file := agents.MountTable
-			if space != here {
-				file = agents.ProcFile(p.PID, "mountinfo")
-			}
-			all, err := agents.ReadMounts(c, file)
-			for i := range all {
-				if v.matches(&all[i], space != here) {
-					mounts = append(mounts, all[i])
-				}
-			}
+			mounts, err = v.mountsOf(c, p.PID, space != here)
 			if err == nil { // A process that has just ended has no table, but others may share its namespace.
 				tables[space] = mounts
 			}
@@ -96,6 +87,22 @@ func (v userFinder) allUsers(c *agents.Call) []User {
 	}
 	slices.SortStableFunc(out, func(a, b User) int { return a.PID - b.PID })
 	return slices.CompactFunc(out, func(a, b User) bool { return a.PID == b.PID })
+}
+
+// mountsOf returns the mounts of the file system that a process sees. foreign says that it is in another namespace.
+func (v userFinder) mountsOf(c *agents.Call, pid int, foreign bool) ([]agents.Mount, error) {
+	file := agents.MountTable
+	if foreign {
+		file = agents.ProcFile(pid, "mountinfo")
+	}
+	all, err := agents.ReadMounts(c, file)
+	var mounts []agents.Mount
+	for i := range all {
+		if v.matches(&all[i], foreign) {
+			mounts = append(mounts, all[i])
+		}
+	}
+	return mounts, err
 }
 
 // logUsers logs who is in the way, and reports whether anybody is.

@@ -49,9 +49,20 @@ func keepsData(segtype string, missing map[int]bool) bool {
 	return true // pools and caches: their hidden volumes tell
 }
 
-// readLayout returns the name, type and health of all volumes, including the hidden ones.
-func (g *volumeGroup) readLayout(ctx context.Context, c *agents.Call) ([][]string, error) {
-	return g.report(ctx, c, "lvs", []string{"lv_name", "segtype", "lv_health_status"}, "-a")
+// layoutRow is what lvs says about the layout of a volume. The name of a hidden volume is in brackets.
+type layoutRow struct {
+	name, segtype string
+	// partial says that one of its disks is missing.
+	partial bool
+}
+
+// readLayout returns the layout of all volumes, including the hidden ones.
+func (g *volumeGroup) readLayout(ctx context.Context, c *agents.Call) (all []layoutRow, err error) {
+	rows, err := g.report(ctx, c, "lvs", []string{"lv_name", "segtype", "lv_health_status"}, "-a")
+	for _, f := range rows {
+		all = append(all, layoutRow{name: f[0], segtype: f[1], partial: f[2] == "partial"})
+	}
+	return all, err
 }
 
 // checkData fails if this node lacks a disk with data of which there is no other copy.
@@ -61,17 +72,17 @@ func (g *volumeGroup) checkData(ctx context.Context, c *agents.Call) error {
 	}
 	rows, err := g.readLayout(ctx, c)
 	for _, f := range rows {
-		if f[2] != "partial" || redundantName().MatchString(f[0]) {
+		if !f.partial || redundantName().MatchString(f.name) {
 			continue
 		}
-		name, missing := strings.Trim(f[0], "[]"), map[int]bool{}
+		name, missing := strings.Trim(f.name, "[]"), map[int]bool{}
 		for _, hidden := range rows {
-			if m := legName().FindStringSubmatch(hidden[0]); m != nil && m[1] == name {
+			if m := legName().FindStringSubmatch(hidden.name); m != nil && m[1] == name {
 				leg, _ := strconv.Atoi(m[2]) // digits
-				missing[leg] = missing[leg] || hidden[2] == "partial"
+				missing[leg] = missing[leg] || hidden.partial
 			}
 		}
-		if !keepsData(f[1], missing) {
+		if !keepsData(f.segtype, missing) {
 			return agents.Fail(agents.Generic, "HA LVM:  A disk of %s/%s is missing on this node", c.Param("vg_name"),
 				name)
 		}
@@ -220,20 +231,18 @@ func (g *volumeGroup) changeOrRepair(ctx context.Context, c *agents.Call, progra
 // repair restores the disks that have returned, and removes those that are gone from the mirrors. A removal cannot be
 // undone, so the disks first get time to appear. Nothing is removed while any disk is excluded or in an unknown state.
 func (g *volumeGroup) repair(ctx context.Context, c *agents.Call) error {
-	var missing []missingDisk
-	var err error
-	stillGone := c.Await(ctx, min(deviceWait, c.Budget(2*deviceWait)/2), func() error {
-		missing, err = g.missingDisks(ctx, c)
-		return firstFault(c, missing, diskGone)
-	})
-	if err == nil {
-		err = firstFault(c, missing, diskUnknown, diskExcluded)
-	}
-	if err == nil {
-		err = g.restoreDisks(ctx, c, missing)
-	}
-	if err != nil || stillGone == nil {
+	missing, err := g.awaitDisks(ctx, c)
+	if err != nil {
 		return err
+	}
+	if err := firstFault(c, missing, diskUnknown, diskExcluded); err != nil {
+		return err
+	}
+	if err := g.restoreDisks(ctx, c, missing); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(missing, func(d missingDisk) bool { return d.state == diskGone }) {
+		return nil
 	}
 	if err := g.checkData(ctx, c); err != nil { // More disks may have gone meanwhile.
 		return err
@@ -241,7 +250,17 @@ func (g *volumeGroup) repair(ctx context.Context, c *agents.Call) error {
 	vg := c.Param("vg_name")
 	c.Warnf("Removing the missing disks from the mirrors of %s", vg)
 	c.Warn(g.change(ctx, c, "vgreduce", "--removemissing", "--mirrorsonly", "--force", vg))
-	return nil
+	return nil // The caller repeats its command, which shows whether the repair was enough.
+}
+
+// awaitDisks gives the disks that are gone time to appear, and returns the last result of missingDisks.
+func (g *volumeGroup) awaitDisks(ctx context.Context, c *agents.Call) (missing []missingDisk, err error) {
+	// The result of Await only repeats what missing says.
+	_ = c.Await(ctx, min(deviceWait, c.Budget(2*deviceWait)/2), func() error {
+		missing, err = g.missingDisks(ctx, c)
+		return firstFault(c, missing, diskGone)
+	})
+	return missing, err
 }
 
 // restoreDisks clears the mark of the disks that have returned. The legs of a RAID volume record which of them is
@@ -255,7 +274,7 @@ func (g *volumeGroup) restoreDisks(ctx context.Context, c *agents.Call, missing 
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(rows, func(f []string) bool { return f[1] == "mirror" && f[2] == "partial" }) {
+		if slices.ContainsFunc(rows, func(f layoutRow) bool { return f.segtype == "mirror" && f.partial }) {
 			return d.fault(c)
 		}
 		c.Noticef("Restoring %s to %s", d.device, c.Param("vg_name"))
