@@ -124,29 +124,34 @@ func (x *move) terms(now *api.Service) verify.Terms {
 	return t
 }
 
-// checkPlace adds to a verdict whether the service is where it should be.
+// checkPlace adds to a verdict whether the service is where it should be. It also keeps x.left up to date.
 func (m *Moves) checkPlace(now time.Time, x *move, subject verify.Subject, v verify.Verdict) verify.Verdict {
 	s := subject.Service
 	here := s.OwnerName == m.from
 	if s.Owner != 0 && !here {
 		x.left = true
 	}
+	switch {
+	case x.stops && !here: // It only had to leave.
+		return verify.Verdict{}
+	case !here, x.stays: // It is where it may be.
+		return v
+	}
+
+	// The service is on the node that it should have left.
 	changed := x.left || !s.ChangedAt().Equal(x.before.ChangedAt())
 	restarted := s.Up() && changed
 	newHere := restarted || x.before.OwnerName != m.from
 	// broughtBack says that the service has failed on another node, and that rgmanager has recovered it on this one.
 	broughtBack := restarted && subject.HasFailed(s) && s.LastOwner != s.Owner
 	switch {
-	case x.stops && !here:
-		return verify.Verdict{}
-	case !here, x.stays, m.gone && newHere:
+	case m.gone && newHere: // The node has come back, and has been given the service since.
 		return v
+	case broughtBack && subject.Unhealthy: // It was failing before the move, so the move is not to blame.
+		return verify.Verdict{}
 	case broughtBack:
 		v.State, v.Text = verify.Faulted, cmp.Or(v.Elsewhere,
 			"failed on "+s.LastOwnerName+` ("haobox why `+v.Name+`" has details)`)
-		if subject.Unhealthy {
-			return verify.Verdict{}
-		}
 	case !m.gone && now.Sub(m.activeAt) >= stayLimit:
 		v.State, v.Text = verify.Down, "cannot leave "+m.from+", because no other node can take it"
 	case v.State != verify.Busy:
@@ -181,20 +186,20 @@ func (x *move) movable(st *api.Status) bool {
 func (m *Moves) takeReturns(st *api.Status) (all []wayBack) {
 	broke := func(x *move) bool { return x.verdict.Failed() && x.movable(st) }
 	indirect := slices.ContainsFunc(m.moves, func(x *move) bool { return broke(x) && x.before.OwnerName != m.from })
-	m.moves = slices.DeleteFunc(m.moves, func(x *move) bool {
-		back := wayBack{Return: Return{
-			Service: x.before.Name, Nodes: []string{x.before.OwnerName}, Terms: verify.Since(&x.before),
-		}}
+	var kept []*move
+	for _, x := range m.moves {
+		back := Return{Service: x.before.Name, Nodes: []string{x.before.OwnerName}, Terms: verify.Since(&x.before)}
 		followsOthers := indirect && !x.stops && x.before.OwnerName == m.from
 		switch {
 		case broke(x):
-			back.why = x.verdict
-		case !followsOthers || !x.movable(st):
-			return false
+			all = append(all, wayBack{Return: back, why: x.verdict})
+		case followsOthers && x.movable(st):
+			all = append(all, wayBack{Return: back})
+		default:
+			kept = append(kept, x)
 		}
-		all = append(all, back)
-		return true
-	})
+	}
+	m.moves = kept
 	return all
 }
 

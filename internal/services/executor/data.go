@@ -100,18 +100,22 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 	}
 }
 
-// mayFollow reports whether the cluster may make a standby follow the primary. It may not during a refresh, or while
-// the instance is frozen or in maintenance mode.
-//
-// There is one exception. A switchover that is under way when maintenance mode begins may finish (r.Finishing), and
-// each standby then still has to follow the new primary once. owesFollow records that, and mayFollow clears it when
-// the follow is done or no longer possible.
-func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
+// expireOwedFollow clears owesFollow when the switchover has ended, and the instance has followed the new primary or
+// there is none.
+func (rp *replicator) expireOwedFollow(l *localService, r *state.Record) {
 	followed := l.following == rp.st.NodeName(r.Owner) && !l.followedAt.IsZero()
 	firstFollowDue := !followed && r.State == api.ServiceStarted
 	if !r.Finishing && !firstFollowDue {
 		l.owesFollow = false
 	}
+}
+
+// mayFollow reports whether the cluster may make a standby follow the primary. It may not during a refresh, or while
+// the instance is frozen or in maintenance mode.
+//
+// There is one exception. A switchover that is under way when maintenance mode begins may finish (r.Finishing), and
+// each standby then still has to follow the new primary once. owesFollow records that.
+func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
 	switch {
 	case r.Refresh.Phase != record.NoRefresh:
 		return false
@@ -149,6 +153,12 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 	}
 	facts := rp.services.describeInstance(l)
 	facts.Abandoned, facts.Rebuild = pair.Abandoned(), rebuild
+	rp.beginFollow(l, primary, facts)
+}
+
+// beginFollow runs the action "follow" with some facts about the clone. primary is "" if there is none, and the
+// instance then reports its position. A follow that fails counts as a failure of the instance.
+func (rp *replicator) beginFollow(l *localService, primary string, facts *resource.Instance) {
 	l.following, l.followedAt = primary, time.Time{}
 	l.followsNobody = primary == ""
 	l.rebuilding = facts.Rebuild

@@ -65,39 +65,51 @@ func (ip *inspector) confirmInactive(ev ConfirmInactive) {
 		say(api.ResultAgain, "this node is not an active member of a cluster with quorum")
 		return
 	}
-	n, l := ip.st.Node(ev.Node), ip.starting(ev.Resource)
+	n := ip.st.Node(ev.Node)
 	if n == nil {
 		say(api.ResultNoNode, "no cluster node has that name")
 		return
 	}
-	there := slices.Contains(ip.engine.members, ev.Node)
-	gone := !there && !n.Member
-	leftCleanly := !n.Member && n.GoneReason != cluster.Failed
+	l := ip.starting(ev.Resource)
+	if res, reason, known := ip.answerWithoutAsking(n, l); known {
+		say(res, reason)
+		return
+	}
+	ip.waitingClients[ev.ID] = true
+	ip.broadcast(state.ConfirmInactiveMsg{ID: ev.ID, To: n.Process(), Service: l.Name(), Resource: ev.Resource})
+}
+
+// answerWithoutAsking returns what this node can say by itself about a resource on the node n. api.ResultOK means that
+// it is inactive there. l is the service for which this node is starting the resource, or nil. known is false if n has
+// to be asked.
+func (ip *inspector) answerWithoutAsking(n *state.Node, l *localService) (res api.Result, reason string, known bool) {
+	inCluster := slices.Contains(ip.engine.members, n.ID) // By contrast, n.Member is about its rgmanager.
+	gone := !inCluster && !n.Member
+	if gone && ip.provenGone(n) {
+		return api.ResultOK, "it is not in the cluster", true
+	}
+	// A node that has stopped the service for this very start may be shutting down, and then cannot be asked. Its
+	// report of that stop is the proof instead.
 	canAnswer := n.Alive() && n.ConfigSum == ip.me().ConfigSum
 	handedOver := l != nil && l.handover == (handover{n.ID, l.Epoch()})
 	mayNotAnswer := !canAnswer || n.Leaving
-	switch {
-	case gone && ip.provenGone(n):
-		say(api.ResultOK, "it is not in the cluster")
-	case handedOver && mayNotAnswer:
-		say(api.ResultOK, "it has just stopped "+l.Name())
-	case !there && !leftCleanly:
-		say(api.ResultFencePending, "it has failed and is not known to be off")
-	case !there:
-		say(api.ResultFail, "it has left the cluster and may still be running; let it join again, or fence it")
-	case l == nil:
-		say(api.ResultFail, "it is a member of the cluster")
-	case !canAnswer:
-		say(api.ResultAgain,
-			"it is a cluster member, but its rgmanager is not running, is older, or has a different cluster.conf")
-	default:
-		ip.waitingClients[ev.ID] = true
-		m := state.ConfirmInactiveMsg{
-			ID: ev.ID, To: n.Process(), Service: l.Name(),
-			Resource: ev.Resource,
-		}
-		ip.broadcast(m)
+	if handedOver && mayNotAnswer {
+		return api.ResultOK, "it has just stopped " + l.Name(), true
 	}
+	// There is no proof, so the answer is no unless the node can be asked.
+	leftCleanly := !n.Member && n.GoneReason != cluster.Failed
+	switch {
+	case !inCluster && !leftCleanly:
+		return api.ResultFencePending, "it has failed and is not known to be off", true
+	case !inCluster:
+		return api.ResultFail, "it has left the cluster and may still be running; let it join again, or fence it", true
+	case l == nil: // The question does not come from a start by rgmanager, so there is no service to ask about.
+		return api.ResultFail, "it is a member of the cluster", true
+	case !canAnswer:
+		return api.ResultAgain,
+			"it is a cluster member, but its rgmanager is not running, is older, or has a different cluster.conf", true
+	}
+	return 0, "", false
 }
 
 // provenGone reports whether a node outside the cluster has stopped using all shared storage. A node that has left

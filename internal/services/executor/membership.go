@@ -45,29 +45,35 @@ func (lk *link) sendView() {
 	if lk.engine.quorum.Ring.Seq < lk.engine.view.Ring.Seq || !lk.engine.view.Has(lk.self) {
 		return
 	}
-	q := lk.quorate()
-	same := lk.st.Ring == lk.engine.view.Ring.Seq
-	if me := lk.me(); me == nil || me.Quorate != q {
-		same = false
-	}
-	for _, n := range lk.st.Nodes {
-		same = same && n.Member == lk.engine.view.Has(n.Process())
-	}
-	for _, m := range lk.engine.view.Members {
-		if n := lk.st.Node(m.Node); n == nil || n.Instance != m.Instance {
-			same = false
-		}
-	}
-	if same {
+	if lk.stateHasView() {
 		return
 	}
-	m := state.ViewMsg{Ring: lk.engine.view.Ring.Seq, Quorate: q, Members: lk.engine.view.Members}
+	m := state.ViewMsg{Ring: lk.engine.view.Ring.Seq, Quorate: lk.quorate(), Members: lk.engine.view.Members}
 	for _, g := range lk.engine.gone {
 		if !lk.engine.view.Has(g.Member) {
 			m.Gone = append(m.Gone, g)
 		}
 	}
 	lk.broadcast(m)
+}
+
+// stateHasView reports whether the state has the ring and the members of this node's view, and its quorum.
+func (lk *link) stateHasView() bool {
+	view, me := lk.engine.view, lk.me()
+	if me == nil || me.Quorate != lk.quorate() {
+		return false
+	}
+	for _, n := range lk.st.Nodes {
+		if n.Member != view.Has(n.Process()) {
+			return false
+		}
+	}
+	for _, m := range view.Members {
+		if n := lk.st.Node(m.Node); n == nil || n.Instance != m.Instance {
+			return false
+		}
+	}
+	return lk.st.Ring == view.Ring.Seq
 }
 
 // obsolete reports whether a node that was off has come back since. A report from a

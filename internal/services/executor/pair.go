@@ -146,8 +146,8 @@ func (rp *replicator) advanceInstance(l *localService, r *state.Record) {
 			rp.drivePrimary(l, r)
 		}
 	case own.Task == record.NoTask:
-		mayFollow := rp.mayFollow(l, r, own)
-		if mayFollow && !role.active() {
+		rp.expireOwedFollow(l, r)
+		if rp.mayFollow(l, r, own) && !role.active() {
 			rp.driveStandby(l, r)
 			rp.answerStall(l, r)
 		}
@@ -190,7 +190,7 @@ func (rp *replicator) updatePair(l *localService, r *state.Record, want *state.N
 	standby := rp.st.NodeNamed(pair.SyncStandby)
 	// The state can speak for the pair only if it knows the newest one, and counts this node as the owner.
 	agreed := !rp.disk.pairUnsent(r) && rp.owns(r)
-	// The standby can no longer use its right if it is proven off (rule 3), which needs no message. Otherwise the state
+	// The standby cannot use its right if it is proven off (rule 3), which needs no message. Otherwise the state
 	// must say that it has resigned or gone (rule 2).
 	off := standby != nil && rp.provenOff(standby.ID)
 	released := agreed && rp.st.Pairs.SyncStandbyReleased(r)

@@ -503,6 +503,7 @@ func TestPair_StandbyInMaintenance(t *testing.T) {
 			b.give(2, api.ServiceStarted)
 			then(b)
 			b.pairs.advance()
+			b.pairs.expireOwedFollow(b.l, b.r)
 			return b.pairs.mayFollow(b.l, b.r, b.own)
 		}
 	}

@@ -101,7 +101,7 @@ func (sq *sequencer) byRun(id uint64) *sequence {
 
 // cancel kills the agents of the sequences that match, makes their next calls fail, and reports whether there were
 // any.
-func (sq *sequencer) cancel(match func(*sequence) bool) (any bool) {
+func (sq *sequencer) cancel(match func(*sequence) bool) (found bool) {
 	for _, seq := range sq.all {
 		if !match(seq) {
 			continue
@@ -109,9 +109,9 @@ func (sq *sequencer) cancel(match func(*sequence) bool) (any bool) {
 		if !seq.canceled && seq.runID != 0 {
 			sq.do(KillAgent{ID: seq.runID})
 		}
-		seq.canceled, any = true, true
+		seq.canceled, found = true, true
 	}
-	return any
+	return found
 }
 
 // cancelRoutine cancels the sequences that only keep the replication of an instance going. A follow without a primary

@@ -78,7 +78,7 @@ func (lv *leaver) releaseServices() bool {
 	switch {
 	case lv.shutdown.keepServices:
 		return true
-	case lv.alone:
+	case lv.alone: // Wait for the emergency stop. Without a configuration, it could stop nothing.
 		return !lv.emergency.active() || lv.conf.current == nil
 	case lv.hasJoined() && lv.current():
 		return lv.handOver(lv.me())
@@ -145,16 +145,18 @@ func (lv *leaver) sendRelease() bool {
 		case l.PossiblyRunning():
 			continue
 		}
-		sure := lv.join.initialized && !l.isGuest()
-		needsStop := !sure && !l.StoppedForShutdown()
+		if lv.join.initialized && !l.isGuest() { // This process would know if it were running.
+			m = append(m, r.Name)
+			continue
+		}
 		mayBeginJob := l.job == nil && !lv.alone
-		if needsStop && mayBeginJob {
+		if mayBeginJob && !l.StoppedForShutdown() {
 			lv.jobs.begin(l, resource.Stop, forRelease, record.NoTask, "")
 		}
-		stopped := l.StoppedForShutdown() && !l.StopFailed()
-		if sure || stopped {
+		switch {
+		case l.StoppedForShutdown() && !l.StopFailed():
 			m = append(m, r.Name)
-		} else if l.job != nil && !lv.alone {
+		case l.job != nil && !lv.alone: // Wait for the job. After a failed stop, the service is left out instead.
 			busy = true
 		}
 	}

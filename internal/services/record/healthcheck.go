@@ -185,6 +185,12 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 		}
 		return
 	}
+	r.notePass(ev)
+}
+
+// notePass ends the outage and the recovery of a service that passes its check, and learns how long its start took.
+func (r *Record) notePass(ev Event) {
+	h := &r.HealthCheck
 	r.EndOutage(ev, h.startHasStalled(ev.Now))
 	if ev.Version < 9 {
 		h.notePassInRound()

@@ -185,17 +185,25 @@ func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 // change of the fallback begins with a withdrawal. So a change during a power loss would void the promise just when it
 // is needed.
 func (pl *Placer) planFallback(r *Record, witnesses []string) string {
-	for _, some := range [][]resource.Follower{{{Node: pl.pairs.PairOf(r).Witnesses.Fallback}}, r.Followers} {
-		some = slices.DeleteFunc(slices.Clone(some),
-			func(f resource.Follower) bool { return !slices.Contains(witnesses, f.Node) })
-		switch all := pl.pairs.syncCandidates(r, some); {
-		case len(all) == 1:
-			return pl.NodeName(all[0])
-		case len(all) > 1:
-			return pl.NodeName(pl.PlanSyncStandby(r, some))
-		}
+	present := []resource.Follower{{Node: pl.pairs.PairOf(r).Witnesses.Fallback}}
+	if name, found := pl.bestWitness(r, present, witnesses); found {
+		return name
 	}
-	return ""
+	name, _ := pl.bestWitness(r, r.Followers, witnesses)
+	return name
+}
+
+// bestWitness returns the one of some followers that is a witness, and would be the best synchronous standby.
+func (pl *Placer) bestWitness(r *Record, followers []resource.Follower, witnesses []string) (name string, found bool) {
+	followers = slices.DeleteFunc(slices.Clone(followers),
+		func(f resource.Follower) bool { return !slices.Contains(witnesses, f.Node) })
+	switch all := pl.pairs.syncCandidates(r, followers); len(all) {
+	case 0:
+		return "", false
+	case 1:
+		return pl.NodeName(all[0]), true
+	}
+	return pl.NodeName(pl.PlanSyncStandby(r, followers)), true
 }
 
 // Successor returns the node that is proven to have every commit of an absent primary whose standby has lost its
@@ -205,16 +213,20 @@ func (ps *Pairs) Successor(r *Record) (string, api.Wait) {
 	w, primary := pair.Witnesses, ps.NodeNamed(pair.Primary)
 	wait := ps.waitForInstance(r, pair.Primary, "which was promoted last and may be the only one with the newest data")
 	switch {
-	case primary != nil && primary.Member, pair.SyncStandby == "", ps.SyncState(r) != record.Unsynced:
+	case primary != nil && primary.Member: // The primary is present, and has the newest data itself.
 		return "", wait
+	case pair.SyncStandby == "", ps.SyncState(r) != record.Unsynced:
+		return "", wait // There is no standby, or it still has its right, or the primary has revoked that.
 	case ps.receiptOf(r, pair.SyncStandby).Retained:
+		// The standby's rgmanager has been running all the time, and has not resigned. So no witness is needed.
 		return ps.furthest(r, "")
-	case w.None() || w.Withdrawn:
+	case w.None() || w.Withdrawn: // Without a promise, the primary may have committed alone.
 		return "", wait
-	case !ps.hasSaved(r, w.Standby):
+	case !ps.hasSaved(r, w.Standby): // The standby may have saved a withdrawal, and lost it since.
 		wait.Text += "; " + w.Standby + " has not confirmed that it was the synchronous standby"
 		return "", wait
 	}
+	// The silent witnesses may have saved a withdrawal, so they must be too few to have freed the primary.
 	if silent := ps.silentWitnesses(r); len(silent) >= w.Need {
 		wait.Text += "; there is no confirmation from " + strings.Join(silent, ", ") + " that " + w.Standby +
 			" was synchronous to the end"
@@ -238,9 +250,10 @@ func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 		return "", ps.waitForInstance(r, best, "which was the synchronous standby")
 	case other == nil:
 		return "", ps.waitForInstance(r, fallback, "which may have confirmed the last commits")
-	case !ps.containsLastKnown(r, own) || other.System != own.System,
-		promotedSince(*own) || slices.ContainsFunc(ps.positionsAhead(r, *own), promotedSince):
+	case !ps.containsLastKnown(r, own) || other.System != own.System: // The data of one of them were replaced.
 		return "", ps.disagreement(r)
+	case promotedSince(*own) || slices.ContainsFunc(ps.positionsAhead(r, *own), promotedSince):
+		return "", ps.disagreement(r) // Each promotion begins a new timeline, which the record does not know.
 	case other.Contains(*own) && !own.Contains(*other):
 		best = fallback
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
+// This file assesses the health of the cluster regularly and after each change, as "haobox status" would. The result
+// is a page, which feeds the metrics. A problem that begins or ends between two pages is published as an event.
+
 // These say how often the cluster is assessed. All are our choice.
 const (
 	// settlePause comes after a change. It keeps the assessment out of a failover, and takes many changes at once.
@@ -63,17 +66,20 @@ func (h *healthWatch) latest(ctx context.Context) *statuspage.Page {
 // watchHealth assesses the cluster until the daemon ends.
 func (h *daemonHost) watchHealth() {
 	health, clock, memory := h.health, h.d.Env.Clock, daemon.ReadProblems(h.d.Env)
-	for done := make(chan struct{}); h.ctx.Err() == nil; {
+	var requested chan struct{} // A caller of latest waits on it for the next page.
+	for h.ctx.Err() == nil {
 		var services int
 		memory, services = h.updateHealthPage(memory)
-		close(done)
-		done = make(chan struct{})
+		if requested != nil {
+			close(requested)
+			requested = nil
+		}
 		times := time.Duration(1 + services/servicesPerPause)
 		beat, stop := clock.After(times * statuspage.AlertDelay)
 		select {
 		case <-health.changed:
-			_ = clock.Sleep(h.ctx, times*settlePause)
-		case done = <-health.requests:
+			_ = clock.Sleep(h.ctx, times*settlePause) // It fails only when the daemon ends, and so does the loop.
+		case requested = <-health.requests:
 		case <-beat:
 		case <-h.ctx.Done():
 		}
@@ -87,7 +93,7 @@ func (h *daemonHost) updateHealthPage(memory statuspage.Memory) (next statuspage
 	case <-h.health.changed: // this page will have it
 	default:
 	}
-	f, _ := daemon.GatherFacts(h.ctx, h.d.Env, engineStatusLimit, h.ownStatus)
+	f, _ := daemon.GatherFacts(h.ctx, h.d.Env, engineStatusLimit, h.ownStatus) // ownStatus returns no error.
 	if h.ctx.Err() != nil {
 		return memory, 0
 	}

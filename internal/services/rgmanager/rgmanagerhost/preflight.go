@@ -145,12 +145,8 @@ func (h *daemonHost) answerPreflight(s executor.Query) {
 		var q preflight.Question
 		if err := json.Unmarshal(s.Preflight, &q); err != nil {
 			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
-		} else if q.HealthChecks == nil {
-			s.Findings = h.answerQuestion(h.ctx, conf, name, q, mayBeForged)
-		} else if accepted, authentic := trustInGroup(h.d.Env, conf); accepted {
-			s.Findings = h.answerQuestion(h.ctx, conf, name, q, authentic)
 		} else {
-			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that this node lacks"}}
+			s.Findings = h.answerGroupQuestion(conf, name, q)
 		}
 		h.d.Loop.Post(func() {
 			if q.TakeOver || q.GiveBack {
@@ -162,6 +158,18 @@ func (h *daemonHost) answerPreflight(s executor.Query) {
 			h.Step(s)
 		})
 	}()
+}
+
+// answerGroupQuestion is answerQuestion for a question that has come through the cluster engine.
+func (h *daemonHost) answerGroupQuestion(conf *config.Config, name string, q preflight.Question) []api.Finding {
+	if q.HealthChecks == nil {
+		return h.answerQuestion(h.ctx, conf, name, q, mayBeForged)
+	}
+	accepted, authentic := trustInGroup(h.d.Env, conf)
+	if !accepted { // The text is read on the node that has asked, which would have used the node API with a secret.
+		return []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that this node lacks"}}
+	}
+	return h.answerQuestion(h.ctx, conf, name, q, authentic)
 }
 
 // startedHere returns preflight.Node.Started, from outside the loop. It is nil if this node manages no services.

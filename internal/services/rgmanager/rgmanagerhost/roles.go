@@ -38,7 +38,7 @@ func (h *daemonHost) loadBoot() uint64 {
 	if err == nil {
 		return boot
 	}
-	boot = rand.Uint64() | 1
+	boot = rand.Uint64() | 1 // 0 would mean that there is no number.
 	if err := h.d.Env.FS.WriteFile(bootFile, strconv.AppendUint(nil, boot, 10), 0o600); err != nil {
 		h.d.Errorf("write %s: %v; node attributes will not survive a restart of rgmanager", bootFile, err)
 	}
@@ -46,8 +46,8 @@ func (h *daemonHost) loadBoot() uint64 {
 }
 
 // requestInstances carries out a request for all instances of a clone, or for that of the node which it names. A
-// restart takes one instance after the other, and ends at the first failure. The answer is the first one that is no
-// success.
+// restart takes one instance after the other, and ends at the first failure. Other requests go to all at once. The
+// answer is the one that matters most.
 func (h *daemonHost) requestInstances(
 	ctx context.Context, in *api.Request, name string, instances []string,
 ) (api.Answer, error) {
@@ -64,11 +64,11 @@ func (h *daemonHost) requestInstances(
 	answers, errs := make([]api.Answer, len(instances)), make([]error, len(instances))
 	var all sync.WaitGroup
 	for i, name := range instances {
-		all.Go(func() { answers[i], errs[i] = h.requestOne(ctx, in, name) })
 		if in.Action != "restart" {
+			all.Go(func() { answers[i], errs[i] = h.requestOne(ctx, in, name) })
 			continue
 		}
-		all.Wait()
+		answers[i], errs[i] = h.requestOne(ctx, in, name)
 		if errs[i] != nil || failed(answers[i]) {
 			return answers[i], errs[i]
 		}
@@ -116,9 +116,9 @@ func (h *daemonHost) promote(ctx context.Context, in *api.Promote) (any, error) 
 	})
 	// These results prove that the request was refused. After any other result, and after an error, the node may be
 	// promoted with a loss of data, so the event is published.
-	unused := []api.Result{api.ResultInvalid, api.ResultAlreadyRunning, api.ResultAgain, api.ResultFencePending,
+	refusals := []api.Result{api.ResultInvalid, api.ResultAlreadyRunning, api.ResultAgain, api.ResultFencePending,
 		api.ResultNoNode, api.ResultDepend, api.ResultNoService, api.ResultNoQuorum, api.ResultFrozen}
-	if in.AcceptLoss && !slices.Contains(unused, a.Result) {
+	if in.AcceptLoss && !slices.Contains(refusals, a.Result) {
 		h.d.Events.Publish(api.Event{Time: h.Now(), Kind: api.EventPromotionForced, Node: n.Name, By: in.By,
 			Service: new(api.Status).FullName(in.Service), Reporter: true})
 	}

@@ -120,17 +120,20 @@ func (h *daemonHost) collectWrite() {
 // settingsWritten takes the result of a write.
 func (h *daemonHost) settingsWritten(err error) {
 	x := &h.settings
-	if err == nil && x.pending == x.writing {
+	written, failedBefore := x.writing, x.lastErr != nil
+	x.writing, x.lastErr = nil, err
+	if err != nil {
+		if !failedBefore {
+			h.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
+		}
+		return
+	}
+	if x.pending == written { // No newer settings have come during the write.
 		x.pending = nil
 	}
-	if err == nil {
-		x.saved = x.writing.Settings
-		defer h.Step(executor.SettingsSaved{Settings: x.saved})
-	}
-	if err != nil && x.lastErr == nil {
-		h.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
-	}
-	x.writing, x.lastErr = nil, err
+	x.saved = written.Settings
+	// This comes last, because the core may answer with the next SaveSettings.
+	h.Step(executor.SettingsSaved{Settings: x.saved})
 }
 
 // isUnsaved reports whether the file would bring back other settings about a service, a node or,
