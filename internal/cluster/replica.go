@@ -127,9 +127,10 @@ type hello struct {
 	// tag identifies the view that the hello belongs to.
 	tag  uint64
 	rank rank
-	// quorate is the sequence number of the last ring before that view in which the member had quorum, or 0.
-	// If the machine is Committed, it is the highest number less the nanoseconds since it has acted.
-	quorate uint64
+	// precedence decides between histories of the same rank, and the higher one wins. Normally it is the sequence
+	// number of the last ring before that view in which the member had quorum, or 0. A Committed machine must beat
+	// every such number, so it has math.MaxUint64 less the nanoseconds since it has acted.
+	precedence uint64
 	// last is the newest era of the member's history, and zero if it has none.
 	last era
 }
@@ -297,12 +298,12 @@ func (r *Replica) hello() hello {
 	h := hello{tag: tag(r.view), rank: r.rank, last: r.last()}
 	for _, seq := range r.quorate {
 		if seq < r.view.Ring.Seq {
-			h.quorate = seq
+			h.precedence = seq
 		}
 	}
 	if c, is := r.m.(Committed); is {
 		if ago, committed := c.Committed(r.view); committed {
-			h.quorate = math.MaxUint64 - uint64(max(ago, 0)) // That counts as a very late ring.
+			h.precedence = math.MaxUint64 - uint64(max(ago, 0))
 		}
 	}
 	return h
@@ -413,9 +414,7 @@ func (r *Replica) inHistory(sender Member, e era) bool {
 func (r *Replica) agree() {
 	r.chooseVersion()
 	best := r.bestHistory()
-	sharesBest := best.rank == rankCurrent && r.rank == rankCurrent && r.last() == best.last && r.knowsVersion(r.self)
-	// mine says that this member's state is the winning one, so that it needs no snapshot.
-	mine := r.self == best.lowest || sharesBest
+	hasWinningState := r.self == best.lowest || r.shares(best)
 	r.round = nil
 	r.donor = best.lowest
 	if best.rank == rankCurrent {
@@ -423,8 +422,9 @@ func (r *Replica) agree() {
 	} else { // No history counts, so all others take the state of one member.
 		r.transfer = len(r.view.Members) > 1
 	}
-	if !mine {
-		r.current, r.waiting = false, r.knowsVersion(r.self)
+	if !hasWinningState {
+		r.current = false
+		r.waiting = r.knowsVersion(r.self) // A member without the agreed version could not read the snapshot.
 		if r.rank == rankCurrent {
 			r.rank = rankVoid
 		}
@@ -443,6 +443,12 @@ func (r *Replica) agree() {
 	r.m.Changed(r.view, true)
 }
 
+// shares reports whether this member has a valid state with the history of c, and knows the agreed version.
+func (r *Replica) shares(c candidate) bool {
+	bothValid := c.rank == rankCurrent && r.rank == rankCurrent
+	return bothValid && r.last() == c.last && r.knowsVersion(r.self)
+}
+
 // candidate is a history that members have, with the lowest of them and their number.
 type candidate struct {
 	hello
@@ -450,9 +456,9 @@ type candidate struct {
 	count  int
 }
 
-// outranks compares by rank, then by the last quorate ring, then by the number of members.
+// outranks compares by rank, then by precedence, then by the number of members.
 func (c candidate) outranks(o candidate) bool {
-	return cmp.Or(cmp.Compare(c.rank, o.rank), cmp.Compare(c.quorate, o.quorate), c.count-o.count) > 0
+	return cmp.Or(cmp.Compare(c.rank, o.rank), cmp.Compare(c.precedence, o.precedence), c.count-o.count) > 0
 }
 
 // bestHistory returns the history that outranks the others of this round. Of equal ones, the lowest member's wins.
@@ -469,7 +475,7 @@ func (r *Replica) bestHistory() (best candidate) {
 				sameHistory := h.rank == rankCurrent && h.last == c.last
 				if sameHistory && r.knowsVersion(o) {
 					c.count++
-					c.quorate = max(c.quorate, h.quorate)
+					c.precedence = max(c.precedence, h.precedence)
 				}
 			}
 		}
@@ -555,14 +561,14 @@ func decodeEra(b []byte) era {
 	return era{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 }
 
-// A hello: uint64 tag @0, uint8 rank @8, uint64 quorate @9, era @17.
+// A hello: uint64 tag @0, uint8 rank @8, uint64 precedence @9, era @17.
 const helloSize = 33
 
 func (h hello) encode() []byte {
 	b := []byte{frameHello}
 	b = binary.BigEndian.AppendUint64(b, h.tag)
 	b = append(b, byte(h.rank))
-	b = binary.BigEndian.AppendUint64(b, h.quorate)
+	b = binary.BigEndian.AppendUint64(b, h.precedence)
 	return appendEra(b, h.last)
 }
 

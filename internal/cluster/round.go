@@ -7,7 +7,8 @@ import "time"
 
 const (
 	// RoundEvery is the shortest time between two rounds of routine messages. All other periods of such messages are
-	// multiples of it, so that they fall on a round. Our choice: the longest that the lease of a successor allows.
+	// multiples of it, so that they fall on a round. Our choice: a node that stands by to take a service over holds
+	// a lease for that, and renews it once in each round. A longer pause would use up too much of that lease.
 	RoundEvery = 6 * time.Second
 	// RoundGrace is how long a member waits for the message that another one owes in a round. Our choice: it takes a
 	// few milliseconds, and one that is later only costs another message.

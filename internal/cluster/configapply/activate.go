@@ -4,6 +4,9 @@
 // an "order" for each step, and waits for the answers of all members before the next one. The steps up to writing
 // corosync.conf can be undone, so a failure there refuses the change. After that the leader goes on despite failures,
 // so that as many members as possible use the same file.
+//
+// A file is either "stored", which means that each member has it as its cluster.conf already, or "proposed", which
+// means that the leader sends it (apply.go). To "keep" a file is to save a checked copy for the later steps.
 
 package configapply
 
@@ -42,7 +45,8 @@ func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
 	r.Origin.Forced = r.Origin.Forced || r.Unchecked
 	r.File, _ = config.Read(n.Env.FS, n.file()) // The transaction says what is wrong with the file.
 	if o.SendWith != nil || o.Validation == ReportFaults {
-		// Only this process can ask the person for a password, and has the certificate for ricci.
+		// A first pass checks the file, reports what it finds, and sends it to the other nodes, but activates nothing.
+		// That pass runs in this process, which alone can ask the user for a password, and has ricci's certificate.
 		op := n.begin(o.Options)
 		op.sendWith, r.Check = o.SendWith, true
 		_, err := op.transact(ctx, r)
@@ -127,10 +131,8 @@ type activation struct {
 	rollback bool
 	// proposed says that the members have checked and kept the file before the first order.
 	proposed bool
-	// slow says that nothing has failed but the wait for the daemons and the services.
-	slow bool
-	// prepare, unless it is nil, is called when all members have agreed. Its error is a refusal.
-	prepare func() error
+	// onlyUnsettled says that no step has failed but the last, which waits for the daemons and the services.
+	onlyUnsettled bool
 
 	// agreed has the answers of the members that have checked and kept the file.
 	agreed map[cluster.NodeID]Answer
@@ -140,6 +142,9 @@ type activation struct {
 	// nodes are the members that take orders, this one included.
 	nodes []cluster.NodeID
 }
+
+// isNewChange reports whether the activation begins a change. Otherwise it completes one, or rolls one back.
+func (a *activation) isNewChange() bool { return a.terms != nil }
 
 func (a *activation) refuse(reason error) error { return &RefusedError{File: a.file(), Reason: reason} }
 
@@ -167,7 +172,8 @@ func (a *activation) makePlan(ctx context.Context) (err error) {
 	return nil
 }
 
-// checkJoined fails if a cluster runs that this node has not joined: it would take the file alone.
+// checkJoined fails if a cluster runs that this node has not joined, because this node would then activate the file
+// alone. Without a running configuration, it does not know which nodes to ask, and passes.
 func (a *activation) checkJoined(ctx context.Context, local string) error {
 	running, err := a.loadRunning()
 	if a.before.Quorate || err != nil {
@@ -191,7 +197,7 @@ func (a *activation) announce(f confchange.Forecast) {
 	}
 }
 
-// send gives the file to the other nodes. Only the members must get it.
+// send gives the file to all other nodes. It fails if a member does not get it, and only reports any other node.
 func (a *activation) send(ctx context.Context, transport TransportFactory) error {
 	var members, absent []string
 	for _, n := range a.conf.Nodes {
@@ -250,29 +256,24 @@ func (a *activation) order(step confchange.Step) Order {
 
 // lead has all members check the file, and then do the steps.
 func (a *activation) lead(ctx context.Context) error {
+	return a.prepareAndLead(ctx, func() error { return nil })
+}
+
+// prepareAndLead is lead with a call of prepare between the members' agreement and the first step. An error of prepare
+// refuses the change. A plan without reversible steps needs no agreement, so prepare is not called for it.
+func (a *activation) prepareAndLead(ctx context.Context, prepare func() error) error {
 	err := a.callMembers(ctx)
 	if err != nil {
 		return notReloading(err)
 	}
-	var silent []string
-	for _, n := range a.before.Nodes {
-		if n.State == cluster.NodeMember && !slices.Contains(a.nodes, n.ID) {
-			silent = append(silent, n.Name)
-		}
-	}
-	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
-	isNewProposal := a.proposed && a.terms != nil
-	// A stored file that needs no special steps may be activated although some members have no daemon. The commands of
-	// RHEL 6 allow that, and an administrator then activates it on one node after the other.
-	needsAllMembers := isNewProposal || slices.ContainsFunc(a.plan.Differences, needsSteps)
-	if silent != nil && needsAllMembers {
-		return a.refuse(fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: "+
-			"start haobox-fenced there", strings.Join(silent, ", ")))
+	err = a.checkAttendance()
+	if err != nil {
+		return a.refuse(err)
 	}
 	// Up to Write nothing is in force, so a failure can be undone.
 	reversible := slices.Index(a.plan.Steps, confchange.Write) + 1
 	if reversible > 0 {
-		err = a.makeReady(ctx, a.plan.Steps[:reversible])
+		err = a.makeReady(ctx, prepare, a.plan.Steps[:reversible])
 		if err != nil {
 			a.undoAll(ctx)
 			return a.refuse(err)
@@ -285,17 +286,35 @@ func (a *activation) lead(ctx context.Context) error {
 	return nil
 }
 
-// makeReady has the other members check the file, and does the steps that can be undone.
-func (a *activation) makeReady(ctx context.Context, steps []confchange.Step) error {
+// checkAttendance fails if the change needs all members, and one of them has no daemon that takes orders.
+func (a *activation) checkAttendance() error {
+	var silent []string
+	for _, n := range a.before.Nodes {
+		if n.State == cluster.NodeMember && !slices.Contains(a.nodes, n.ID) {
+			silent = append(silent, n.Name)
+		}
+	}
+	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
+	isNewProposal := a.proposed && a.isNewChange()
+	// A stored file that needs no special steps may be activated although some members have no daemon. The commands of
+	// RHEL 6 allow that, and an administrator then activates it on one node after the other.
+	needsAllMembers := isNewProposal || slices.ContainsFunc(a.plan.Differences, needsSteps)
+	if silent != nil && needsAllMembers {
+		return fmt.Errorf("the change needs steps on all members, and no daemon answers on %s: "+
+			"start haobox-fenced there", strings.Join(silent, ", "))
+	}
+	return nil
+}
+
+// makeReady has the other members check the file, calls prepare, and does the steps that can be undone.
+func (a *activation) makeReady(ctx context.Context, prepare func() error, steps []confchange.Step) error {
 	if !a.proposed {
 		if err := a.checkStored(ctx); err != nil {
 			return err
 		}
 	}
-	if a.prepare != nil {
-		if err := a.prepare(); err != nil {
-			return err
-		}
+	if err := prepare(); err != nil {
+		return err
 	}
 	for _, step := range steps {
 		if err := a.do(ctx, step, a.nodes...); err != nil {
@@ -344,7 +363,7 @@ func (a *activation) commit(ctx context.Context, steps []confchange.Step) (err e
 		default:
 			stepErr = a.do(ctx, step, a.nodes...)
 		}
-		a.slow = step == confchange.Settle && err == nil && stepErr != nil
+		a.onlyUnsettled = step == confchange.Settle && err == nil && stepErr != nil
 		err = cmp.Or(err, stepErr) // The first failure is reported.
 	}
 	after, statusErr := a.status(ctx)
@@ -370,9 +389,11 @@ func (a *activation) do(ctx context.Context, step confchange.Step, nodes ...clus
 func (a *activation) broadcast(ctx context.Context, order Order) {
 	ctx = context.WithoutCancel(ctx)
 	order.Limit = callLimit
-	if a.members == nil && a.callMembers(ctx) != nil {
-		a.step(ctx, StepRequest{Order: order}, a.Overrides)
-		return
+	if a.members == nil {
+		if err := a.callMembers(ctx); err != nil { // The others cannot be reached, so only this node gets the order.
+			a.step(ctx, StepRequest{Order: order}, a.Overrides)
+			return
+		}
 	}
 	a.ask(ctx, order, a.nodes...)
 }
@@ -443,7 +464,7 @@ func (a *activation) reloadCorosync(ctx context.Context) error {
 // behind returns the members of s whose corosync is not known to have the new version.
 func (a *activation) behind(ctx context.Context, s cluster.Status) (names []string) {
 	if !a.managesCorosync() {
-		return nil // Its versions are not those of cluster.conf.
+		return nil // corosync's versions are then unrelated to those of cluster.conf.
 	}
 	cmap, err := corosync.DialCMap(ctx, corosync.Config{Limit: localnode.CallLimit})
 	if err == nil {

@@ -4,6 +4,8 @@
 // sends the file to each member, which checks it against the running cluster. With the step Try, that is all. With
 // Keep, the member also keeps the file in /run for the later steps. A member replaces its cluster.conf only when its
 // daemons get the new file.
+//
+// The leader is the node on which the change was requested. It sends each step to the members as an "order".
 
 package configapply
 
@@ -56,7 +58,8 @@ func (t *transaction) apply(ctx context.Context) error {
 	if t.request.Base != 0 && t.request.Base != old.Version {
 		return ErrOutdated
 	}
-	if a.from <= old.Version && !confchange.Differs(old.Doc, doc) {
+	inForceAlready := a.from <= old.Version && !confchange.Differs(old.Doc, doc)
+	if inForceAlready {
 		return inPlainWords(t.confirm(ctx, a, old))
 	}
 	a.conf = withVersion(doc, max(old.Version+1, a.from))
@@ -75,25 +78,29 @@ func (t *transaction) apply(ctx context.Context) error {
 		}
 		return t.preflight(ctx, old, a.conf)
 	}
-	err = a.keepAndThen(ctx, func() error {
-		_, _, err := t.Daemons.Changeover(ctx)
-		needsVerification := a.expectsServices() && !a.origin.Forced
-		if needsVerification && errors.Is(err, ErrDaemonNotRunning) {
-			return fmt.Errorf("rgmanager is not running on %s, so it cannot verify that the services work after the "+
-				`change: use another node, or run "haobox node start" there`, a.origin.Node)
-		}
-		err = t.preflight(ctx, old, a.conf)
-		if err != nil {
-			return err
-		}
-		a.notify(Stage, fmt.Sprintf("all members accept version %d; activating it, and waiting for the services",
-			a.conf.Version))
-		return t.carryOut(ctx, a, old)
-	})
+	err = a.keepAndThen(ctx, func() error { return t.activateKept(ctx, a, old) })
 	t.outcome.Plan = a.plan
 	return inPlainWords(err)
 }
 
+// activateKept runs the preflight of a file that all members have accepted and kept, and then activates the file.
+func (t *transaction) activateKept(ctx context.Context, a *activation, old *config.Config) error {
+	_, _, probeErr := t.Daemons.Changeover(ctx) // This call only finds out whether rgmanager is running.
+	needsVerification := a.expectsServices() && !a.origin.Forced
+	if needsVerification && errors.Is(probeErr, ErrDaemonNotRunning) {
+		return fmt.Errorf("rgmanager is not running on %s, so it cannot verify that the services work after the "+
+			`change: use another node, or run "haobox node start" there`, a.origin.Node)
+	}
+	err := t.preflight(ctx, old, a.conf)
+	if err != nil {
+		return err
+	}
+	a.notify(Stage, fmt.Sprintf("all members accept version %d; activating it, and waiting for the services",
+		a.conf.Version))
+	return t.carryOut(ctx, a, old)
+}
+
+// terms says how long the verification of this change waits for the services.
 func (t *transaction) terms() *confchange.Terms {
 	return &confchange.Terms{Wait: cmp.Or(t.request.Wait, DefaultWait)}
 }
@@ -131,7 +138,8 @@ func withVersion(doc *xmldoc.Document, version int) *config.Config {
 	return config.Decode(doc)
 }
 
-// inPlainWords rewords the two errors whose texts imitate the old cman_tool, for the callers of Apply.
+// inPlainWords rewords the two errors whose texts imitate the old cman_tool, for the callers of Apply. It leaves
+// such an error alone if it is wrapped or joined, because the rest of the message would be lost.
 func inPlainWords(err error) error {
 	refusal, refused := errors.AsType[*RefusedError](err)
 	incomplete, begun := errors.AsType[*IncompleteError](err)
@@ -158,7 +166,7 @@ func (a *activation) keepAndThen(ctx context.Context, next func() error) (err er
 	return err
 }
 
-// expectsServices reports whether a member that has kept the file has services that must run with it, or may have.
+// expectsServices reports whether any member knows of services that must run after the change, or could not find out.
 func (a *activation) expectsServices() bool {
 	for _, answer := range a.agreed {
 		if answer.Expects > 0 || answer.Incomplete {
@@ -198,23 +206,23 @@ func (n *Node) firstFault(ctx context.Context, doc *xmldoc.Document) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, text)
 }
 
-// propose has all members try or keep the file, this one included, and sets a.agreed. The members' plans may differ if
-// an earlier activation was cut off. So it returns this node's plan, unless another one has more steps, or has
-// differences where this one has none.
+// propose has all members try or keep the file, this one included, and stores their answers in a.agreed. It returns
+// the plan of this node. After an activation that was cut off, another member may have more left to do: its plan has
+// more steps, or is the first with any difference. propose then returns that member's plan.
 func (a *activation) propose(ctx context.Context, step confchange.Step) (plan confchange.Plan, err error) {
 	order := a.order(step)
 	order.Limit = callLimit
 	a.agreed = map[cluster.NodeID]Answer{}
-	// Without terms, this is a rollback or the completion of a change. That must not depend on the node API, because
-	// the change may have replaced the passwords from which the API's key is derived. Most members still have the
-	// file, so they first get only its checksum, through the engine. handOver sends the file to the rest.
-	if a.terms == nil && a.callMembers(ctx) == nil {
+	// A rollback or the completion of a change must not depend on the node API, because the change may have replaced
+	// the passwords from which the API's key is derived. Most members still have the file, so they first get only its
+	// checksum, through the engine. sendProposal gives the file to the rest, or to all if the engine has failed.
+	if !a.isNewChange() && a.callMembers(ctx) == nil {
 		order.Sum = a.sum(a.conf)
 		a.agreed = a.ask(ctx, order, a.nodes...)
 		maps.DeleteFunc(a.agreed, func(_ cluster.NodeID, x Answer) bool { return x.Code == codeOf(errUnknownFile) })
 	}
 	ids := append([]cluster.NodeID{a.before.Local}, a.withoutLocal(a.before.Members())...)
-	a.handOver(ctx, order, ids)
+	a.sendProposal(ctx, order, ids)
 	var checked CheckResults
 	for _, id := range ids {
 		node, _ := a.before.Node(id)
@@ -233,8 +241,8 @@ func (a *activation) propose(ctx context.Context, step confchange.Step) (plan co
 	return plan, cmp.Or(checked.Refusal(), err)
 }
 
-// handOver gives the order together with the file to those members that have not answered it yet.
-func (a *activation) handOver(ctx context.Context, order Order, members []cluster.NodeID) {
+// sendProposal sends the order with the file to the members that are not in a.agreed yet, and adds their answers.
+func (a *activation) sendProposal(ctx context.Context, order Order, members []cluster.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, order.Limit+answerMargin)
 	defer cancel()
 	var ids []cluster.NodeID
@@ -273,7 +281,7 @@ func (n *Node) proposedFile(r StepRequest) (*xmldoc.Document, error) {
 		return config.Parse("cluster.conf", r.File)
 	}
 	var known []*config.Config
-	pending, _ := ReadPending(n.Env)
+	pending, _ := ReadPending(n.Env) // Without a record, Old is empty and does not parse.
 	if old, err := config.Parse("cluster.conf", pending.Old); err == nil && r.Rollback {
 		known = append(known, withVersion(old, r.Version))
 	}
@@ -349,7 +357,7 @@ func (n *Node) hasPendingEdit(running *config.Config, next *xmldoc.Document) boo
 	if stored.Version < running.Version {
 		return false
 	}
-	// Some tools keep no comments, so those are no edit.
+	// Some tools drop comments, so SaysMore does not count a difference in comments as an edit.
 	return confchange.SaysMore(running.Doc, stored.Doc) && confchange.SaysMore(next, stored.Doc)
 }
 

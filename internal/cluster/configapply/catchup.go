@@ -100,7 +100,7 @@ func (p *preparation) findClusterConfig(
 	if err != nil {
 		return nil, crypto, err
 	}
-	for _, r := range c.survey.all() {
+	for _, r := range c.survey.all() { // A corosync that already runs with the same file decides the ciphers.
 		if r.State != Starting && c.agreesWith(r) {
 			crypto = r.Crypto
 			break
@@ -231,6 +231,7 @@ func (c *catchUp) inherit(ctx context.Context) {
 		if !c.agreesWith(r) || len(r.Mark.History) == 0 {
 			continue
 		}
+		// A mark has only a summary, so the whole record is fetched too, if the first such node is running.
 		if r.State != Starting && records == nil {
 			text, _ := c.survey.peers.fetchLineage(ctx, c.Env.Clock, r.from) // The next start tries again.
 			records = append(records, lineage.Parse(text, state.conf.Name))
@@ -266,37 +267,47 @@ func (c *catchUp) adopt(file []byte, from reply) error {
 	return nil
 }
 
-// store makes the file of another node this node's cluster.conf. It leaves cluster.conf alone if that has an edit
-// which an administrator may still want to activate. If the other node's file does not descend from ours, and ours has
-// been active or is given up by an administrator's choice, store first saves a copy of ours.
+// store makes the file of another node this node's cluster.conf, unless cluster.conf has an edit that an administrator
+// may still want to activate.
 func (c *catchUp) store(file []byte, from reply) error {
-	state := c.current()
-	own, version := state.Own.Mark, state.Own.Version
-	chosen := choice(c.Env).From == from.name
-	ancestor := from.Mark.Had(own.File) // The other node's file descends from this one's.
-	worthKeeping := chosen || own.Had(own.File)
-	if !ancestor && worthKeeping {
-		kept := fmt.Sprintf("%s.%d-%08x", c.file(), version, own.File.Sum)
-		err := c.write(kept, state.File, 0o600)
-		if err != nil {
+	own := c.current().Own
+	chosen := choice(c.Env).From == from.name // An administrator has said that the other node's file counts.
+	descendsFromOurs := from.Mark.Had(own.Mark.File)
+	oursWasActive := own.Mark.Had(own.Mark.File)
+	worthKeeping := chosen || oursWasActive
+	if worthKeeping && !descendsFromOurs {
+		if err := c.keepCopy(from); err != nil {
 			return err
 		}
-		c.infof("node %s does not know this node's version %d, which is kept as %s", from.Node, version, kept)
 	}
-	editedInPlace := from.Version == version && !chosen && !ancestor
+	editedInPlace := from.Version == own.Version && !chosen && !descendsFromOurs
 	switch {
+	// cluster.conf was not used for this start, or it was edited without raising its version.
 	case !c.fromFile, editedInPlace:
 		c.infof("using cluster.conf of node %s, version %d; %s stays as it is", from.Node, from.Version, c.file())
-	case from.Version < version && !chosen:
+	// cluster.conf has a newer version, which the cluster has not activated.
+	case from.Version < own.Version && !chosen:
 		c.infof("the cluster uses version %d of cluster.conf, and so does this node; "+
-			`to activate version %d of %s, run "cman_tool version -r"`, from.Version, version, c.file())
+			`to activate version %d of %s, run "cman_tool version -r"`, from.Version, own.Version, c.file())
 	default:
 		err := c.replaceOwn(file)
 		if err != nil {
 			return err
 		}
-		c.infof("%s had version %d; fetched version %d from node %s", c.file(), version, from.Version, from.Node)
+		c.infof("%s had version %d; fetched version %d from node %s", c.file(), own.Version, from.Version, from.Node)
 	}
+	return nil
+}
+
+// keepCopy saves this node's configuration beside cluster.conf, because the other node's file lacks its changes.
+func (c *catchUp) keepCopy(from reply) error {
+	state := c.current()
+	kept := fmt.Sprintf("%s.%d-%08x", c.file(), state.Own.Version, state.Own.Mark.File.Sum)
+	err := c.write(kept, state.File, 0o600)
+	if err != nil {
+		return err
+	}
+	c.infof("node %s does not know this node's version %d, which is kept as %s", from.Node, state.Own.Version, kept)
 	return nil
 }
 

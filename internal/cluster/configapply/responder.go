@@ -159,27 +159,33 @@ func (r *Responder) onQuestion(q Packet) {
 		wake(r.callDue)
 	}
 	state := r.refreshState()
-	outsider, is := state.outsider(q)
+	outsider, isOutsider := state.outsider(q)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	onWrongMachine := !q.otherKey && q.Machine != (config.Machine{}) && state.conf.Node(q.Node) != nil
 	if onWrongMachine && r.wrongMachine != nil {
 		r.wrongMachine(q.Node, q.Machine)
 	}
-	maps.DeleteFunc(r.outsiders, func(o Outsider, _ time.Time) bool { return is && o.Node == q.Node })
-	if is && len(r.outsiders) < maxCallers {
+	if !isOutsider {
+		return
+	}
+	maps.DeleteFunc(r.outsiders, func(o Outsider, _ time.Time) bool { return o.Node == q.Node })
+	if len(r.outsiders) < maxCallers {
 		r.outsiders[outsider] = r.node.Env.Clock.Now()
 	}
 }
 
-// outsider reports whether a question comes from an Outsider. It must have had the cluster's key.
+// outsider reports whether a question comes from an Outsider.
 func (s PeerState) outsider(q Packet) (o Outsider, is bool) {
 	o = Outsider{Node: q.Node, Removed: s.lacks(q), Quorate: q.State == Quorate}
-	member := !o.Removed && slices.Contains(s.members, cluster.NodeID(q.NodeID))
-	neverHadKey := q.otherKey && !q.retiredKey
-	printable := strconv.Quote(q.Node) == `"`+q.Node+`"`
 	switch {
-	case q.NodeID == 0, member, neverHadKey, !printable:
+	case q.NodeID == 0: // The sender does not take itself for a node.
+		return o, false
+	case !o.Removed && slices.Contains(s.members, cluster.NodeID(q.NodeID)): // It is a member.
+		return o, false
+	case q.otherKey && !q.retiredKey: // It has shown no key that the cluster ever had, so it could be anybody.
+		return o, false
+	case strconv.Quote(q.Node) != `"`+q.Node+`"`: // Its name is not safe to print.
 		return o, false
 	case o.Removed, q.retiredKey:
 		return o, true
@@ -252,6 +258,7 @@ func (r *Responder) keepRecord(ctx context.Context) {
 // while none is missing.
 func (r *Responder) keepCalling(ctx context.Context) {
 	clock := r.node.Env.Clock
+	// An operation caches the addresses that it has resolved, so it is replaced after memoryLimit.
 	op, resolvedAt := r.node.begin(r.options), clock.Now()
 	for ctx.Err() == nil {
 		if clock.Now().Sub(resolvedAt) > memoryLimit {
@@ -331,21 +338,26 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 	ctx, cancel := context.WithTimeout(ctx, reactLimit)
 	defer cancel()
 	p := &preparation{operation: r.node.begin(r.options), unattended: true, reloading: true}
-	reloads := v.take != nil && v.take.listed && v.take.Version > s.own.Version &&
-		int(v.take.from.Port()) == PeerPort(state.conf)
 	var err error
-	if reloads {
+	if v.take != nil && state.canReloadFrom(*v.take) {
 		err = r.node.PrepareBoot(ctx, Options{})
 	} else if _, changing := ReadPending(env); !changing {
+		refusal := v.refusal
 		if v.take != nil {
-			v.refusal = s.superseded(v.take.name, v.take.Mark)
+			refusal = s.superseded(v.take.name, v.take.Mark)
 		}
-		err = p.stayOut(ctx, p.recordRefusal(state, v.refusal))
+		err = p.stayOut(ctx, p.recordRefusal(state, refusal))
 	}
 	if err != nil {
 		p.infof("catch up with the cluster: %v", err)
 	}
 	_ = env.Clock.Sleep(ctx, reactPause) // The caller looks at ctx.
+}
+
+// canReloadFrom reports whether the running corosync can change to the sender's file by a reload.
+func (s PeerState) canReloadFrom(r reply) bool {
+	samePort := int(r.from.Port()) == PeerPort(s.conf)
+	return r.listed && r.Version > s.Own.Version && samePort
 }
 
 // heeds reports whether an answer may make this running node give up its cluster.conf or leave. met are the nodes that

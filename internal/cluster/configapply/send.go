@@ -135,16 +135,16 @@ func sendFile[Out any](
 		return fallback()
 	}
 	by := rpc.Dialog{User: localnode.Person(t.client.Env)}
-	out, asMember := op.Run(ctx, t.client.Node(host), FileRequest{File: doc.Bytes()}, by)
-	if asMember == nil {
+	out, memberErr := op.Run(ctx, t.client.Node(host), FileRequest{File: doc.Bytes()}, by)
+	if memberErr == nil {
 		return out, nil
 	}
-	if rpc.CodeOf(asMember) != "" {
-		return out, fmt.Errorf("node %s: %w", host, asMember)
+	if rpc.CodeOf(memberErr) != "" { // An error with a code is the node's own answer, so another way would not help.
+		return out, fmt.Errorf("node %s: %w", host, memberErr)
 	}
 	out, err := fallback()
 	if err != nil {
-		return out, fmt.Errorf("%w; and as a member: %w", err, asMember)
+		return out, fmt.Errorf("%w; and as a member: %w", err, memberErr)
 	}
 	return out, nil
 }

@@ -124,7 +124,7 @@ func (op *operation) check(ctx context.Context, conf *config.Config, invalid err
 	return plan, nil
 }
 
-// advance does a step after the check. local is StepRequest.Local.
+// advance does a step after the check. local is the name of this node, or "" if the engine must be asked for it.
 func (op *operation) advance(ctx context.Context, order Order, local string) error {
 	if local == "" {
 		status, err := op.status(ctx)
@@ -165,7 +165,8 @@ func (op *operation) advance(ctx context.Context, order Order, local string) err
 	return fmt.Errorf("this release of haobox does not know the step %q: update it", order.Step)
 }
 
-// undo goes back to the running configuration. Both files may be nil.
+// undo goes back from next to the running configuration. running may be nil. If there is no checked file, the caller
+// passes running as next, so next is nil only if running is.
 func (op *operation) undo(ctx context.Context, local string, running, next *config.Config) error {
 	op.dropNext()
 	if running == nil || next == running {
@@ -176,7 +177,7 @@ func (op *operation) undo(ctx context.Context, local string, running, next *conf
 	if addsDisk && systemd.Running() {
 		stopErr = systemd.Manager{}.Stop(ctx, diskUnit)
 	}
-	text, _ := op.Env.FS.ReadFile(corosyncconf.Path)
+	text, _ := op.Env.FS.ReadFile(corosyncconf.Path) // A file that cannot be read is left alone, like a foreign one.
 	if !corosyncconf.Ours(text) {
 		return stopErr
 	}
@@ -208,26 +209,28 @@ func (n *Node) handToDaemons(ctx context.Context, old, next *config.Config) erro
 	return cmp.Or(storeErr, err)
 }
 
-// diskStep starts qdiskd, waits until it works with those of the other members, or does both after a stop.
+// diskStep does one of the steps StartDisk, AwaitDisk and RestartDisk.
 func (n *Node) diskStep(ctx context.Context, step confchange.Step, conf *config.Config) error {
 	s, err := n.status(ctx)
 	if err != nil {
 		return err
 	}
-	if step == confchange.RestartDisk {
-		err = systemd.Manager{}.Stop(ctx, diskUnit)
+	stop := func() error { return systemd.Manager{}.Stop(ctx, diskUnit) }
+	start := func() error { return systemd.Manager{}.Start(ctx, diskUnit) }
+	awaitVotes := func() error { return await(ctx, n.Env.Clock, func() string { return n.DiskMissing(ctx, conf, s) }) }
+	awaitFencing := func() error {
+		return await(ctx, n.Env.Clock, func() string { return n.GuaranteeMissing(ctx, conf, s) })
 	}
-	if err == nil && step != confchange.AwaitDisk {
-		err = systemd.Manager{}.Start(ctx, diskUnit)
+	actions := map[confchange.Step][]func() error{
+		confchange.StartDisk: {start},
+		confchange.AwaitDisk: {awaitVotes, awaitFencing},
+		// A restart does not wait for fence_qdisk, which the members that have not restarted yet may lack.
+		confchange.RestartDisk: {stop, start, awaitVotes},
 	}
-	if err == nil && step != confchange.StartDisk {
-		err = await(ctx, n.Env.Clock, func() string { return n.DiskMissing(ctx, conf, s) })
-	}
-	if err == nil && step == confchange.AwaitDisk { // During restarts, the other members may lack fence_qdisk.
-		err = await(ctx, n.Env.Clock, func() string { return n.GuaranteeMissing(ctx, conf, s) })
-	}
-	if err != nil {
-		return fmt.Errorf(`%w; see "journalctl -u haobox-qdiskd"`, err)
+	for _, action := range actions[step] {
+		if err := action(); err != nil {
+			return fmt.Errorf(`%w; see "journalctl -u haobox-qdiskd"`, err)
+		}
 	}
 	return nil
 }

@@ -9,6 +9,10 @@
 //     that new services replace: it stops and disables them.
 //  5. The leader verifies that the services run. If one does not, it activates the old file as the next version, and
 //     gives the units back.
+//
+// The "safeguards" do the work on services and units in steps 3 to 5. A process that has none skips that work. A
+// "forced" change goes on despite the problems that they find, and is never rolled back. A "donor" is a service whose
+// disk the change may give to another service.
 
 package configapply
 
@@ -32,8 +36,8 @@ type transaction struct {
 	outcome confchange.Outcome
 	// pending is this node's record of the change, from the moment at which all members have agreed.
 	pending Pending
-	// steps describe the units to stop or disable. It is nil if there are none.
-	steps []string
+	// takeovers describe the units to stop or disable. It is nil if there are none.
+	takeovers []string
 	// added are the new services that get such units.
 	added []Expectation
 	// handover copies the data of applications to their new disks. It may be nil.
@@ -49,13 +53,11 @@ const (
 // transact carries out a request in this process. Unless that only checks, it first finishes an earlier change whose
 // leader is gone. A request with Resume does nothing else, and does not wait for the turn.
 func (op *operation) transact(ctx context.Context, r confchange.Request) (confchange.Outcome, error) {
-	p, _ := ReadPending(op.Env)
-	needsSafeguards := p.Services != nil || p.TakesOver
-	cannotFinish := needsSafeguards && op.Safeguards == nil
-	if r.Resume && cannotFinish {
+	if r.Resume && op.lacksSafeguardsToResume() {
 		return confchange.Outcome{}, nil // Where no worker runs, rgmanager verifies the services.
 	}
-	endTurn, err := op.takeTurn(ctx, !r.Resume)
+	wait := !r.Resume
+	endTurn, err := op.takeTurn(ctx, wait)
 	if errors.Is(err, errTurnTaken) {
 		return confchange.Outcome{}, nil // The change has a leader.
 	}
@@ -76,7 +78,14 @@ func (op *operation) transact(ctx context.Context, r confchange.Request) (confch
 	return t.outcome, err
 }
 
-// newActivation begins an activation in the cluster as it is now.
+// lacksSafeguardsToResume reports whether a pending change has services or units that this process cannot handle.
+func (op *operation) lacksSafeguardsToResume() bool {
+	p, _ := ReadPending(op.Env) // The zero value needs nothing.
+	needsSafeguards := p.Services != nil || p.TakesOver
+	return needsSafeguards && op.Safeguards == nil
+}
+
+// newActivation begins an activation in the cluster as it is now. a is never nil; after an error it knows no members.
 func (t *transaction) newActivation(ctx context.Context) (a *activation, err error) {
 	a = &activation{operation: t.operation}
 	a.old, _ = t.loadRunning() // It is nil if no daemon has run yet.
@@ -87,7 +96,8 @@ func (t *transaction) newActivation(ctx context.Context) (a *activation, err err
 	return a, err
 }
 
-// preflight returns why next must not come into force, or nil. old may be nil.
+// preflight returns why next must not come into force, or nil. It notes its findings in t.outcome, and the work that
+// carryOut must do in t.takeovers, t.added and t.handover. old may be nil.
 func (t *transaction) preflight(ctx context.Context, old, next *config.Config) error {
 	if t.Safeguards == nil || old == nil {
 		return nil
@@ -103,7 +113,7 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 	})
 	t.outcome.Forecast = t.Safeguards.Forecast(ctx, t.Env, old, next) // The preflight has waited for rgmanager.
 	t.outcome.Problems = f.Problems
-	t.steps, t.added, t.handover = f.Steps, f.Added, f.Handover
+	t.takeovers, t.added, t.handover = f.Steps, f.Added, f.Handover
 	t.note("warning: ", f.Warnings...)
 	if t.request.Check {
 		t.note("this will ", f.Steps...)
@@ -137,10 +147,9 @@ func (t *transaction) carryOut(caller context.Context, a *activation, old *confi
 	if t.handover != nil {
 		defer func() { t.note("warning: ", t.handover.End(ctx, t.outcome)...) }()
 	}
-	a.prepare = func() error { return t.prepare(caller, a, old) }
-	err := a.lead(ctx)
+	err := a.prepareAndLead(ctx, func() error { return t.prepare(caller, a, old) })
 	_, incomplete := errors.AsType[*IncompleteError](err)
-	if err != nil && !incomplete {
+	if err != nil && !incomplete { // The change was refused, and is not in force on any member.
 		if left := errors.Join(t.restore(ctx), t.giveBack(ctx)); left != nil {
 			return errors.Join(err, left)
 		}
@@ -172,9 +181,10 @@ func (t *transaction) prepare(caller context.Context, a *activation, old *config
 	return t.stopApplications(ctx, a, Candidate{Old: old})
 }
 
-// stopApplications takes the units over, and stops the services whose storage changes. It sets c.New and c.Force.
+// stopApplications takes the units over, and stops the services whose storage changes. The caller need not fill in
+// c.New and c.Force.
 func (t *transaction) stopApplications(ctx context.Context, a *activation, c Candidate) error {
-	if t.steps != nil {
+	if t.takeovers != nil {
 		c.New, c.Force = a.conf, t.request.Origin.Forced
 		err := t.takeOver(ctx, a, c)
 		if err != nil {
@@ -243,41 +253,54 @@ func (v Verdict) err() error {
 	return fmt.Errorf(`%s is not running: %s; fix that, then run "haobox service start %[1]s"`, v.Down, v.Reason)
 }
 
-// conclude verifies a change that is in force, rolls it back if need be, and tells all members the result. incomplete
-// is the error of the activation, or nil.
-func (t *transaction) conclude(ctx context.Context, a *activation, incomplete error) (err error) {
-	stepFailed := incomplete != nil && !a.slow
-	mayRollBack := t.pending.Old != nil && !t.pending.Origin.Forced
+// conclude verifies a change that is in force, rolls it back if need be, and tells all members the result.
+// activationErr is not nil if one of the irreversible steps has failed on some member.
+func (t *transaction) conclude(ctx context.Context, a *activation, activationErr error) error {
+	stepFailed := activationErr != nil && !a.onlyUnsettled
 	qdeviceFailed := stepFailed && a.plan.ChangesQdevice()
-	if qdeviceFailed && mayRollBack {
-		return t.rollBackQdevice(ctx, incomplete)
+	if qdeviceFailed && t.mayRollBack() {
+		return t.rollBackQdevice(ctx, activationErr)
 	}
 	// This node has nothing to verify, so it ends only its own record. A member that knows of services still has its
 	// record, and verifies them.
 	if t.pending.Services == nil {
 		t.endPending(t.pending.Version)
-		return incomplete
+		return activationErr
 	}
-	v, result := t.verify(ctx, withNewConfig), ""
-	switch {
-	case errors.Is(v.Unknown, ErrDaemonNotRunning):
+	v := t.verify(ctx, withNewConfig)
+	if errors.Is(v.Unknown, ErrDaemonNotRunning) { // The other members keep their records, so one of them takes over.
 		t.endPending(t.pending.Version)
 		return fmt.Errorf("version %d is active, but rgmanager has exited on this node; %s", t.pending.Version, goesOn)
-	case v.Unknown != nil:
-		err = fmt.Errorf("version %d is active, but %w", t.pending.Version, v.Unknown)
-		result = "not verified: " + v.Unknown.Error()
-	case v.Down != "" && t.pending.Origin.Forced:
-		t.note("warning: ", v.Down+" is not running after the change, which was kept because it was forced: "+v.Reason)
-		err, result = incomplete, v.Down+" is not running: "+v.Reason
-	case v.Down != "":
-		result, err = t.rollBack(ctx, v)
-	// The services run. If the activation only timed out waiting for them, and all members have settled by now, its
-	// error no longer applies. Otherwise it stands.
-	case !a.slow || a.settle(ctx) != nil:
-		err = incomplete
 	}
+	result, err := t.actOnVerdict(ctx, a, v, activationErr)
 	t.end(ctx, result)
 	return err
+}
+
+// mayRollBack reports whether the old file is known, and the user has not forced the change.
+func (t *transaction) mayRollBack() bool { return t.pending.Old != nil && !t.pending.Origin.Forced }
+
+// actOnVerdict keeps the change or rolls it back. result is for the history, and is "" if the services run.
+func (t *transaction) actOnVerdict(
+	ctx context.Context, a *activation, v Verdict, activationErr error,
+) (result string, err error) {
+	switch {
+	// It is not known whether the services run, so the change stays.
+	case v.Unknown != nil:
+		return "not verified: " + v.Unknown.Error(),
+			fmt.Errorf("version %d is active, but %w", t.pending.Version, v.Unknown)
+	case v.Down != "" && t.pending.Origin.Forced:
+		t.note("warning: ", v.Down+" is not running after the change, which was kept because it was forced: "+v.Reason)
+		return v.Down + " is not running: " + v.Reason, activationErr
+	case v.Down != "":
+		return t.rollBack(ctx, v)
+	}
+	// The services run. If the activation has only timed out waiting for them, and all members have settled by now,
+	// its error no longer applies.
+	if a.onlyUnsettled && a.settle(ctx) == nil {
+		return "", nil
+	}
+	return "", activationErr
 }
 
 // rollBack brings the old file into force as the next version, and waits until the services run with it.
@@ -328,17 +351,18 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 	}
 	a.conf, a.rollback = withVersion(doc, t.pending.Version+1), true
 	a.origin.By, a.origin.Command = t.pending.Origin.By, strings.TrimSpace(t.pending.Origin.Command+" (rolled back)")
-	a.prepare = func() error {
+	stopServices := func() error {
 		for _, e := range t.pending.Services {
 			v := t.verification(withOldConfig)
 			v.Services = []Expectation{e}
 			if strings.TrimPrefix(e.Service, "service:") != down {
-				_ = t.Safeguards.Stop(ctx, t.Env, v) // The others need the rollback all the same.
+				_ = t.Safeguards.Stop(ctx, t.Env, v) // One that does not stop must not hold up the rollback.
 			}
 		}
-		return t.stopDonors(ctx, a) // This comes last, because one may have started again meanwhile.
+		// The donors come last, because one of them may have started again meanwhile.
+		return t.stopDonors(ctx, a)
 	}
-	return a.keepAndThen(ctx, func() error { return a.lead(ctx) })
+	return a.keepAndThen(ctx, func() error { return a.prepareAndLead(ctx, stopServices) })
 }
 
 // end tells all members that the change is over. A member that misses this verifies the change once more.
@@ -358,14 +382,14 @@ func (t *transaction) end(ctx context.Context, result string) {
 //   - It is any other. A later change has replaced this one, so its record is dropped.
 func (op *operation) resume(ctx context.Context) {
 	p, found := ReadPending(op.Env)
-	running, _ := op.loadRunning()
+	running, _ := op.loadRunning() // It is nil if no daemon has run yet.
 	if !found || running == nil {
 		return
 	}
 	t := &transaction{operation: op, pending: p}
 	a, err := t.newActivation(ctx)
 	if err != nil {
-		return
+		return // The engine does not answer. The record stays, so a later call tries again.
 	}
 	if !a.before.Quorate && running.Version >= p.Version {
 		return // The part of the cluster that has quorum does it.
@@ -376,7 +400,7 @@ func (op *operation) resume(ctx context.Context) {
 	case running.Version < p.Version:
 		// If another member has already activated the file, that member will propose it again.
 		op.infof("version %d from %s was never activated here; discarding it", p.Version, p.Origin.Node)
-		next, _ := op.load(NextPath, "checked configuration")
+		next, _ := op.load(NextPath, "checked configuration") // Without that file, there is no step to undo.
 		err = op.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
 		op.withdraw(p.Version)
 		err = errors.Join(err, t.restore(ctx), t.giveBack(ctx))
@@ -401,7 +425,7 @@ func (t *transaction) finish(ctx context.Context, a *activation, running *config
 	hasWaited := false // The last step waits for the daemons and the services of all members.
 	if t.pending.Steps != nil {
 		err = a.complete(ctx, running, t.pending.Steps)
-		hasWaited = err == nil || a.slow
+		hasWaited = err == nil || a.onlyUnsettled
 	}
 	if !hasWaited {
 		// Only the owner of a service sees that it is still changing over, while it looks healthy from here. So wait

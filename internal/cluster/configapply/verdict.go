@@ -6,6 +6,10 @@
 // The node compares its lineage.Mark, which is a summary of its files and keys, with the marks in the replies of other
 // nodes. It then keeps its file, takes that of another node, or stays out of the cluster. "Evidence" is a newer mark
 // that the node has seen and saved. It keeps the node out even after its source has gone silent.
+//
+// The sender of a reply is "listed" if this node's file has it, and says Unlisted if its own file lacks this node. It
+// is "trusted" if it has proved a secret or answers from a listed address with our key, and "foreign" if it has
+// another key. It is "credible" if it is trusted and not foreign. Mark.Had says that a file was once in force there.
 
 package configapply
 

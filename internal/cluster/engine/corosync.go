@@ -89,6 +89,7 @@ func OpenCorosync(ctx context.Context, cfg corosync.Config) (_ cluster.Engine, e
 	if err = e.quorumConn.Track(ctx); err != nil {
 		return nil, err
 	}
+	// Wait for the first membership and its quorum. No other goroutine uses e yet, so this needs no lock.
 	for e.watches.membership.Members == nil || e.watches.quorum.Ring != e.watches.membership.Ring {
 		ev, err := e.quorumConn.Next(ctx)
 		if err != nil {
@@ -242,17 +243,20 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 		conn.Close()
 		return nil, translate(err)
 	}
-	e.groups = append(slices.DeleteFunc(e.groups, func(o *cpgGroup) bool {
-		select {
-		case <-o.ended:
-			return true
-		default:
-			return false
-		}
-	}), g)
+	e.groups = append(slices.DeleteFunc(e.groups, (*cpgGroup).deliveryEnded), g)
 	e.workers.Go(g.receive)
 	e.workers.Go(g.transmit)
 	return g, nil
+}
+
+// deliveryEnded reports whether the group's last event has been delivered.
+func (g *cpgGroup) deliveryEnded() bool {
+	select {
+	case <-g.ended:
+		return true
+	default:
+		return false
+	}
 }
 
 func (g *cpgGroup) Self() cluster.Member { return g.self }
@@ -312,10 +316,11 @@ func (g *cpgGroup) transmit() {
 		switch {
 		case send:
 			if g.retry(func(ctx context.Context) error { return g.conn.Multicast(ctx, next) }) != nil {
-				return // receive sees it too
+				return // The connection is closed, so receive reports the loss.
 			}
 			continue
 		case leave:
+			// After a failure, retry closes the connection, which leaves the group too.
 			_ = g.retry(func(ctx context.Context) error { return g.conn.Leave(ctx, g.name, g.self.Instance) })
 			return
 		}
@@ -441,24 +446,28 @@ func (e *corosyncEngine) Close() error {
 	e.groupMu.Unlock()
 	for _, g := range groups {
 		g.quiet.Store(true)
-		_ = g.Leave()
+		_ = g.Leave() // It fails only if the group has ended or is being left.
 	}
-	t := time.NewTimer(leaveLimit) // for all of them
-	defer t.Stop()
-	for _, g := range groups {
-		select {
-		case <-g.ended:
-			continue
-		case <-t.C:
-		}
-		break
-	}
+	awaitLeft(groups)
 	for _, g := range groups {
 		g.conn.Close()
 	}
 	e.closeConns()
 	e.workers.Wait()
 	return nil
+}
+
+// awaitLeft waits until all groups have been left, for at most leaveLimit in total.
+func awaitLeft(groups []*cpgGroup) {
+	t := time.NewTimer(leaveLimit)
+	defer t.Stop()
+	for _, g := range groups {
+		select {
+		case <-g.ended:
+		case <-t.C:
+			return
+		}
+	}
 }
 
 func (e *corosyncEngine) closeConns() {

@@ -63,7 +63,8 @@ func (w *watch) notify(ev cluster.Event) {
 	}
 }
 
-// add subscribes and delivers the present state.
+// add subscribes and delivers the present state. The function that it returns ends the watch. That function waits for
+// a running call of deliver, so deliver must not call it.
 func (s *watches) add(deliver func(cluster.Event)) (func(), error) {
 	w := &watch{deliver: deliver}
 	w.mu.Lock() // later events wait for the first two

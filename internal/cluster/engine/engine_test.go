@@ -196,3 +196,10 @@ func TestWait(t *testing.T) {
 		t.Errorf("another error: %v after %d attempts", err, n)
 	}
 }
+
+// abandon ends the engine as the end of its process would.
+func (e *localEngine) abandon() {
+	e.cancel()
+	e.bus.Abandon()
+	e.workers.Wait()
+}

@@ -95,12 +95,12 @@ func OpenLocal(ctx context.Context, cfg LocalConfig) (cluster.Engine, error) {
 		return nil, fmt.Errorf("%w (%v)", cluster.ErrNotRunning, err)
 	}
 	e := &localEngine{cfg: cfg, local: local, bus: bus}
-	ev, err := bus.Next(ctx) // the ring of the moment
+	ev, err := bus.Next(ctx) // The first event is always the present ring.
 	if err != nil {
 		bus.Close()
 		return nil, translateLocal(err)
 	}
-	e.ring(ev.(localbus.Ring))
+	e.publishRing(ev.(localbus.Ring))
 	var run context.Context
 	run, e.cancel = context.WithCancel(context.Background())
 	e.workers.Go(func() { e.run(run) })
@@ -134,23 +134,13 @@ type busGroup struct {
 	deliver func(cluster.Event)
 }
 
-// run delivers all events.
+// run delivers all events until the bus ends. ctx ends with Close, after which nothing is delivered.
 func (e *localEngine) run(ctx context.Context) {
 	for {
 		ev, err := e.bus.Next(ctx)
 		if err != nil {
-			closed := ctx.Err() != nil
-			e.mu.Lock()
-			e.err = translateLocal(err)
-			groups := e.groups
-			e.groups = nil
-			e.mu.Unlock()
-			for _, g := range groups {
-				if !closed {
-					g.deliver(cluster.Lost{Err: e.err})
-				}
-			}
-			e.watches.end(e.err, !closed)
+			lost := ctx.Err() == nil
+			e.shutDown(translateLocal(err), lost)
 			return
 		}
 		if ctx.Err() != nil {
@@ -158,34 +148,56 @@ func (e *localEngine) run(ctx context.Context) {
 		}
 		switch ev := ev.(type) {
 		case localbus.Ring:
-			e.ring(ev)
+			e.publishRing(ev)
 		case localbus.Devices:
 			e.mu.Lock()
 			e.devices = ev
 			e.mu.Unlock()
 			e.recount()
 		case localbus.View:
-			if g := e.group(ev.Group); g != nil {
-				v := cluster.View{
-					Group: ev.Group, Ring: localRing(ev.Ring), Joined: localChanges(ev.Joined),
-					Left: localChanges(ev.Left), Transitional: ev.Transitional,
-				}
-				for _, m := range ev.Members {
-					v.Members = append(v.Members, localMember(m))
-				}
-				if !v.Has(g.self) {
-					e.mu.Lock()
-					e.groups = slices.DeleteFunc(e.groups, func(o *busGroup) bool { return o == g })
-					e.mu.Unlock()
-				}
-				g.deliver(v)
-			}
+			e.deliverView(ev)
 		case localbus.Message:
 			if g := e.group(ev.Group); g != nil {
 				g.deliver(cluster.Message{Group: ev.Group, From: localMember(ev.From), Payload: ev.Payload})
 			}
 		}
 	}
+}
+
+// shutDown ends all groups and watches with err. If lost is true, each gets cluster.Lost first.
+func (e *localEngine) shutDown(err error, lost bool) {
+	e.mu.Lock()
+	e.err = err
+	groups := e.groups
+	e.groups = nil
+	e.mu.Unlock()
+	if lost {
+		for _, g := range groups {
+			g.deliver(cluster.Lost{Err: err})
+		}
+	}
+	e.watches.end(err, lost)
+}
+
+// deliverView gives a view to its group. If this process has left, the engine forgets the group first.
+func (e *localEngine) deliverView(ev localbus.View) {
+	g := e.group(ev.Group)
+	if g == nil {
+		return
+	}
+	v := cluster.View{
+		Group: ev.Group, Ring: localRing(ev.Ring), Joined: localChanges(ev.Joined),
+		Left: localChanges(ev.Left), Transitional: ev.Transitional,
+	}
+	for _, m := range ev.Members {
+		v.Members = append(v.Members, localMember(m))
+	}
+	if !v.Has(g.self) {
+		e.mu.Lock()
+		e.groups = slices.DeleteFunc(e.groups, func(o *busGroup) bool { return o == g })
+		e.mu.Unlock()
+	}
+	g.deliver(v)
 }
 
 func (e *localEngine) group(name string) *busGroup {
@@ -225,8 +237,8 @@ func localChanges(all []localbus.Change) (out []cluster.Change) {
 	return out
 }
 
-// ring turns the nodes that are there into membership and quorum.
-func (e *localEngine) ring(r localbus.Ring) {
+// publishRing tells the watches of a new membership, which is called a ring, and of its quorum.
+func (e *localEngine) publishRing(r localbus.Ring) {
 	before, _, _ := e.watches.state()
 	m := cluster.Membership{Ring: localRing(r.ID)}
 	// With a new hub, the other nodes have left and joined again.
@@ -324,16 +336,17 @@ func (e *localEngine) Join(name string, deliver func(cluster.Event)) (cluster.Gr
 
 func (g *busGroup) Self() cluster.Member { return g.self }
 
-// current reports whether the group is not left; the bus knows groups by name,
-// and the next join has the same one.
-func (g *busGroup) current() bool {
+// mayUseBus reports whether a call for this group may be passed to the bus. A group that was left must not do that,
+// because the bus knows groups by name, and would act on a later join. Once the engine has ended, the call is passed
+// on, so that the bus returns the reason.
+func (g *busGroup) mayUseBus() bool {
 	g.e.mu.Lock()
 	defer g.e.mu.Unlock()
 	return g.e.err != nil || slices.Contains(g.e.groups, g)
 }
 
 func (g *busGroup) Send(payload []byte) error {
-	if !g.current() {
+	if !g.mayUseBus() {
 		return cluster.ErrNotJoined
 	}
 	if len(payload) > cluster.MaxMessage {
@@ -343,7 +356,7 @@ func (g *busGroup) Send(payload []byte) error {
 }
 
 func (g *busGroup) Leave() error {
-	if !g.current() {
+	if !g.mayUseBus() {
 		return cluster.ErrNotJoined
 	}
 	return translateLocal(g.e.bus.Leave(g.name))
@@ -378,7 +391,7 @@ func (e *localEngine) Status(context.Context) (cluster.Status, error) {
 		ns := cluster.NodeStatus{Node: n.Node, State: cluster.NodeDead, Votes: max(n.Votes, 1), Expected: st.Expected}
 		if slices.Contains(m.Members, n.ID) {
 			ns.State = cluster.NodeMember
-			e.joinedAt(&ns)
+			e.fillJoin(&ns)
 		}
 		st.Nodes = append(st.Nodes, ns)
 	}
@@ -390,7 +403,7 @@ func (e *localEngine) Status(context.Context) (cluster.Status, error) {
 			ns := cluster.NodeStatus{
 				Node: cluster.Node{ID: id, Name: n.Name}, State: cluster.NodeMember, Expected: st.Expected,
 			}
-			e.joinedAt(&ns)
+			e.fillJoin(&ns)
 			st.Nodes = append(st.Nodes, ns)
 		}
 	}
@@ -398,8 +411,8 @@ func (e *localEngine) Status(context.Context) (cluster.Status, error) {
 	return st, nil
 }
 
-// joinedAt fills in what the hub says of a node; e.mu is held.
-func (e *localEngine) joinedAt(ns *cluster.NodeStatus) {
+// fillJoin sets when and in which ring a node has joined, as the hub says. The caller holds e.mu.
+func (e *localEngine) fillJoin(ns *cluster.NodeStatus) {
 	for _, n := range e.nodes {
 		if cluster.NodeID(n.ID) == ns.ID && n.At != 0 {
 			ns.JoinedAt, ns.Incarnation = time.Unix(n.At, 0), n.Since
@@ -442,11 +455,4 @@ func (e *localEngine) Close() error {
 	e.bus.Close()
 	e.workers.Wait()
 	return nil
-}
-
-// abandon ends the engine as the end of its process would, for tests.
-func (e *localEngine) abandon() {
-	e.cancel()
-	e.bus.Abandon()
-	e.workers.Wait()
 }

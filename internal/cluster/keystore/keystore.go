@@ -263,28 +263,34 @@ func (s Store) writeFiles(before, r secrets.Record, kinds ...secrets.Kind) (line
 		if !slices.Contains(kinds, e.Kind) || !writable {
 			continue
 		}
-		var line string
-		var err error
-		old := before.Get(e.ID)
-		found, _ := e.OnDisk(s.Env.FS) // There may be nothing to keep.
-		// The file is older than this node's record, as after a restore.
-		predatesRecord := old.Generation == 0 && found != nil && e.Exists()
-		switch {
-		case predatesRecord && e.Kind != secrets.Key:
-			const writtenByPerson = false
-			line = s.repair(e, found, writtenByPerson)
-		case old.Sum != e.Sum:
-			line, err = s.replace(old, e, found)
-		case s.mayRepair(e):
-			truncated := bytes.HasPrefix(e.Value, found)
-			line = s.repair(e, found, !truncated)
-		}
+		line, err := s.writeFile(before.Get(e.ID), e)
 		if line != "" {
 			lines = append(lines, line)
 		}
 		failure = cmp.Or(failure, err)
 	}
 	return lines, failure
+}
+
+// writeFile makes the file of e match it, and returns a line for the history or "". old is the entry before the
+// change, which has generation 0 if there was none.
+func (s Store) writeFile(old, e secrets.Entry) (line string, err error) {
+	found, _ := e.OnDisk(s.Env.FS) // A file that is missing or unreadable has nothing to keep.
+	predatesRecord := old.Generation == 0 && found != nil && e.Exists()
+	switch {
+	// The file was there before this node had its entry, as after a restore. A difference is not an edit then.
+	case predatesRecord && e.Kind != secrets.Key:
+		const byPerson = false
+		return s.repair(e, found, byPerson), nil
+	// The change has given the entry a new value.
+	case old.Sum != e.Sum:
+		return s.replace(old, e, found)
+	// The value is the same as before. A file that has only lost its end was cut by a failure, and not by a person.
+	case s.mayRepair(e):
+		byPerson := !bytes.HasPrefix(e.Value, found)
+		return s.repair(e, found, byPerson), nil
+	}
+	return "", nil
 }
 
 // mayRepair reports whether the file of e has nothing that a person may have meant: neither an edit, nor another key
@@ -300,14 +306,15 @@ func (s Store) mayRepair(e secrets.Entry) bool {
 // now. If a person has edited the file, a value that was set by a command overwrites the edit, which is kept as a
 // copy. A value that was only adopted from other nodes' files leaves the edit alone.
 func (s Store) replace(old, e secrets.Entry, found []byte) (line string, err error) {
-	err = s.dropCopies(e.Path())
-	edited := old.Generation > 0 && len(found) > 0 && !bytes.Equal(found, old.Value) && !bytes.Equal(found, e.Value)
+	dropErr := s.dropCopies(e.Path()) // The copies of the old value are obsolete. This error stops nothing.
 	if e.Damage(s.Env.FS) == "" {
-		return "", err
+		return "", dropErr // The file has the new value already.
 	}
+	hasThirdValue := len(found) > 0 && !bytes.Equal(found, old.Value) && !bytes.Equal(found, e.Value)
+	edited := old.Generation > 0 && hasThirdValue
 	editStays := edited && e.Adopted && old.Edit(s.Env.FS) != nil
 	if editStays {
-		return "", err
+		return "", dropErr
 	}
 	if edited {
 		kept := Copy{Of: e.Path()}
@@ -316,24 +323,24 @@ func (s Store) replace(old, e secrets.Entry, found []byte) (line string, err err
 		}
 		line = fmt.Sprintf("replaced %v, which was altered; that content is kept in %s", e.ID, kept.Path())
 	}
-	writeErr := s.write(e.Path(), e.Value, e.Mode()) // A copy that stays must not hold up the new value.
-	return line, cmp.Or(writeErr, err)
+	writeErr := s.write(e.Path(), e.Value, e.Mode())
+	return line, cmp.Or(writeErr, dropErr)
 }
 
 // repair puts the recorded value back if the file is damaged, and returns a line for the history or "". found is what
-// the file has now, and is kept as a copy. written says that a person wrote found, so that it must not be overwritten
-// unless the copy succeeds. repair returns no error, because Faults reports a file that stays damaged.
-func (s Store) repair(e secrets.Entry, found []byte, written bool) (line string) {
+// the file has now, and is kept as a copy. byPerson says that a person wrote found, which is then overwritten only
+// if the copy succeeds. repair returns no error, because Faults reports a file that stays damaged.
+func (s Store) repair(e secrets.Entry, found []byte, byPerson bool) (line string) {
 	damage := e.Damage(s.Env.FS)
 	if damage == "" {
 		return ""
 	}
-	kept := Copy{Of: e.Path(), Undone: written}
+	kept := Copy{Of: e.Path(), Undone: byPerson}
 	line = fmt.Sprintf("repaired %v, which was %s", e.ID, damage)
 	if len(found) > 0 && !bytes.Equal(found, e.Value) {
 		if err := s.keep(kept, found); err == nil {
 			line += "; that content is kept in " + kept.Path()
-		} else if written {
+		} else if byPerson {
 			return ""
 		}
 	}
@@ -344,7 +351,8 @@ func (s Store) repair(e secrets.Entry, found []byte, written bool) (line string)
 	return line
 }
 
-// Place writes named secrets as a person would, without recording them. The record of the cluster wins over them.
+// Place writes the files of named secrets as a person would, so that the record of the cluster wins over them. It
+// skips a secret that has a recorded value. A secret that the record has as removed gets an adopted entry instead.
 func (s Store) Place(ctx context.Context, values map[string]string) error {
 	return s.Update(ctx, func(r *secrets.Record) (err error) {
 		for name, value := range values {

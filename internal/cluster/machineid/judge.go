@@ -40,12 +40,11 @@ func targetsOf(conf *config.Config, n *config.Node, m config.Machine) (all []Tar
 		agent, options := conf.FenceAgent(d), conf.FenceOptions(d)
 		t := Target{device: d.Name, hypervisor: agent.Hypervisor, option: cmp.Or(agent.HostOption, "ip")}
 		t.addresses = options.Get(t.option)
-		addresses := []string{t.addresses}
-		switch {
-		case agent.Hypervisor == "", agent.AsksHost, agent.OwnHostOnly, agent.Hypervisor == config.HMC && m.CPC != "",
-			conf.CompareDevice(n.Name, d, m, "").Match == config.MatchDiffers:
+		if !needsLocation(agent, m) || conf.CompareDevice(n.Name, d, m, "").Match == config.MatchDiffers {
 			continue
-		case agent.Hypervisor == config.ZVM:
+		}
+		addresses := []string{t.addresses}
+		if agent.Hypervisor == config.ZVM { // Each address is another z/VM system.
 			addresses = strings.Fields(strings.ReplaceAll(t.addresses, ",", " "))
 		}
 		plug := strings.Join(conf.Plugs(n.Name, d), ",")
@@ -58,6 +57,21 @@ func targetsOf(conf *config.Config, n *config.Node, m config.Machine) (all []Tar
 		}
 	}
 	return all
+}
+
+// needsLocation reports whether a fence agent finds the machine by a name that a clone elsewhere could have too.
+func needsLocation(agent config.FenceAgent, m config.Machine) bool {
+	switch {
+	case agent.Hypervisor == "": // It knows no guests or partitions.
+		return false
+	case agent.AsksHost: // It asks about the machine that holds the hypervisor, and not about the node.
+		return false
+	case agent.OwnHostOnly: // On a clone, it would reach only the clone's own hypervisor.
+		return false
+	case agent.Hypervisor == config.HMC && m.CPC != "": // The names of the mainframe and the partition are enough.
+		return false
+	}
+	return true
 }
 
 // Verdict says whether this machine is a node. Its Remedy is a whole piece of advice.
@@ -101,7 +115,7 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 		return v
 	}
 	targets := targetsOf(conf, n, f.Machine)
-	for _, t := range targets {
+	for _, t := range targets { // A KVM guest does not know its own name, so libvirt's reply supplies it.
 		r, given := f.reply(t)
 		switch {
 		case t.hypervisor != config.Libvirt:
@@ -144,14 +158,8 @@ func (v *Verdict) differ(fault, remedy string) {
 	v.Comparison, v.Ask = config.Comparison{Match: config.MatchDiffers, Fault: fault, Remedy: remedy}, nil
 }
 
-// judgeLocation compares the machine's location with those at which the node has run with these targets.
-func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, targets []Target) {
-	here := LocationOf(f.Machine)
-	known := f.locations(targets...)
-	systems := f.systems(targets)
-	v.Recorded = slices.Contains(known, here)
-	located := slices.ContainsFunc(systems, func(t Target) bool { return slices.Contains(f.locations(t), here) })
-	var active, silent []Target
+// sortReplies returns the systems that have confirmed that the guest is active, and those that have not replied.
+func (f Facts) sortReplies(systems []Target) (active, silent []Target) {
 	for _, t := range systems {
 		if r, given := f.reply(t); !given {
 			silent = append(silent, t)
@@ -159,12 +167,24 @@ func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, ta
 			active = append(active, t)
 		}
 	}
-	if !located && active == nil {
+	return active, silent
+}
+
+// judgeLocation compares the machine's location with those at which the node has run with these targets, and amends v.
+func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, targets []Target) {
+	here, known := LocationOf(f.Machine), f.locations(targets...)
+	v.Recorded = slices.Contains(known, here)
+	systems := f.systems(targets)
+	active, silent := f.sortReplies(systems)
+	// While neither the record nor a reply says which z/VM system is at this location, the silent ones must be asked.
+	systemIsKnown := slices.ContainsFunc(systems, func(t Target) bool { return slices.Contains(f.locations(t), here) })
+	if !systemIsKnown && active == nil {
 		v.Ask = append(v.Ask, silent...)
 	}
 	// A system has one location, so a new location can only be that of a system on which the node has never run.
 	isNew := func(t Target) bool { return f.locations(t) == nil }
 	switch {
+	// There is nothing to compare: the machine cannot tell its location, or none has been recorded.
 	case here == Location{} || known == nil:
 		if v.Match == config.MatchSame && here.UUID == "" {
 			v.Unchecked = append(v.Unchecked, "whether it is a cloned guest with the same name on another system")
@@ -184,6 +204,7 @@ func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, ta
 		v.Unchecked = append(v.Unchecked, fmt.Sprintf("whether %v is one of its z/VM systems", here))
 		return
 	}
+	// Nothing explains the new location, so this machine is a clone, or was moved.
 	t := targets[0]
 	v.Moved = true
 	v.differ(fmt.Sprintf("this machine runs in %v, but the %s that fence device %s switches off was in %v",

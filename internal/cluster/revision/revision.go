@@ -105,6 +105,7 @@ func Record(files platform.FS, now time.Time, old, conf *config.Config) error {
 // followSecrets removes passwords from the earlier revisions. Wherever conf refers to a named secret, they get that
 // reference in place of their value. A person who moves a password out of cluster.conf wants no copy of it left.
 func followSecrets(files platform.FS, conf *config.Config) error {
+	// A value's place is the same in all revisions: the element's tag, its name, and the attribute.
 	place := func(e *xmldoc.Element, attr string) [3]string { return [3]string{e.Name, e.Get("name"), attr} }
 	named := map[[3]string]string{}
 	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
@@ -118,14 +119,14 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 		return nil
 	}
 	all, err := allVersions(files)
-	moved := false
+	scrubbedAny := false
 	for _, version := range all {
 		if version == conf.Version {
 			continue
 		}
 		doc, unreadable := Read(files, version)
 		if unreadable != nil {
-			continue
+			continue // A damaged revision cannot be rewritten. It stays until prune removes it.
 		}
 		before := doc.Bytes()
 		doc.Root.Walk(func(e *xmldoc.Element) {
@@ -135,8 +136,8 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 				}
 			}
 		})
-		moved = moved || !bytes.Equal(before, doc.Bytes())
-		if !moved {
+		scrubbedAny = scrubbedAny || !bytes.Equal(before, doc.Bytes())
+		if !scrubbedAny {
 			break // The previous revision has no such password, so an earlier call has cleaned the older ones.
 		}
 		err = errors.Join(err, keep(files, config.Decode(doc), Get(files, version)))

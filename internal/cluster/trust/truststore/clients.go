@@ -1,6 +1,7 @@
 // This file keeps the certificates of the clients that ricci trusts, such as luci and ccs. "The original" is the ricci
 // of RHEL 6, whose files stay usable. Beside its certificate, a client has a "note" with its addresses and its last
-// use, because a client that is unused for too long expires. It may also have a revocation.
+// use, because a client that is unused for too long expires. It may also have a revocation. An
+// "authority" is a certificate in auth_CAs.pem, and each client whose certificate it has signed is trusted.
 
 package truststore
 
@@ -208,11 +209,12 @@ func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trus
 	}
 	ways, _ := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: others, CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}) // an error gives no ways
+	hasEnded := func(cert *x509.Certificate) bool { // It is revoked, or has expired.
+		_, valid := c.authority(cert, now)
+		return !valid
+	}
 	for _, way := range ways {
-		if slices.ContainsFunc(way, func(cert *x509.Certificate) bool {
-			_, valid := c.authority(cert, now)
-			return !valid
-		}) {
+		if slices.ContainsFunc(way, hasEnded) {
 			continue
 		}
 		t = trust.Of(chain[0])
@@ -226,7 +228,7 @@ func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trus
 
 // find returns the trust of the client that has shown a chain of certificates, its own first.
 func (c *Clients) find(chain []*x509.Certificate, now time.Time) (_ trust.Trust, valid bool) {
-	all, _ := c.files()
+	all, _ := c.files() // A folder that cannot be read makes its clients unknown, and must not keep the others out.
 	for _, f := range all {
 		if bytes.Equal(f.der, chain[0].Raw) {
 			if t, valid := c.client(f, now); valid {
@@ -244,7 +246,7 @@ func (c *Clients) Known(chain []*x509.Certificate, now time.Time) bool {
 	return valid
 }
 
-// Use is Known for a client that is there. It notes the time and the address.
+// Use is Known for a client that is making a request. It also notes the time and the client's address.
 func (c *Clients) Use(chain []*x509.Certificate, from netip.Addr, now time.Time) bool {
 	t, valid := c.find(chain, now)
 	if !valid {
@@ -324,7 +326,9 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	if err := c.FS.MkdirAll(CertDir+"/clients", 0o700); err != nil {
 		return err
 	}
-	err = c.noteUse(id, note{Since: trust.After(now, nil, []trust.Revocation{e}), From: c.note(id).From}, from, now)
+	// The new trust must begin after the revocation, even if the node that has revoked it had a faster clock.
+	since := trust.After(now, nil, []trust.Revocation{e})
+	err = c.noteUse(id, note{Since: since, From: c.note(id).From}, from, now)
 	if err != nil || slices.ContainsFunc(all, func(f clientFile) bool { return bytes.Equal(f.der, der) }) {
 		return err
 	}
