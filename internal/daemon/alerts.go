@@ -156,19 +156,24 @@ func (a *Alerts) deliver() {
 	}
 }
 
-func (a *Alerts) attempt(g cluster.Group, d alert.Delivery) {
-	// If the loop below finds no such alert, this node's cluster.conf may only be behind. So the first attempt fails,
-	// which passes the delivery to the next node. After that the alert counts as removed, and the delivery as done.
-	var err error
-	if d.Failures == 0 {
-		err = errors.New("this node's cluster.conf does not have it")
-	}
+// sendDelivery sends a notification to the alert that it names.
+func (a *Alerts) sendDelivery(d alert.Delivery) error {
 	for _, to := range a.d.Conf().Alerts() {
 		if to.Name == d.To {
-			err = SendAlert(a.ctx, a.env, to, d.Event)
-			break
+			return SendAlert(a.ctx, a.env, to, d.Event)
 		}
 	}
+	// This node's cluster.conf may only be behind. So the first attempt fails, which passes the delivery to the next
+	// node. After that the alert counts as removed, and the delivery as done.
+	if d.Failures == 0 {
+		return errors.New("this node's cluster.conf does not have it")
+	}
+	return nil
+}
+
+// attempt tries a delivery once, and tells the group the result. It runs outside the loop.
+func (a *Alerts) attempt(g cluster.Group, d alert.Delivery) {
+	err := a.sendDelivery(d)
 	if a.ctx.Err() != nil {
 		return
 	}

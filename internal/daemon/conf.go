@@ -79,39 +79,47 @@ func (d *Daemon) OnReload(f func(*config.Config)) {
 	d.onReload = append(d.onReload, f)
 }
 
-// firstConfig finds the configuration at the start: that which runs already, or
-// the file's if nothing runs. On corosync, a newer file is for "cman_tool version
-// -r" to activate, on all nodes; the embedded engine has no such command.
+// firstConfig finds the configuration at the start of the daemon. A running configuration normally wins over
+// cluster.conf.
 func (d *Daemon) firstConfig() error {
 	running, runErr := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
-	file, err := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Valid)
-	fileIsNewer := err == nil && runErr == nil && file.Version > running.Version
+	file, fileErr := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Valid)
 	switch {
-	case err == nil && runErr != nil, fileIsNewer && localnode.StackOf(d.Env).ReloadsAlone():
+	case runErr != nil && fileErr != nil:
+		return d.startWithBadFile(fileErr)
+	case runErr != nil: // This is the first daemon since the boot.
 		return d.useConfig(file, forAllDaemons)
-	case runErr == nil:
-		if err != nil {
-			d.Log.Warnf("continuing with the running configuration, version %d: %v", running.Version, err)
-		} else if fileIsNewer {
-			d.Log.Warnf(`continuing with the running configuration, version %d: run "cman_tool version -r" to `+
-				"activate %s, version %d", running.Version, localnode.File(d.Env), file.Version)
-		} else if file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()) {
-			d.Log.Warnf("continuing with the running configuration: %s %s",
-				localnode.File(d.Env), confchange.Raise(file.Version, running.Version))
-		}
-		return d.useConfig(running, forThisDaemon)
-	case d.cfg.NoConfig && errors.Is(err, fs.ErrNotExist):
+	case fileErr != nil:
+		d.Log.Warnf("continuing with the running configuration, version %d: %v", running.Version, fileErr)
+	// On corosync, "cman_tool version -r" activates a newer file on all nodes. The embedded engine has no such
+	// command, so there the daemon takes the file by itself.
+	case file.Version > running.Version && localnode.StackOf(d.Env).ReloadsAlone():
+		return d.useConfig(file, forAllDaemons)
+	case file.Version > running.Version:
+		d.Log.Warnf(`continuing with the running configuration, version %d: run "cman_tool version -r" to `+
+			"activate %s, version %d", running.Version, localnode.File(d.Env), file.Version)
+	case file.Version < running.Version || !bytes.Equal(file.Doc.Bytes(), running.Doc.Bytes()):
+		d.Log.Warnf("continuing with the running configuration: %s %s",
+			localnode.File(d.Env), confchange.Raise(file.Version, running.Version))
+	}
+	return d.useConfig(running, forThisDaemon)
+}
+
+// startWithBadFile is firstConfig for a node without a running configuration, whose cluster.conf is missing or has
+// faults. fileErr says which.
+func (d *Daemon) startWithBadFile(fileErr error) error {
+	if d.cfg.NoConfig && errors.Is(fileErr, fs.ErrNotExist) {
 		return nil
 	}
 	if file, fatal := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Startable); fatal == nil {
-		d.Log.Errorf("starting without the services that are misconfigured: %v", err)
+		d.Log.Errorf("starting without the services that are misconfigured: %v", fileErr)
 		return d.useConfig(file, forAllDaemons)
 	}
-	if d.cfg.NoConfig { // ricci is how a broken file gets replaced
-		d.Log.Warnf("starting without a configuration: %v", err)
+	if d.cfg.NoConfig { // ricci must start, because a broken file gets replaced through it.
+		d.Log.Warnf("starting without a configuration: %v", fileErr)
 		return nil
 	}
-	return err
+	return fileErr
 }
 
 // These are the values for the parameter write of useConfig.
@@ -135,7 +143,7 @@ func (d *Daemon) useConfig(c *config.Config, write bool) error {
 		}
 		if err != nil { // A node whose daemons stay away is fenced.
 			d.Log.Errorf("%v; starting anyway, but free some space in /run", err)
-			unkept = true
+			unkept = true // keepRunningLate writes the file when there is space.
 		}
 	}
 	var id fileID
@@ -190,7 +198,7 @@ func (d *Daemon) reload() error {
 // depend on the configuration.
 func (d *Daemon) Refresh() {
 	d.keepRunningLate()
-	// This shortcut is for the daemons that must cost little at rest.
+	// The daemons that must cost little at rest are those with OneProcessor, so only they take this shortcut.
 	if d.cfg.OneProcessor && d.hasSeenRunning() {
 		return
 	}
@@ -203,8 +211,8 @@ func (d *Daemon) Refresh() {
 		return
 	}
 	c, err := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
-	// Whatever is in it, it is not read again until it changes: several times a
-	// second that would be most of a daemon's work.
+	// Even a bad file is not read again until it changes. Refresh is called several times a second, so parsing the
+	// file each time would be most of a daemon's work.
 	d.mu.Lock()
 	d.seen = fileID{info.Size(), info.ModTime()}
 	d.mu.Unlock()

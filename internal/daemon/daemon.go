@@ -95,9 +95,11 @@ type Config struct {
 	// ConfigApply is the node's part in a change of the configuration. Tests may leave it out, unless they reload a
 	// file that has a quorum disk.
 	ConfigApply *configapply.Node
-	// EndLimit replaces the constant, for tests.
+	// EndLimit replaces the constant EndLimit, so that a test of a hung daemon need not wait that long.
 	EndLimit time.Duration
-	// Signals replaces the signals of the process, for tests.
+	// Signals is for tests, which run a daemon inside their own process. It replaces the signals of the process, and
+	// the end of Run's context stops the daemon. Run then leaves the process alone: it does not detach it, change
+	// GOMAXPROCS, or call proc.Reserve and proc.UseLauncher.
 	Signals <-chan os.Signal
 }
 
@@ -115,8 +117,8 @@ type Daemon struct {
 	cfg            Config
 	mux            *http.ServeMux
 	routesDue      atomic.Int32 // calls of DeferRoutes that are not done
-	releaseStarter func()
-	announcedReady atomic.Bool // Ready was called
+	releaseStarter func()       // lets the process exit that has started this one in the background
+	announcedReady atomic.Bool  // Ready was called
 	systemdQueue   syslog.Queue[string]
 	status         atomic.Value // the newest, a string
 	stop           context.CancelFunc
@@ -143,7 +145,7 @@ type Daemon struct {
 func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx context.Context, d *Daemon) error) error {
 	underSystemd := env.Getenv("NOTIFY_SOCKET") != ""
 	detached, release := proc.Detached()
-	ready := func() {
+	releaseStarter := sync.OnceFunc(func() {
 		var copies []*os.File
 		for _, w := range []io.Writer{env.Stdout, env.Stderr} {
 			if f, is := w.(*os.File); is {
@@ -151,7 +153,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 			}
 		}
 		release(copies...)
-	}
+	})
 	staysInPlace := cfg.Foreground || underSystemd || cfg.Signals != nil
 	if !staysInPlace && !detached {
 		code, err := proc.Detach(cfg.Args)
@@ -170,9 +172,12 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	}
 	cfg.EndLimit = cmp.Or(cfg.EndLimit, EndLimit)
 	cfg.ConfigApply = cmp.Or(cfg.ConfigApply, NewConfigApply(env))
-	d := &Daemon{Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: ready}
-	d.changeDue = make(chan struct{}, 1)
+	d := &Daemon{
+		Env: env, cfg: cfg, Loop: newLoop(env.Clock), mux: http.NewServeMux(), releaseStarter: releaseStarter,
+		changeDue: make(chan struct{}, 1),
+	}
 	d.Watchdog = systemd.OpenWatchdog(env.Getenv)
+	// Without systemd, SdNotify does nothing. If a message is lost, the daemon can do nothing about it.
 	d.systemdQueue.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
 	d.systemdQueue.Lost = func(int) string { return "" }
 	if err := d.run(ctx, start); err != nil {
@@ -215,7 +220,8 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}
-	defer d.writePIDFile()()
+	removePIDFile := d.writePIDFile()
+	defer removePIDFile()
 	d.HandleFunc("GET /v1/dump", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Write(d.Log.Dump())
@@ -390,8 +396,7 @@ func (d *Daemon) notifySystemd(state string) { d.systemdQueue.Put(state) }
 
 // Started releases the process that started the daemon in the background, although
 // the daemon is not a working member yet. systemd keeps waiting for Ready.
-// It takes no lock, so call it from the start function of Run, before anything can call Ready.
-func (d *Daemon) Started() { d.releaseStarter(); d.releaseStarter = func() {} }
+func (d *Daemon) Started() { d.releaseStarter() }
 
 // Stop ends the daemon; err is what Run returns. The first call counts.
 func (d *Daemon) Stop(err error) {

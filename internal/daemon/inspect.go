@@ -135,7 +135,8 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	if changed {
 		in.conf, in.sum, in.secrets = conf, confchange.Sum(conf), conf.NamedSecrets()
 	}
-	old := in.programs.problems(now, fileStampOf(host.NewFS(""), ownProgram()), func() ([]api.Problem, error) {
+	program := fileStampOf(host.NewFS(""), ownProgram())
+	replaced := in.programs.problems(now, program, func() ([]api.Problem, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
 		defer cancel()
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
@@ -145,7 +146,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		Node: node, Version: conf.Version, Sum: in.sum, LPAR: in.lpar(conf),
 		Unreachable: selfcheck.Unreachable(devices),
 	}
-	r.Problems = slices.Concat(in.watchFile(now, changed), old, in.checkDisk(ctx), in.checkAlerts(),
+	r.Problems = slices.Concat(in.watchFile(now, changed), replaced, in.checkDisk(ctx), in.checkAlerts(),
 		selfcheck.SecretsMissing(node, secrets.Missing(files, in.secrets)),
 		selfcheck.Devices(node, devices), selfcheck.Rivals(node, notedRivals(files)),
 		sbdProblems(files, conf, node), in.own(), in.checkLoops(ctx))
@@ -171,17 +172,23 @@ func (in *inspector) lpar(conf *config.Config) string {
 	return ""
 }
 
-// watchFile returns the problems of cluster.conf. changed says that the running configuration is a new one.
+// watchFile returns the problems of cluster.conf, and checks the file again if it or the running configuration has
+// changed. changed says the latter. During an activation the two differ on purpose, which is then all that it reports.
 func (in *inspector) watchFile(now time.Time, changed bool) []api.Problem {
 	if s := fileStampOf(in.env.FS, localnode.File(in.env)); changed || s != in.fileStamp {
 		in.fileStamp = s
 		in.file = in.checkFile()
 	}
-	if len(in.file) > 0 &&
-		now.Sub(time.Unix(0, fileStampOf(in.env.FS, configapply.NextPath).modified)).Abs() < activationLimit {
+	if len(in.file) > 0 && in.activationUnderWay(now) {
 		return selfcheck.Activating(in.node.Name)
 	}
 	return in.file
+}
+
+// activationUnderWay reports whether an activation has lately left its file on this node.
+func (in *inspector) activationUnderWay(now time.Time) bool {
+	written := time.Unix(0, fileStampOf(in.env.FS, configapply.NextPath).modified) // 1970 if there is no file
+	return now.Sub(written).Abs() < activationLimit
 }
 
 func (in *inspector) checkFile() []api.Problem {
@@ -189,13 +196,13 @@ func (in *inspector) checkFile() []api.Problem {
 	text, err := in.env.FS.ReadFile(f.Name)
 	f.Missing = errors.Is(err, fs.ErrNotExist)
 	if err != nil && !f.Missing {
-		in.fileStamp = fileStamp{} // the next look tries again
+		in.fileStamp = fileStamp{} // This makes the next inspection read the file again.
 	}
 	if !bytes.Equal(text, in.conf.Doc.Bytes()) {
-		// the reason stays here: it may quote a secret
+		// A nil Conf says that the file is invalid. The error is not reported, because it may quote a secret.
 		f.Conf, _ = localnode.ReadConfig(in.env, f.Name, localnode.Valid)
 		if f.Conf != nil && confchange.Same(f.Conf.Doc, in.conf.Doc) {
-			return nil // the tools take other comments and layout with the same version
+			return nil // Only comments or layout differ, which needs no new version.
 		}
 	}
 	return f.Check(in.node.Name, in.conf)
@@ -250,6 +257,8 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 	_ = files.WriteFile(file, []byte(err.Error()), 0o600)
 }
 
+// checkCorosync compares the running corosync with the configuration. It also saves corosync's links and its option
+// wait_for_all in the inspector, so that the cheap checks need not ask corosync for them.
 func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	id, running, err := in.cmap.Read(ctx)
 	if err != nil {

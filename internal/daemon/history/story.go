@@ -1,6 +1,7 @@
 // This file turns the events of one node into the lines that "haobox why NODE" prints, which are its Story. A
 // "witness" is the node that has recorded an event. A "voter" is a source of reports that a guest has ended, such as
-// its hypervisor.
+// its hypervisor. Each node stamps events with its own clock, so times that are less than skew apart may be in either
+// order.
 
 package history
 
@@ -127,28 +128,35 @@ func (n *narrator) other(l Line) {
 	}
 }
 
+// lost tells that a witness has lost contact with the node. witnessFenced says that the witness was the one to go.
 func (n *narrator) lost(e api.Event, l Line, witnessFenced bool) {
 	if witnessFenced {
 		n.addLine(l, "%s lost contact with it, and was fenced itself", e.By)
 		return
 	}
-	first := n.goneAt.IsZero() || n.onlyDaemon // Each side of a split has its own witness.
-	if first {
+	// Each side of a split has its own witness. Only the first one's event says when the node went.
+	if n.goneAt.IsZero() || n.onlyDaemon {
 		n.goneAt, n.onlyDaemon = e.Time, false
-	}
-	if heard := e.LastHeardAt; first && !heard.IsZero() {
-		// A voter reports what has happened already, so its line comes after this one.
-		if before := n.reportedAt.Add(-time.Millisecond); before.Before(heard) && heard.Sub(before) < skew {
-			heard = before
+		if !e.LastHeardAt.IsZero() {
+			n.goneAt = n.plausibleLastHeard(e.LastHeardAt)
+			n.addLine(Line{Time: n.goneAt, Kind: LastHeard}, "last heard at about this time")
 		}
-		n.goneAt = slices.MaxFunc([]time.Time{heard, n.joinedAt}, time.Time.Compare)
-		n.addLine(Line{Time: n.goneAt, Kind: LastHeard}, "last heard at about this time")
 	}
 	n.addLine(l, "token lost: %s lost contact with it", e.By)
 }
 
-// witnessFenced reports whether a loss was seen from the losing side of a split: its witness
-// was fenced before it joined again, and the node that it missed was not.
+// plausibleLastHeard corrects a witness's estimate, so that the lines are in a possible order. The node was last heard
+// after it joined, and before a voter reported its end.
+func (n *narrator) plausibleLastHeard(heard time.Time) time.Time {
+	beforeReport := n.reportedAt.Add(-time.Millisecond)
+	if beforeReport.Before(heard) && heard.Sub(beforeReport) < skew {
+		heard = beforeReport
+	}
+	return slices.MaxFunc([]time.Time{heard, n.joinedAt}, time.Time.Compare)
+}
+
+// witnessFenced reports whether the loss events[loss] was seen from the losing side of a split. That is so if the
+// witness was fenced before it next joined, and the lost node has neither been fenced nor joined in between.
 func witnessFenced(events []api.Event, loss int) (fenced bool) {
 	node, witness := events[loss].Node, events[loss].By
 	for i, e := range events {
@@ -169,8 +177,8 @@ func witnessFenced(events []api.Event, loss int) (fenced bool) {
 	return fenced
 }
 
-// JoinsAgain reports whether the same daemon joins once more without having gone. One that starts
-// before its node has found the others begins a domain of its own.
+// JoinsAgain reports whether the same fenced joins once more without having gone. That happens if it starts before its
+// node has found the others: it first begins a fence domain of its own, and then joins theirs.
 func JoinsAgain(join api.Event, later []api.Event) bool {
 	i := slices.IndexFunc(later, func(e api.Event) bool {
 		return e.Node == join.Node &&
