@@ -200,7 +200,9 @@ func Judge(o Observation, preconfig bool) Report {
 	for _, v := range o.Nodes {
 		ck.views[add(ck.nodeOf(v.Name))] = v
 	}
-	ck.unmatched = len(ck.names) > known && len(ck.names) > len(ck.views)
+	unknownHostAnswers := len(ck.names) > known
+	nodeWithoutAnswer := len(ck.names) > len(ck.views)
+	ck.unmatched = unknownHostAnswers && nodeWithoutAnswer
 	slices.Sort(ck.names)
 	r := Report{Version: 1, Time: o.Time.UTC()}
 	for _, kind := range checks {
@@ -291,7 +293,7 @@ func (ck *checker) checkManagers() Check {
 	return c
 }
 
-// checkLeaders checks that all nodes name one group leader.
+// checkLeaders checks that all nodes name one group leader. It sets ck.leader, unless they disagree.
 func (ck *checker) checkLeaders() Check {
 	unknown := ""
 	for _, n := range ck.names {
@@ -319,7 +321,7 @@ func (ck *checker) checkLeaders() Check {
 	return Check{}
 }
 
-// checkGroup checks that the resource group is online on exactly one node.
+// checkGroup checks that the resource group is online on exactly one node. If so, it sets ck.owner.
 func (ck *checker) checkGroup() Check {
 	if !ck.o.GroupsKnown {
 		return finding(HealthUnknown, "clRGinfo does not answer")

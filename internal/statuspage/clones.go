@@ -186,17 +186,22 @@ func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	wouldFail := unready || unfit(data.On(data.SyncStandby)) != ""
 	switch {
 	case hasStandby && wouldFail:
-		return &Failover{[]string{}, false, "a failover to " + data.SyncStandby + " would fail now"}
+		return noFailover("a failover to " + data.SyncStandby + " would fail now")
 	case hasStandby:
 		return promise(data, g.OwnerName)
 	case data.Synchronous:
-		return &Failover{[]string{}, false, "a failover is not possible now"}
+		return noFailover("a failover is not possible now")
 	case len(data.Eligible) == 0: // Some agents give scores only once the promoted instance is gone.
-		return &Failover{[]string{}, false, "the agent reports no other instance that can be promoted"}
+		return noFailover("the agent reports no other instance that can be promoted")
 	}
-	return &Failover{data.Eligible, false,
-		"the agent allows a failover to " + strings.Join(data.Eligible, " or ") + ", which may lose data"}
+	return &Failover{
+		To:   data.Eligible,
+		Text: "the agent allows a failover to " + strings.Join(data.Eligible, " or ") + ", which may lose data",
+	}
 }
+
+// noFailover is a Failover without a target. To is not nil, so that its JSON is an empty list.
+func noFailover(why string) *Failover { return &Failover{To: []string{}, Text: why} }
 
 // cloneRow judges the instances of a clone, and returns their one row.
 func (j *serviceJudge) cloneRow(name string) ServiceRow {
@@ -205,10 +210,10 @@ func (j *serviceJudge) cloneRow(name string) ServiceRow {
 	row := ServiceRow{Name: shortName(name), Instances: InstancesOf(st, name)}
 	// An unneeded instance is normally no problem. But if all are unneeded, the service runs nowhere. The first
 	// instance is then judged in the name of the clone.
-	none := !slices.ContainsFunc(row.Instances, func(c Instance) bool { return !c.Unneeded })
+	allUnneeded := !slices.ContainsFunc(row.Instances, func(c Instance) bool { return !c.Unneeded })
 	for i, g := range all {
 		c := &row.Instances[i]
-		speaksForClone := none && i == 0
+		speaksForClone := allUnneeded && i == 0
 		if c.Unneeded && !speaksForClone {
 			continue
 		}
@@ -306,6 +311,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 			}
 		}
 	}
+	// No remedy is given while a standby may still come, or if the primary's own problem has the cause.
 	if x.Level != api.LevelBad || reports(g.Replication.On(g.OwnerName), resource.ProblemBypassed) {
 		x.Remedy = ""
 	}
@@ -321,6 +327,7 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 	case api.WaitForInstance:
 		x.Kind, x.Level = KindWaitDependency, api.LevelBusy
 		x.Remedy = `"haobox why ` + name + `" shows which instance`
+		// A disabled instance will not start by itself. Wait.On has only its node, so its clone is found in the text.
 		for _, c := range j.f.Status.Services {
 			needed := g.Replication == nil || slices.Contains(g.Replication.Instances, c.InstanceOf)
 			awaited := needed && c.InstanceOn == on && strings.Contains(g.Wait.Text, shortName(c.InstanceOf))

@@ -55,7 +55,7 @@ type sharedWait struct {
 func (p *Page) judgeServices(f Facts) {
 	j := serviceJudge{Page: p, f: f, disabled: map[string]bool{}}
 	for _, g := range f.Status.Services {
-		if all, seen := j.disabled[g.ConfiguredName()]; all || !seen {
+		if disabledSoFar, seen := j.disabled[g.ConfiguredName()]; disabledSoFar || !seen {
 			j.disabled[g.ConfiguredName()] = g.State == api.ServiceDisabled
 		}
 	}
@@ -84,14 +84,10 @@ func (p *Page) judgeServices(f Facts) {
 // recoveryStates are those of a service that is down until the cluster has recovered or checked it.
 var recoveryStates = []api.ServiceState{api.ServiceRecovering, api.ServiceRecoverable, api.ServiceChecking}
 
+// row adds the problems of a service or an instance to the page, and returns its row.
 func (j *serviceJudge) row(g api.Service) ServiceRow {
 	st, name := j.f.Status, shortName(g.Name)
 	row := ServiceRow{Name: name, Flags: g.Flags.Names(), Since: g.Transition, Waits: g.Wait.Text, Reason: g.Reason}
-	report := func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
-		row.Level = max(row.Level, level)
-		j.add(
-			api.Problem{Level: level, Kind: kind, Object: name, Since: since, Text: name + " " + text, Remedy: remedy})
-	}
 	if g.Owner != 0 {
 		row.Node = st.NodeName(g.Owner)
 		n := st.Node(row.Node)
@@ -106,18 +102,40 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	}
 	switch g.State {
 	case api.ServiceStarted, api.ServiceStarting, api.ServiceStopping, api.ServiceMigrating, api.ServiceDisabled:
-		row.Reason = "" // it is over
+		row.Reason = "" // The last failure no longer explains the state.
 	}
 	ownerIsLost := g.State == api.ServiceRecovering && g.Owner != 0
 	downWithoutQuorum := g.Wait.For == api.WaitForQuorum && g.State != api.ServiceStarted
 	if ownerIsLost || downWithoutQuorum {
-		row.Since = time.Time{} // The last transition was that into the state before.
+		row.Since = time.Time{} // g.Transition is when the previous state began.
 	}
+	j.judgeState(g, &row)
+	j.judgeFlagsAndFailures(g, &row)
+	j.judgeServing(&g, &row)
+	j.judgeFailover(g, &row)
+	return row
+}
+
+// reporter returns a function that adds a problem of the service in row, and raises the level of the row to match.
+func (j *serviceJudge) reporter(
+	row *ServiceRow,
+) func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
+	return func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
+		row.Level = max(row.Level, level)
+		j.add(api.Problem{
+			Level: level, Kind: kind, Object: row.Name, Since: since, Text: row.Name + " " + text, Remedy: remedy,
+		})
+	}
+}
+
+// judgeState adds the problem of a service that is waiting, or is not running.
+func (j *serviceJudge) judgeState(g api.Service, row *ServiceRow) {
+	st, name, report := j.f.Status, row.Name, j.reporter(row)
 	switch {
 	case g.Wait.For == api.WaitForHealth:
 		row.Waits = "" // judgeServing says it
 	case g.Wait.For != "":
-		j.waits(g, &row)
+		j.judgeWait(g, row)
 	case g.StopFailed():
 		row.Reason = g.Reason
 		text := "failed, and may still be running on " + st.NodeName(cmp.Or(g.StopFailedOn, g.LastOwner))
@@ -138,6 +156,12 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
 		row.Level = api.LevelBusy
 	}
+}
+
+// judgeFlagsAndFailures adds the problems that a service can have in any state: it is frozen, lacks some of its
+// resources, or keeps failing.
+func (j *serviceJudge) judgeFlagsAndFailures(g api.Service, row *ServiceRow) {
+	name, report := row.Name, j.reporter(row)
 	if g.Flags&api.FlagFrozen != 0 {
 		report(api.LevelBusy, KindServiceFrozen, time.Time{},
 			"is frozen: the cluster does not check, start or stop it",
@@ -155,9 +179,6 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 		report(api.LevelBad, KindServiceFailing, cmp.Or(g.Failures.Began, g.Failures.Since),
 			"has failed "+g.Failures.String()+", despite recovery", `see "haobox why `+name+`"`)
 	}
-	j.judgeServing(&g, &row)
-	j.judgeFailover(g, &row)
-	return row
 }
 
 // lackOf returns the text and the remedy for a service that runs without some subtrees.
@@ -170,8 +191,8 @@ func lackOf(g api.Service) (text, remedy string) {
 	return text, `fix the cause, then run "haobox service start ` + name + `" to retry at once`
 }
 
-// waits adds the problem of a service that waits.
-func (j *serviceJudge) waits(g api.Service, row *ServiceRow) {
+// judgeWait adds the problem of a service that is waiting.
+func (j *serviceJudge) judgeWait(g api.Service, row *ServiceRow) {
 	x := j.ofWait(g)
 	row.Level, row.Remedy = x.Level, x.Remedy
 	if g.Wait.For != api.WaitForCondition { // Its On is a condition.

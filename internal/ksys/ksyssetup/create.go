@@ -3,7 +3,9 @@
 // KSYS high availability through IBM PowerHA", whose script this follows.
 //
 // A cluster of the type "ha" has one site, and one of the type "dr" (a linked cluster) has two. clmgr is PowerHA's
-// command line, clcomd carries its commands between the nodes, and a fileset is an AIX package.
+// command line, clcomd carries its commands between the nodes, and a fileset is an AIX package. The
+// "repository" is the shared disk on which the nodes of a site keep the cluster's state. Each step returns a word for
+// its line of progress, such as "ok" or "exists".
 
 package ksyssetup
 
@@ -129,8 +131,8 @@ func (r *creator) chooseType() bool {
 func (r *creator) questions() bool {
 	o := &r.o
 	if o.Type == "ha" {
-		ok := r.list("Enter the ksys nodes separated by ',' : ", &o.Nodes, 2) &&
-			r.disk("Enter the shared disk: ", &o.Disk)
+		ok := r.askNodes("Enter the ksys nodes separated by ',' : ", &o.Nodes, 2) &&
+			r.askDisk("Enter the shared disk: ", &o.Disk)
 		if !ok {
 			return false
 		}
@@ -152,8 +154,8 @@ func (r *creator) questions() bool {
 
 // askSite asks for the nodes and the disk of a site, and reports whether it got both.
 func (r *creator) askSite(number int, s *Site) bool {
-	return r.list(fmt.Sprintf("Enter the ksys nodes separated by ',' for site%d: ", number), &s.Nodes, 1) &&
-		r.disk(fmt.Sprintf("Enter repository disk for Site%d: ", number), &s.Disk)
+	return r.askNodes(fmt.Sprintf("Enter the ksys nodes separated by ',' for site%d: ", number), &s.Nodes, 1) &&
+		r.askDisk(fmt.Sprintf("Enter repository disk for Site%d: ", number), &s.Disk)
 }
 
 // ask asks up to maxTries times until check finds no fault.
@@ -178,14 +180,16 @@ func (r *creator) ask(prompt string, check func(text string) []string) bool {
 	return false
 }
 
-func (r *creator) list(prompt string, to *[]string, low int) bool {
+// askNodes asks for a list of at least low nodes, unless a flag has given it. It reports whether *to is valid now.
+func (r *creator) askNodes(prompt string, to *[]string, low int) bool {
 	return len(*to) > 0 || r.ask(prompt, func(text string) []string {
 		*to = SplitNodes(text)
 		return checkNodes(*to, low)
 	})
 }
 
-func (r *creator) disk(prompt string, to *string) bool {
+// askDisk does the same for the name of a disk.
+func (r *creator) askDisk(prompt string, to *string) bool {
 	return *to != "" || r.ask(prompt, func(text string) []string {
 		*to = text
 		return checkDiskName(text)
@@ -221,11 +225,12 @@ func (r *creator) validate() int {
 	return ExitOK
 }
 
-// checkNodes checks the names of the nodes and this node's disk, and calls add for each fault.
+// checkNodes checks the names of the nodes, resolves this node's disk to its physical volume id, and calls add for
+// each fault.
 func (r *creator) checkNodes(add func(format string, args ...any)) {
 	o := &r.o
 	nodes := o.allNodes()
-	home := nodes
+	home := nodes // These are the nodes on which the setup may be run.
 	if o.Type == "dr" && !o.Yes {
 		home = o.Site1.Nodes
 	}
@@ -235,7 +240,7 @@ func (r *creator) checkNodes(add func(format string, args ...any)) {
 	}
 	for _, n := range nodes {
 		if badNode(n) != "" {
-			continue
+			continue // staticFaults has reported it.
 		}
 		addresses, err := r.Resolve(r.ctx, n)
 		switch {
@@ -248,7 +253,7 @@ func (r *creator) checkNodes(add func(format string, args ...any)) {
 		}
 	}
 	if o.HaveLspv {
-		if f := r.checkDisk(o.LocalNode, "lspv"); f != "" {
+		if f := r.resolveDisk(o.LocalNode, "lspv"); f != "" {
 			add("%s", f)
 		}
 	}
@@ -376,9 +381,9 @@ func sameValue(a, b string) bool {
 
 // build is the ordered part: the paper's steps 2 to 14.
 func (r *creator) build() int {
-	// The query decides whether step 3 is needed; its text is shown at its
-	// place in the paper's order.
-	known, code := r.checkExisting()
+	// Steps 2 and 3 depend on whether the cluster exists, so clmgr is asked now. The paper asks in step 4, so the
+	// answer is shown there.
+	answer, code := r.findExisting()
 	if code != ExitOK {
 		return code
 	}
@@ -398,13 +403,8 @@ func (r *creator) build() int {
 		}
 	}
 	if !r.exists {
-		r.do(4, "query cluster", func() (string, error) {
-			blank := "\n"
-			if r.o.Type == "dr" {
-				blank = ""
-			}
-			r.say(blank + strings.TrimRight(known.Text(), "\n") + "\n" + blank +
-				"No PHA cluster is present. Creating PHA cluster with name " + r.o.clusterName() + ".\n")
+		r.do(4, "query cluster", func() (string, error) { // This step only prints, so it cannot fail.
+			r.sayNoCluster(answer)
 			return "none", nil
 		})
 		if !r.do(5, "add cluster "+r.o.clusterName(), r.addCluster) {
@@ -414,14 +414,24 @@ func (r *creator) build() int {
 	return r.deploy()
 }
 
+// sayNoCluster prints clmgr's answer that there is no cluster, with the same blank lines as the paper's script.
+func (r *creator) sayNoCluster(answer CommandResult) {
+	blank := "\n"
+	if r.o.Type == "dr" {
+		blank = ""
+	}
+	r.say(blank + strings.TrimRight(answer.Text(), "\n") + "\n" + blank +
+		"No PHA cluster is present. Creating PHA cluster with name " + r.o.clusterName() + ".\n")
+}
+
 // lacksSecondSite reports whether a linked cluster has only its first site, as after a run that failed.
 func (r *creator) lacksSecondSite() bool {
 	return r.o.Type == "dr" && !r.query(clmgr, "query", "site", r.o.Site2.Name).OK()
 }
 
-// checkExisting finds out what exists, and whether this run may change it. It sets r.exists, and returns clmgr's
-// answer about the cluster and an exit status.
-func (r *creator) checkExisting() (CommandResult, int) {
+// findExisting finds out whether a cluster exists, sets r.exists, and adopts that cluster if this run may change it.
+// It returns clmgr's answer about the cluster and an exit status.
+func (r *creator) findExisting() (CommandResult, int) {
 	if !r.o.mayQuery() {
 		return r.query(clmgr, "query", "cluster"), ExitOK
 	}
@@ -464,8 +474,8 @@ func (r *creator) say(text string) {
 	}
 }
 
-// adopt accepts an existing cluster if it is the wanted one. One that has other
-// groups must also be named with --cluster-name.
+// adopt accepts an existing cluster if it is the wanted one, and notes its members and its name. A cluster that has
+// other resource groups must also be named with --cluster-name.
 func (r *creator) adopt(name string, attrs []ksys.Attribute) int {
 	o := &r.o
 	if o.Existing == "abort" {
@@ -536,6 +546,7 @@ func (r *creator) nodeNames(hosts []string) string {
 	return strings.Join(names, ",")
 }
 
+// clusterType returns clmgr's word for a linked cluster (LC) or a cluster without sites (NSC).
 func (r *creator) clusterType() string {
 	if r.o.Type == "dr" {
 		return "LC"
@@ -643,7 +654,7 @@ func (r *creator) checkRemoteNodes() int {
 		}
 		complete := r.checkFilesets(" on "+n, "cl_rsh", n)
 		good = good && complete
-		if f := r.checkDisk(n, "cl_rsh", n, "lspv"); f != "" {
+		if f := r.resolveDisk(n, "cl_rsh", n, "lspv"); f != "" {
 			faults = append(faults, f)
 		}
 	}
@@ -772,18 +783,21 @@ func (r *creator) addFileCollection() bool {
 		"SYNC_WITH_CLUSTER=yes", "SYNC_WHEN_CHANGED=yes")
 }
 
-// sync is step 12. PowerHA knows whether something is not yet deployed; an
-// answer without that attribute counts only what this run changed.
-func (r *creator) sync() (string, error) {
-	need := r.changed || !r.o.mayQuery()
-	if !need {
-		q := r.query(clmgr, "query", "cluster")
-		need = r.o.Resume
-		if v, ok := ksys.Attr(ksys.ParseAttributes(q.Stdout), "UNSYNCED_CHANGES"); ok {
-			need = !strings.EqualFold(v, "false")
-		}
+// needsSync reports whether the cluster's definition may have changes that the other nodes lack.
+func (r *creator) needsSync() bool {
+	if r.changed || !r.o.mayQuery() {
+		return true
 	}
-	if !need {
+	q := r.query(clmgr, "query", "cluster")
+	if v, ok := ksys.Attr(ksys.ParseAttributes(q.Stdout), "UNSYNCED_CHANGES"); ok {
+		return !strings.EqualFold(v, "false")
+	}
+	return r.o.Resume // clmgr does not say, and the run that has failed may have made changes.
+}
+
+// sync is step 12.
+func (r *creator) sync() (string, error) {
+	if !r.needsSync() {
 		return "not needed", nil
 	}
 	if err := r.apply(longLimit, clmgr, "sync", "cluster"); err != nil {
@@ -820,29 +834,38 @@ func (r *creator) bringOnline() (string, error) {
 	return "ok", r.apply(longLimit, argv...)
 }
 
-// awaitStable is step 14: wait until the cluster is stable and the group online.
+// awaitStable is step 14. It waits until the cluster is stable and the group is online, and sets r.owner.
 func (r *creator) awaitStable() (string, error) {
 	if r.o.NoOnline || r.o.DryRun {
 		return "left out", nil
 	}
-	online := func() bool {
-		for _, g := range r.groupStates() {
-			if g.Group == ksys.ResourceGroup && g.State == "ONLINE" {
-				r.owner = g.Node
-				break
-			}
+	isReady := func() bool {
+		if r.stable() {
+			r.owner = r.onlineNode()
 		}
 		return r.owner != ""
 	}
-	if !r.until(r.o.Wait, statePause, func() bool { return r.stable() && online() }) {
-		return "",
-			r.failure(
-				CommandResult{
-					Err: fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup,
-						phrase.Duration(r.o.Wait)),
-				},
-				"clRGinfo", "-c")
+	if !r.until(r.o.Wait, statePause, isReady) {
+		err := fmt.Errorf("%s is not online on a stable cluster within %v", ksys.ResourceGroup,
+			phrase.Duration(r.o.Wait))
+		return "", r.failure(CommandResult{Err: err}, "clRGinfo", "-c")
 	}
+	r.warnOfMixedVersions()
+	return "ok", nil
+}
+
+// onlineNode returns the node on which the resource group is online, or "".
+func (r *creator) onlineNode() string {
+	for _, g := range r.groupStates() {
+		if g.Group == ksys.ResourceGroup && g.State == "ONLINE" {
+			return g.Node
+		}
+	}
+	return ""
+}
+
+// warnOfMixedVersions warns of each node that has another version of haobox than the first one.
+func (r *creator) warnOfMixedVersions() {
 	q := r.query("clcmd", binary, "--version")
 	version := ""
 	for _, n := range ksys.ParseClcmd(q.Stdout) {
@@ -853,7 +876,6 @@ func (r *creator) awaitStable() (string, error) {
 				text, n.Node, version))
 		}
 	}
-	return "ok", nil
 }
 
 // rollback undoes what this run added, newest first.

@@ -29,10 +29,10 @@ func (o *Options) diskOf(node string) *string {
 	return &o.Site1.Disk
 }
 
-// checkDisk looks for a node's repository disk with the given lspv command, and
-// returns what is wrong with it. The first node that is asked gives a name its
-// meaning: the PVID replaces the name in the options.
-func (r *creator) checkDisk(node string, argv ...string) string {
+// resolveDisk looks for a node's repository disk with the given lspv command, and returns what is wrong with it, or
+// "". It replaces the disk's name in the options by its PVID, so the first node that is asked gives a name its
+// meaning. If the disk is a repository already, it notes that in r.diskTaken for checkRepositories.
+func (r *creator) resolveDisk(node string, argv ...string) string {
 	disk := r.o.diskOf(node)
 	ran := r.exec(queryLimit, argv...)
 	if !ran.OK() {

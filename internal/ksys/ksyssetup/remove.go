@@ -1,3 +1,7 @@
+// This file has the commands of phaksyssetup other than the setup: the removal of the cluster, the correction of its
+// type, and its verification. A "peer domain" is the group that RSCT forms of the nodes. A "host group" is a set of
+// hosts that KSYS manages. Each step returns a word for its line of progress, such as "ok" or "none".
+
 package ksyssetup
 
 import (
