@@ -552,8 +552,9 @@ func readSecrets(files platform.FS, name string) ([]byte, error) {
 // LoadRedactor returns a Redactor that knows the secrets in a node's files, including the named ones. It runs no
 // script that would tell more: a viewer must not make programs run.
 //
-// Only a failure to read the named secrets is returned, and the Redactor is usable even then. The secrets in any
-// other file that cannot be read are not learned, so they are found only by context.
+// A configuration, or a file that it names, is skipped if it is missing or this process may not read it. So is a named
+// file that Stat fails for or that is not regular. The secrets in skipped files are found only by context. Any other
+// read error is returned, as is a failure to load the named secrets. The caller must then show no text.
 func LoadRedactor(files platform.FS) (*Redactor, error) {
 	r := NewRedactor()
 	var elsewhere SecretSources
