@@ -193,26 +193,39 @@ func surplus(conf *config.Config) int {
 	return max(0, totalVotes(conf)-2*conf.Quorum(0)+1)
 }
 
+// changesVotes reports whether the files differ in a member's votes, or in anything from which the quorum follows.
+func (c *comparison) changesVotes() bool {
+	old, next := c.old, c.next
+	switch {
+	case totalVotes(old) != totalVotes(next), old.ExpectedVotes() != next.ExpectedVotes():
+		return true
+	case old.Cman.TwoNode != next.Cman.TwoNode:
+		return true
+	}
+	return slices.ContainsFunc(c.live.Members, func(id int) bool { return votesOf(old, id) != votesOf(next, id) })
+}
+
+// leastVotes returns the lowest sum of the members' votes while the change is under way. The members learn each
+// other's new votes one by one, so each member may count with its old or its new votes.
+func (c *comparison) leastVotes() int {
+	least := c.diskVotes(c.next, len(c.live.Members))
+	if c.old.Quorumd != nil && !c.old.Quorumd.MasterWins {
+		least = c.diskVotes(c.next, 1) // master-wins begins only with the restart of qdiskd, which comes last.
+	}
+	for _, id := range c.live.Members {
+		least += min(votesOf(c.old, id), votesOf(c.next, id))
+	}
+	return least
+}
+
 // votes checks quorum during and after the change.
 func (c *comparison) votes() {
 	if c.Err() != nil {
 		return // the numbers would be those of a cluster that never exists
 	}
 	old, next := c.old, c.next
-	changed := totalVotes(old) != totalVotes(next) || old.ExpectedVotes() != next.ExpectedVotes() ||
-		old.Cman.TwoNode != next.Cman.TwoNode
-	// after is the sum of the members' votes when the change is complete. least is the lowest sum on the way there:
-	// the members learn each other's new votes one by one, so each may count with its old or its new votes. corosync
-	// lowers the quorum last, so least must reach both the old and the new quorum.
-	disk := c.diskVotes(next, len(c.live.Members))
-	least, after := disk, disk+c.memberVotes(next)
-	if old.Quorumd != nil && !old.Quorumd.MasterWins {
-		least = c.diskVotes(next, 1) // master-wins begins only with the restart of qdiskd, which comes last.
-	}
-	for _, id := range c.live.Members {
-		least += min(votesOf(old, id), votesOf(next, id))
-		changed = changed || votesOf(old, id) != votesOf(next, id)
-	}
+	// after is the sum of the members' votes when the change is complete.
+	after := c.diskVotes(next, len(c.live.Members)) + c.memberVotes(next)
 	needed := next.Quorum(after)
 	what := fmt.Sprintf("the members would have %d of %d votes, and quorum would be %d",
 		after, totalVotes(next), needed)
@@ -225,10 +238,11 @@ func (c *comparison) votes() {
 	// Even with unchanged votes, the reload of corosync can cost quorum, because it forgets the expected votes that an
 	// administrator has lowered with "cman_tool expected".
 	reloadEndsQuorum := !c.live.Alone && c.live.Quorate && after < needed
-	if !changed && !reloadEndsQuorum {
+	if !c.changesVotes() && !reloadEndsQuorum {
 		return
 	}
-	dipsBelowQuorum := !next.Cman.TwoNode && least < max(needed, c.live.Needed)
+	// corosync lowers the quorum last, so the votes must reach both the old and the new quorum at all times.
+	dipsBelowQuorum := !next.Cman.TwoNode && c.leastVotes() < max(needed, c.live.Needed)
 	switch {
 	case !c.live.Quorate && after >= needed:
 		c.Refuse("the new votes would give quorum to nodes that have none, while others may have it", regainQuorum)

@@ -105,51 +105,63 @@ func CheckKey(name string, info fs.FileInfo) error {
 	return nil
 }
 
+// crypto writes the cipher, the hash and the key, with a note on anything that is unsafe or will not work.
 func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
-	file, named := KeyFile(t.c, t.o)
-	use := cmp.Or(t.o.Crypto, defaultCrypto())
-	off := !t.c.Totem.SecAuth
-	// alone says that this node cannot talk to the others: they send plain text, which this corosync refuses.
-	alone := use.Plain() && !off && t.o.MustEncrypt
-	switch {
-	case off && !t.o.MustEncrypt:
-		t.note(totem.AttrPos("secauth"),
-			"secauth is off: the nodes send plain text, which the next releases of corosync refuse; remove secauth")
-		use = Crypto{none, none}
-	case off:
-		t.note(totem.AttrPos("secauth"), "secauth is ignored: this corosync refuses plain text")
-	case !t.o.HaveKey && named:
-		t.fatal(totem.Pos(),
-			"there is no key %s: create one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
-	case alone:
-		t.note(t.c.Doc.Root.Pos(),
-			"this corosync refuses plain text and cannot talk to nodes of this cluster that still send it; "+
-				`run "haobox security key" on one of them`)
-	case !t.o.HaveKey && use.Plain():
-		t.note(t.c.Doc.Root.Pos(),
-			"the nodes of this cluster send plain text, which the next releases of corosync refuse; "+
-				"run \"haobox security key\" on one of them")
-	}
-	wantsKey := t.o.HaveKey && !off
-	encrypts := wantsKey || t.o.MustEncrypt
-	if use.Plain() && encrypts {
-		use = defaultCrypto()
-	}
+	inUse := cmp.Or(t.o.Crypto, defaultCrypto())
+	t.noteCrypto(totem, inUse)
+	use := t.chooseCrypto(inUse)
 	t.key("crypto_cipher", use.Cipher)
 	t.key("crypto_hash", use.Hash)
 	if use.Plain() {
 		return
 	}
+	file, _ := KeyFile(t.c, t.o)
 	if t.o.HaveKey {
 		if file != KeyPath {
 			t.key("keyfile", file)
 		}
 		return
 	}
-	if !off && !alone {
+	if t.c.Totem.SecAuth && !inUse.Plain() { // Otherwise noteCrypto has reported a more basic fault.
 		t.note(t.c.Doc.Root.Pos(),
 			"there is no key %s: cluster traffic is encrypted with a key derived from the cluster's name, "+
 				`which is not secret; "haobox security key" creates one for all nodes`, file)
 	}
 	t.key("key", PublicKey(cluster))
+}
+
+// chooseCrypto returns the cipher and the hash for this node. inUse is what the cluster has so far.
+func (t *translator) chooseCrypto(inUse Crypto) Crypto {
+	switch {
+	case !t.c.Totem.SecAuth && !t.o.MustEncrypt: // The file asks for plain text, and corosync allows it.
+		return Crypto{none, none}
+	case !inUse.Plain():
+		return inUse
+	case t.o.HaveKey || t.o.MustEncrypt: // Plain text ends with a key, or with a corosync that refuses it.
+		return defaultCrypto()
+	}
+	return inUse
+}
+
+// noteCrypto reports plain text, and a named key file that is missing. inUse is what the cluster has so far.
+func (t *translator) noteCrypto(totem *xmldoc.Element, inUse Crypto) {
+	file, named := KeyFile(t.c, t.o)
+	switch {
+	case !t.c.Totem.SecAuth && !t.o.MustEncrypt:
+		t.note(totem.AttrPos("secauth"),
+			"secauth is off: the nodes send plain text, which the next releases of corosync refuse; remove secauth")
+	case !t.c.Totem.SecAuth:
+		t.note(totem.AttrPos("secauth"), "secauth is ignored: this corosync refuses plain text")
+	case !t.o.HaveKey && named:
+		t.fatal(totem.Pos(),
+			"there is no key %s: create one with corosync-keygen and copy it to all nodes, or remove keyfile", file)
+	case inUse.Plain() && t.o.MustEncrypt:
+		t.note(t.c.Doc.Root.Pos(),
+			"this corosync refuses plain text and cannot talk to nodes of this cluster that still send it; "+
+				`run "haobox security key" on one of them`)
+	case inUse.Plain() && !t.o.HaveKey:
+		t.note(t.c.Doc.Root.Pos(),
+			"the nodes of this cluster send plain text, which the next releases of corosync refuse; "+
+				`run "haobox security key" on one of them`)
+	}
 }

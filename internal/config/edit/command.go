@@ -225,18 +225,7 @@ func (x *editor) walk() error {
 		steps = append(steps, x.step(text))
 	}
 	last := steps[len(steps)-1]
-	var attrs []config.Arg
-	if last.key != "" {
-		attrs = []config.Arg{{Name: last.key, Value: last.value}}
-	}
-	attrs = append(append(attrs, last.attrs...), x.attrs...)
-	for f := range strings.FieldsSeq(x.c.flags) {
-		value := "0"
-		if slices.Contains(x.words[1:], f) {
-			value = "1"
-		}
-		attrs = append(attrs, config.Arg{Name: f, Value: value})
-	}
+	attrs := x.attrsFor(last)
 	parent, in := x.doc.Root, "in "+x.doc.Name
 	removes := x.c.action == remove || x.c.action == pick
 	for _, s := range steps[:len(steps)-1] {
@@ -262,6 +251,31 @@ func (x *editor) walk() error {
 		return x.remove(parent, last, found, in)
 	case x.c.action == add:
 		return x.add(parent, last, found, attrs, in)
+	default:
+		return x.set(parent, last, found, attrs)
+	}
+}
+
+// attrsFor returns the attributes for the last element of the path: its key, those of the path, those of the command
+// line, and the flags.
+func (x *editor) attrsFor(last step) (attrs []config.Arg) {
+	if last.key != "" {
+		attrs = []config.Arg{{Name: last.key, Value: last.value}}
+	}
+	attrs = slices.Concat(attrs, last.attrs, x.attrs)
+	for f := range strings.FieldsSeq(x.c.flags) {
+		value := "0"
+		if slices.Contains(x.words[1:], f) {
+			value = "1"
+		}
+		attrs = append(attrs, config.Arg{Name: f, Value: value})
+	}
+	return attrs
+}
+
+// set does the actions set and replace to the first of found, or else to a new child of parent.
+func (x *editor) set(parent *xmldoc.Element, last step, found []*xmldoc.Element, attrs []config.Arg) error {
+	switch {
 	case len(found) == 0 && len(attrs) == 0:
 		return nil
 	case len(found) == 0:

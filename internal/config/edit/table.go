@@ -145,8 +145,8 @@ func Commands() []Command {
 
 		{Name: "exp", Args: "ELEMENT [PLACE] " + attributes, Help: "add any element, at the XPath PLACE",
 			action: custom,
-			finish: expert},
-		{Name: "exprm", Args: "PLACE", Help: "remove any element", action: custom, finish: expert},
+			finish: expertAdd},
+		{Name: "exprm", Args: "PLACE", Help: "remove any element", action: custom, finish: expertRemove},
 		{Name: "expset", Args: "PLACE " + attributes, Help: "change some options of any element; name= removes one",
 			action: custom, finish: expertSet},
 		{Name: "expmove", Args: "PLACE up|down", Help: "swap any element with the one before or after it",
@@ -284,22 +284,30 @@ func resourceAction(x *editor) error {
 	if x.c.Name == "addaction" {
 		return x.add(e, s, s.found(e), attrs, "in "+x.words[0])
 	}
-	x.attrs = attrs
+	x.attrs = attrs // editor.remove takes only the elements that have all of x.attrs.
 	return x.remove(e, s, s.found(e), "in "+x.words[0])
 }
 
-// expert adds or removes any element.
-func expert(x *editor) error {
-	place := x.words[len(x.words)-1]
-	if x.c.Name == "exp" && len(x.words) == 1 {
-		place = "/cluster"
+// expertAdd adds any element. Without a place, it goes below <cluster>.
+func expertAdd(x *editor) error {
+	place := "/cluster"
+	if len(x.words) > 1 {
+		place = x.words[1]
 	}
+	e, err := config.Find(x.doc, place)
+	if err != nil {
+		return x.nothingAt(place, err)
+	}
+	return setAttrs(e.Append(xmldoc.NewElement(x.words[0])), x.attrs)
+}
+
+// expertRemove removes any element but the root.
+func expertRemove(x *editor) error {
+	place := x.words[0]
 	e, err := config.Find(x.doc, place)
 	switch {
 	case err != nil:
 		return x.nothingAt(place, err)
-	case x.c.Name == "exp":
-		return setAttrs(e.Append(xmldoc.NewElement(x.words[0])), x.attrs)
 	case e.Parent == nil:
 		return refuse("%s is the whole configuration", place)
 	}

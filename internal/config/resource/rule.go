@@ -184,7 +184,6 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 
 // parseParams reads the parameters. With an error it returns rgmanager's text for it.
 func (r *Rule) parseParams(root *xmldoc.Element) (string, error) {
-	primary := false
 	for _, e := range elementsOf(root, "parameters", "parameter") {
 		p, ok := parseParam(e)
 		if !ok {
@@ -194,14 +193,11 @@ func (r *Rule) parseParams(root *xmldoc.Element) (string, error) {
 		if p.Inherit != "" && needsOwnValue {
 			return "Can not inherit and be primary, unique, or required", ErrInherit
 		}
-		old := r.Param(p.Name)
-		wasPrimary := old != nil && old.Primary
-		otherIsPrimary := primary && !wasPrimary
-		if p.Primary && otherIsPrimary {
+		isOtherPrimary := func(q Param) bool { return q.Primary && q.Name != p.Name }
+		if p.Primary && slices.ContainsFunc(r.Params, isOtherPrimary) {
 			return "Multiple primary definitions for resource type " + r.Type, ErrTwoPrimaries
 		}
-		if old != nil {
-			primary = otherIsPrimary || p.Primary
+		if old := r.Param(p.Name); old != nil { // A second declaration replaces the first, and keeps its slot.
 			*old = p
 			continue
 		}
@@ -209,7 +205,6 @@ func (r *Rule) parseParams(root *xmldoc.Element) (string, error) {
 		if p.Primary {
 			// The primary one goes to slot 0; what was there takes the slot
 			// that it would have had.
-			primary = true
 			last := len(r.Params) - 1
 			r.Params[0], r.Params[last] = r.Params[last], r.Params[0]
 		}

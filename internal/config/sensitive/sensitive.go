@@ -123,8 +123,9 @@ func Learn(entries []string) {
 	}
 }
 
-// Keep makes what Learn adds outlast the process, in a file: old versions of cluster.conf are shown although no
-// node answers, or has their agents. If the file fails, the nodes say it again.
+// Keep loads the list from a file, and makes Learn save it there. Old versions of cluster.conf must be shown without
+// secrets even when no node answers, or still has their agents. The file is only a cache, so errors of reading and
+// writing it are ignored: Learn gets the entries again when a node reports them.
 func Keep(files platform.FS, name string) {
 	var entries []string
 	text, _ := files.ReadFile(name)

@@ -148,7 +148,8 @@ func (q question) cut(side group) Answer {
 	var outcomes []Answer
 	seen := map[string]bool{}
 	// A cut may spare the path to an Arbiter in one of the sites, so that the other site can win too.
-	for _, q.sparesArbiter = range []bool{false, true} {
+	for _, spares := range []bool{false, true} {
+		q.sparesArbiter = spares // q is a copy, so the caller does not see this.
 		for _, winner := range q.winners(side, q.others(side)) {
 			if !seen[winner[0].Name] {
 				seen[winner[0].Name] = true

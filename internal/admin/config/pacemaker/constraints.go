@@ -71,7 +71,8 @@ func (s *service) anchor() step {
 	return s.steps[max(slices.IndexFunc(s.steps, func(x step) bool { return x.of != "" }), 0)]
 }
 
-// chain ties the steps of a service together.
+// chain ties the steps of a service together. It first replaces each step that only names a clone with one step for
+// each promotable part of that clone.
 func (t *translation) chain(s *service) {
 	var steps []step
 	for _, x := range s.steps {
@@ -203,6 +204,8 @@ func (t *translation) scores(s *service) scoreTiers {
 		return l
 	}
 	d := cmp.Or(t.set.Domain(s.Domain), &resource.Domain{Restricted: true})
+	// Each of these functions adds the tiers of one criterion above all earlier ones, so their order is the ranking.
+	// members favours the nodes of an unrestricted domain, rank their priorities, and stay the present node.
 	members := func() {
 		if !d.Restricted && len(d.Nodes) < len(t.conf.Nodes) {
 			score := l.tier(1)
@@ -265,20 +268,12 @@ func (t *translation) place(s *service) {
 	}
 }
 
-// condition adds one condition of a service.
+// condition adds one condition of a service to its step x. score is infinity for a condition of require.
 func (t *translation) condition(s *service, x step, c resource.Condition, score int) {
 	other := t.find(c.Service)
 	switch {
 	case c.Combination != "":
-		name := "prefers-"
-		if score == infinity {
-			name = "needs-"
-			score = -infinity
-			c.Not = !c.Not
-		}
-		for _, tests := range disjointCases(c) {
-			t.locate(x, name+c.Attributes()[0], score, rule{"and", tests})
-		}
+		t.combination(x, c, score)
 	case c.Service == "" && score == infinity: // a score of INFINITY would forbid no node
 		c.Not = !c.Not
 		t.locate(x, "needs-"+c.Attribute, -infinity, attributeRule(c))
@@ -290,6 +285,20 @@ func (t *translation) condition(s *service, x step, c resource.Condition, score 
 		t.colocate(x, other.last(), score, givesWay)
 	default:
 		t.colocate(x, other.anchor(), -score, givesWay)
+	}
+}
+
+// combination adds a condition on several node attributes. A required condition, whose score is infinity, becomes a
+// ban of the nodes where it is false, because a score of INFINITY would forbid no node.
+func (t *translation) combination(x step, c resource.Condition, score int) {
+	name := "prefers-"
+	if score == infinity {
+		name = "needs-"
+		score = -infinity
+		c.Not = !c.Not
+	}
+	for _, tests := range disjointCases(c) {
+		t.locate(x, name+c.Attributes()[0], score, rule{"and", tests})
 	}
 }
 

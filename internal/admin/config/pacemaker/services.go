@@ -115,18 +115,27 @@ func (t *translation) choose() {
 		}})
 		t.kept = append(t.kept, s)
 	}
-	for i := 0; i < len(t.kept); i++ {
-		if why := t.obstacle(t.kept[i]); why != "" {
-			t.note("%s is left out: %s", t.kept[i].id(), why)
-			t.kept = slices.Delete(t.kept, i, i+1)
-			i = -1 // An earlier service may need this one, so all are checked again.
-		}
+	// An earlier service may need the dropped one, so each round checks all services again.
+	for dropped := true; dropped; {
+		dropped = t.dropOne()
 	}
 	for _, s := range t.kept {
 		for _, id := range s.Promotes {
 			t.find(id).promoter = s // It exists: obstacle has dropped each service that needs a missing one.
 		}
 	}
+}
+
+// dropOne removes the first service that cannot be exported from t.kept, and reports whether there was one.
+func (t *translation) dropOne() bool {
+	for i, s := range t.kept {
+		if why := t.obstacle(s); why != "" {
+			t.note("%s is left out: %s", s.id(), why)
+			t.kept = slices.Delete(t.kept, i, i+1)
+			return true
+		}
+	}
+	return false
 }
 
 // obstacle says why a service cannot be exported, or returns "".
@@ -284,7 +293,9 @@ func (l limit) meta() (all args) {
 	return all
 }
 
-// limit returns the limit of the service, or of one of its resources.
+// limit returns the limit of the service, or of one of its resources. Pacemaker leaves a node at the failure that
+// reaches the limit, so the limit is one more than the restarts that cluster.conf allows. A resource without recovery
+// settings of its own has the limit of its parent.
 func (s *service) limit(n *resource.Node) (l limit) {
 	restartsService := n.Recovery == resource.RecoverRestart && !n.Independent
 	restartsInPlace := n.Independent && !n.NonCritical

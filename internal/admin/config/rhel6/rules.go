@@ -233,6 +233,7 @@ func (g *migration) fencing(c *config.Config) {
 func (g *migration) zvmSystems(c *config.Config) {
 	const declare = `add all_systems="1", or allow SSI_Query in VSMWORK1 AUTHLIST`
 	reported := map[string]bool{}
+	// report adds one row at most for each device. A Wrong device also counts as one that does not work.
 	report := func(v Verdict, d config.Device, text, fix string) {
 		if id := "fencedevice:" + d.Name; !reported[id] && !g.missing[id] {
 			reported[id] = true

@@ -107,45 +107,58 @@ func effects(old, next *config.Config) map[string]effect {
 		if now == nil {
 			continue
 		}
-		// storage says that some storage stops or starts. server says that a resource keeps running that may use it,
-		// which is anything but storage, an address, or the service itself.
-		var changed, storage, server bool
-		was.All(func(x *resource.Node) {
-			stops := false
-			for above := x; above != nil; above = above.Parent {
-				stops = stops || above.NeedStop
-			}
-			switch {
-			case stops:
-				changed = true
-				storage = storage || x.IsStorage()
-			case x != was && !x.IsStorage():
-				server = server || x.Resource.Rule.Type != "ip"
-			}
-		})
-		now.All(func(x *resource.Node) {
-			if !x.NeedStart {
-				return
-			}
-			changed = changed || x != now
-			if !x.Reconfig && x.IsStorage() {
-				storage = true
-			}
-		})
-		oldCheck, check := was.HealthCheck(), now.HealthCheck()
-		oldCheck.Address = check.Address // Another address alone does not count as another check.
-		changesUnderServer := storage && server
-		e := effect{
-			changed: changed, needsStop: changesUnderServer || slices.Contains(donors, was.ID()),
-			checkChanged: check.Configured() && check != oldCheck, grace: max(check.Grace, oldCheck.Grace),
-		}
-		if check.Port() != oldCheck.Port() {
-			e.checkPort = check.Port()
-		}
+		e := effectOn(was, now)
+		e.needsStop = e.needsStop || slices.Contains(donors, was.ID())
 		e.noteStarts(now, e.needsStop)
 		all[was.ID()] = e
 	}
 	return all
+}
+
+// effectOn compares the old and the new tree of one service, which resource.Delta has marked. It leaves donors and
+// effect.noteStarts to the caller.
+func effectOn(was, now *resource.Node) (e effect) {
+	// A server is anything that may use storage: all resources but storage, addresses and the service itself.
+	var storageChanges, serverKeepsRunning bool
+	was.All(func(x *resource.Node) {
+		switch {
+		case willStop(x):
+			e.changed = true
+			storageChanges = storageChanges || x.IsStorage()
+		case x != was && !x.IsStorage():
+			serverKeepsRunning = serverKeepsRunning || x.Resource.Rule.Type != "ip"
+		}
+	})
+	now.All(func(x *resource.Node) {
+		if !x.NeedStart {
+			return
+		}
+		e.changed = e.changed || x != now
+		if !x.Reconfig && x.IsStorage() {
+			storageChanges = true
+		}
+	})
+	e.needsStop = storageChanges && serverKeepsRunning
+	e.noteCheck(was.HealthCheck(), now.HealthCheck())
+	return e
+}
+
+// willStop reports whether a resource, or one above it, is marked to stop.
+func willStop(x *resource.Node) bool {
+	if x == nil {
+		return false
+	}
+	return x.NeedStop || willStop(x.Parent)
+}
+
+// noteCheck sets checkChanged, grace and checkPort from the old and the new health check.
+func (e *effect) noteCheck(old, next resource.HealthCheck) {
+	old.Address = next.Address // Another address alone does not count as another check.
+	e.checkChanged = next.Configured() && next != old
+	e.grace = max(next.Grace, old.Grace)
+	if next.Port() != old.Port() {
+		e.checkPort = next.Port()
+	}
 }
 
 func short(id string) string { return strings.TrimPrefix(id, "service:") }
@@ -174,14 +187,7 @@ func (Checks) Expect(
 		if s.State == api.ServiceDisabled && !stays {
 			all = append(all, configapply.Expectation{Service: s.Name, Baseline: configapply.Baseline{Disabled: true}})
 		}
-		// The state of a service is unknown while rgmanager is not running on its owner. Such a service could never be
-		// verified, so it is left out, unless the change is about it.
-		owner := st.Node(s.OwnerName)
-		ownerSilent := owner != nil && !owner.RGManager && !isJoining(*owner)
-		concerned := e.changed || e.checkChanged
-		unseen := ownerSilent && !concerned
-		managed := s.Up() && s.Flags&api.FlagFrozen == 0
-		if managed && !unseen {
+		if e.mustVerify(st, &s) {
 			all = append(all, e.expectation(&s))
 		}
 	}
@@ -190,6 +196,21 @@ func (Checks) Expect(
 		return all, nil
 	}
 	return all, checkKnown(st)
+}
+
+// mustVerify reports whether a service is to be checked after the change.
+func (e effect) mustVerify(st *api.Status, s *api.Service) bool {
+	if !s.Up() || s.Flags&api.FlagFrozen != 0 {
+		return false
+	}
+	if e.changed || e.checkChanged {
+		return true
+	}
+	// The state of a service is unknown while rgmanager is not running on its owner. Such a service would always fail
+	// the check, although the change does not touch it.
+	owner := st.Node(s.OwnerName)
+	ownerSilent := owner != nil && !owner.RGManager && !isJoining(*owner)
+	return !ownerSilent
 }
 
 // checkKnown fails if a service may be running that a status does not show as started, because an rgmanager has yet to

@@ -130,27 +130,37 @@ func changedMethods(c configapply.Candidate) *config.Config {
 			node.Methods = nil
 			continue
 		}
-		var known [][]config.Arg
-		for _, m := range was.Methods {
-			known = append(known, argumentsOf(c.Old, m)...)
-		}
 		var changed []config.Method
 		for _, m := range node.Methods {
 			all := argumentsOf(conf, m)
-			isNew := func(args []config.Arg) bool {
-				return !slices.ContainsFunc(known, func(old []config.Arg) bool { return slices.Equal(old, args) })
-			}
-			unknown := func(a config.Arg) bool { return a.Value == secrets.Unknown }
-			differs := was.Name != node.Name || slices.ContainsFunc(all, isNew) // Each agent gets the node's name.
-			later := needsUnfencing(node, m) || needsNewQdiskd(c, m)
-			canTry := !later && !slices.ContainsFunc(slices.Concat(all...), unknown)
-			if differs && canTry {
+			switch {
+			case needsUnfencing(node, m), needsNewQdiskd(c, m), hasUnknownSecret(all):
+				continue // The method cannot succeed before the change, even if it is right.
+			case was.Name != node.Name, hasNewDevice(c.Old, was, all): // Each agent gets the node's name too.
 				changed = append(changed, m)
 			}
 		}
 		node.Methods = changed
 	}
 	return conf
+}
+
+// hasUnknownSecret reports whether a result of argumentsOf needs a secret whose value no node has yet.
+func hasUnknownSecret(devices [][]config.Arg) bool {
+	return slices.ContainsFunc(slices.Concat(devices...), func(a config.Arg) bool {
+		return a.Value == secrets.Unknown
+	})
+}
+
+// hasNewDevice reports whether a result of argumentsOf has a list that no device of a node had in the old file.
+func hasNewDevice(old *config.Config, was *config.Node, devices [][]config.Arg) bool {
+	var known [][]config.Arg
+	for _, m := range was.Methods {
+		known = append(known, argumentsOf(old, m)...)
+	}
+	return slices.ContainsFunc(devices, func(args []config.Arg) bool {
+		return !slices.ContainsFunc(known, func(k []config.Arg) bool { return slices.Equal(k, args) })
+	})
 }
 
 // needsNewQdiskd reports whether a method runs fence_qdisk, for which the change has yet to start qdiskd. Each member

@@ -102,28 +102,46 @@ func (c *CIB) readHistory(r *Resource, n *Node, history *xmldoc.Element) {
 	})
 	role := Stopped
 	for _, op := range ops {
-		name, result := op.Get("operation"), number(op, "rc-code")
-		probe := name == "monitor" && number(op, "interval") == 0
-		foundStopped := probe && slices.Contains([]int{ocfNotRunning, ocfNotInstalled, ocfNotConfigured}, result)
-		foundRunning := name == "monitor" && result == 0
+		name, once := op.Get("operation"), number(op, "interval") == 0
 		switch {
-		case op.Get("op-status") == "-1": // The action is pending.
-			if number(op, "interval") == 0 {
-				c.pending = append(c.pending, fmt.Sprintf("%s of %s on %s", name, r.ID, n.Name))
-			}
-		case name == "stop" && result == 0, foundStopped:
-			role = Stopped
-		case name == "promote" && result == 0,
-			name == "monitor" && slices.Contains([]int{ocfPromoted, ocfFailedPromoted, ocfDegradedPromoted}, result):
-			role = Promoted
-		case name == "start", name == "migrate_from", name == "demote" && result == 0, probe,
-			foundRunning && role == Stopped:
-			role = Started
+		case op.Get("op-status") != statusPending:
+			role = roleAfter(role, name, once, number(op, "rc-code"))
+		case once:
+			c.pending = append(c.pending, fmt.Sprintf("%s of %s on %s", name, r.ID, n.Name))
 		}
 	}
 	if role != Stopped {
 		c.Running.Add(r.ID, Place{n.Name, role == Promoted})
 	}
+}
+
+// statusPending is the op-status of an action that has no result yet.
+const statusPending = "-1"
+
+// roleAfter returns the role of a primitive after an action has ended with an exit status. once says that the action
+// is not repeated. A monitor of that kind is a probe, which looks for a resource whose state is unknown.
+func roleAfter(before Role, action string, once bool, result int) Role {
+	switch {
+	case action == "monitor":
+		return roleAfterMonitor(before, once, result)
+	case action == "start", action == "migrate_from": // Even a failed start may leave something running.
+		return Started
+	case result != 0:
+		return before
+	}
+	return cmp.Or(map[string]Role{"stop": Stopped, "promote": Promoted, "demote": Started}[action], before)
+}
+
+func roleAfterMonitor(before Role, probe bool, result int) Role {
+	switch {
+	case slices.Contains([]int{ocfPromoted, ocfFailedPromoted, ocfDegradedPromoted}, result):
+		return Promoted
+	case probe && slices.Contains([]int{ocfNotRunning, ocfNotInstalled, ocfNotConfigured}, result):
+		return Stopped
+	case probe, result == 0 && before == Stopped:
+		return Started
+	}
+	return before
 }
 
 // Unsettled returns an error if the status shows a node that is away, or an action that has not ended. A file without

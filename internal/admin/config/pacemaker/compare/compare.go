@@ -144,7 +144,7 @@ func Check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 	return check(ctx, env, c, imported, func(question) bool { return false })
 }
 
-// check is Check without some questions.
+// check is Check without the questions that skip selects. Tests use that to ask only some of them.
 func check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.Result, skip func(question) bool) (
 	*Report, error,
 ) {
@@ -159,6 +159,7 @@ func check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 	}
 	questions := slices.DeleteFunc(ask(c, imported, x.rest.runs), skip)
 	report := &Report{Answers: make([]Answer, len(questions))}
+	// Each worker takes the next open question, until none is left or the worker has had an error.
 	var workers sync.WaitGroup
 	var next atomic.Int64
 	errs := make([]error, runtime.GOMAXPROCS(0))
@@ -288,21 +289,30 @@ func (x *examiner) theirAnswer(ctx context.Context, c *controller, e event) (ans
 func explain(all []Difference, imported *convert.Result, faults []fault) Outcome {
 	outcome := Listed
 	for i, d := range all {
-		for effect := convert.Effect(1); effect <= d.effect; effect <<= 1 {
-			if d.effect&effect == 0 {
-				continue
-			}
-			all[i].Listed = ""
-			for _, f := range faults {
-				all[i].Listed = cmp.Or(all[i].Listed, imported.Announcement(f.resource, f.Trouble, effect))
-			}
-			if all[i].Listed == "" {
-				outcome = Different
-				break
-			}
+		all[i].Listed = announcementOf(d, imported, faults)
+		if all[i].Listed == "" {
+			outcome = Different
 		}
 	}
 	return outcome
+}
+
+// announcementOf returns "" unless the import has announced each effect of a difference for one of the faults.
+// Otherwise it returns the sentence for the last effect. d.effect is a set of bits, and has at least one.
+func announcementOf(d Difference, imported *convert.Result, faults []fault) (sentence string) {
+	for effect := convert.Effect(1); effect <= d.effect; effect <<= 1 {
+		if d.effect&effect == 0 {
+			continue
+		}
+		sentence = ""
+		for _, f := range faults {
+			sentence = cmp.Or(sentence, imported.Announcement(f.resource, f.Trouble, effect))
+		}
+		if sentence == "" {
+			return ""
+		}
+	}
+	return sentence
 }
 
 func equal(a, b cib.Placement) bool { return maps.EqualFunc(a, b, slices.Equal) }

@@ -283,23 +283,9 @@ func (m *importer) native(t *xmldoc.Element, x *item) bool {
 		t.Set("address", strings.TrimSuffix(get("ip")+"/"+length, "/"), "prefer_interface", get("nic"))
 		t.Note = describe(r.Elem)
 	case r.Type == "Filesystem" && only("device", "directory", "fstype", "options", "force_unmount"):
-		device := strings.NewReplacer("-U ", "UUID=", "-L ", "LABEL=").Replace(get("device"))
-		host, export, remote := strings.Cut(device, ":/")
-		t.Name = cmp.Or(map[string]string{"gfs2": "clusterfs", "nfs": "netfs", "nfs4": "netfs"}[get("fstype")], "fs")
-		shared := x.copies != "" || strings.HasPrefix(device, "//")
-		sharedAsLocal := t.Name == "fs" && shared
-		if remote != (t.Name == "netfs") || sharedAsLocal {
-			t.Name = "ocf"
+		if !writeNativeFileSystem(t, x) {
 			return false
 		}
-		t.Set("name", r.ID)
-		if remote {
-			t.Set("host", host, "export", "/"+export)
-		} else {
-			t.Set("device", device)
-		}
-		t.Set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
-			"force_unmount", xmldoc.Flag(r.Params.Bool("force_unmount", true)))
 	default:
 		if own := alternativeTo(r.Type); own != "" {
 			t.Note = "<" + own + "> does this job, too, but is set up differently: see " + own + ".sh(8)."
@@ -307,6 +293,32 @@ func (m *importer) native(t *xmldoc.Element, x *item) bool {
 		return false
 	}
 	m.differs(r.Elem, "haobox's own <%s> runs instead of %s", t.Name, r.Type)
+	return true
+}
+
+// writeNativeFileSystem turns t into an <fs>, a <clusterfs> or a <netfs>. If none of them fits, it leaves t alone and
+// reports false.
+func writeNativeFileSystem(t *xmldoc.Element, x *item) bool {
+	get := x.res.Params.Get
+	device := strings.NewReplacer("-U ", "UUID=", "-L ", "LABEL=").Replace(get("device"))
+	host, export, remote := strings.Cut(device, ":/")
+	typ := cmp.Or(map[string]string{"gfs2": "clusterfs", "nfs": "netfs", "nfs4": "netfs"}[get("fstype")], "fs")
+	if remote != (typ == "netfs") {
+		return false // <netfs> needs a device of the form HOST:/PATH, and the other types cannot take one.
+	}
+	shared := x.copies != "" || strings.HasPrefix(device, "//")
+	if typ == "fs" && shared {
+		return false // <fs> is for a disk that one node mounts, not for a clone or an SMB share.
+	}
+	t.Name = typ
+	t.Set("name", x.res.ID)
+	if remote {
+		t.Set("host", host, "export", "/"+export)
+	} else {
+		t.Set("device", device)
+	}
+	t.Set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
+		"force_unmount", xmldoc.Flag(x.res.Params.Bool("force_unmount", true)))
 	return true
 }
 
