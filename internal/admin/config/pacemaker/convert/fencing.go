@@ -349,7 +349,8 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
 	// These agents read nodename, which fenced always sends.
 	byName := awaitsDump(r) || r.IsSBD() || !strings.HasPrefix(r.Type, "fence_")
-	fixed := r.Params.Get(argument)               // If the device itself has a value for it, that value holds for all nodes.
+	// If the device itself has a value for it, that value holds for all nodes.
+	fixed := r.Params.Get(argument)
 	if argument == "port" || argument == "plug" { // two names of one parameter
 		fixed = r.Params.Get("port", "plug")
 	}
