@@ -45,7 +45,7 @@ func (l *leader) unserved(s snapshot) map[int]error {
 }
 
 // stopClients stops all clients, and adds their counts to the record of the roll.
-func (l *leader) stopClients(ctx context.Context) { l.restartClients(ctx, 0) }
+func (l *leader) stopClients() { l.replaceClients(clients{}) }
 
 // served returns one of the errors of unserved, or nil.
 func (l *leader) served(s snapshot) error {
@@ -70,6 +70,8 @@ func (l *leader) target(row Service) *drill.Target {
 	if len(all) == 0 {
 		return nil
 	}
+	// Keep the target that was chosen before the roll, or else take the first. Without a health check, the target also
+	// keeps the statuses that it gave then.
 	i := max(0, slices.IndexFunc(all, func(t *drill.Target) bool { return t.String() == row.URL }))
 	if g.Health.Check == "" && all[i].String() == row.URL {
 		all[i].Status = cmp.Or(row.Status, all[i].Status)
@@ -77,19 +79,25 @@ func (l *leader) target(row Service) *drill.Target {
 	return all[i]
 }
 
-// restartClients replaces all clients by new ones that wait pause between two requests. With a pause of 0 it starts
-// none. It adds the counts of the old clients to the record of the roll.
+// restartClients replaces all clients by new ones that wait pause between two requests. The new ones start before the
+// old ones stop, so that no outage goes unseen.
 func (l *leader) restartClients(ctx context.Context, pause time.Duration) {
-	old := l.clients
-	l.clients = clients{}
+	fresh := clients{}
 	for i, g := range l.roll.Services {
-		if g.Client == nil || pause == 0 {
+		if g.Client == nil {
 			continue
 		}
 		if t := l.target(g); t != nil {
-			l.clients[i] = drill.StartClient(ctx, l.env.Clock, t, pause)
+			fresh[i] = drill.StartClient(ctx, l.env.Clock, t, pause)
 		}
 	}
+	l.replaceClients(fresh)
+}
+
+// replaceClients stops the present clients, and adds their counts to the record of the roll.
+func (l *leader) replaceClients(fresh clients) {
+	old := l.clients
+	l.clients = fresh
 	for i, c := range old {
 		seen := c.Stop()
 		sum := l.roll.Services[i].Client

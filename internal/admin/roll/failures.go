@@ -46,10 +46,10 @@ type monitor struct {
 	now             time.Time
 }
 
-// lasts notes a symptom, and reports whether it has been seen for longer than limit.
-func (m *monitor) lasts(symptom string, limit time.Duration) bool {
+// noteSymptom records that this look has seen a symptom. It returns for how long that has been seen without a break.
+func (m *monitor) noteSymptom(symptom string) time.Duration {
 	m.current[symptom] = cmp.Or(m.before[symptom], m.now)
-	return m.now.Sub(m.current[symptom]) > limit
+	return m.now.Sub(m.current[symptom])
 }
 
 // patienceFor returns the limits for a service. Unless its check sets a grace period, wrong answers get less time than
@@ -135,7 +135,7 @@ func (m *monitor) assess(
 			f.holding = cmp.Or(f.holding, v.Err())
 		}
 	}
-	if err := s.stalled(r); err != nil && m.lasts("stalled", stallLimit) {
+	if err := s.stalled(r); err != nil && m.noteSymptom("stalled") > stallLimit {
 		f.failing = append(f.failing, failure{error: err})
 	}
 	for i, row := range r.Services {
@@ -146,7 +146,9 @@ func (m *monitor) assess(
 	return f
 }
 
-// judgeClient judges a client that is not served. Its time counts only while the cluster sees nothing wrong.
+// judgeClient returns a failure if the client of a row has not been served for too long. The time counts only while
+// the cluster sees nothing wrong with the services behind the client; otherwise package verify judges those. The name
+// of the symptom includes their nodes, so the time starts again after a move.
 func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []failure {
 	limit, where := defaultPatience, row.Name+" "+row.URL
 	var services []string
@@ -158,8 +160,8 @@ func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []f
 		limit = patience{max(limit.silent, own.silent), max(limit.rejected, own.rejected)}
 		services, where = append(services, m.suspects(r, g)...), where+" "+g.OwnerName
 	}
-	silent := m.lasts("silent "+where, limit.silent)
-	rejected := errors.As(fault, new(drill.Rejection)) && m.lasts("rejected "+where, limit.rejected)
+	silent := m.noteSymptom("silent "+where) > limit.silent
+	rejected := errors.As(fault, new(drill.Rejection)) && m.noteSymptom("rejected "+where) > limit.rejected
 	if !silent && !rejected {
 		return nil
 	}
@@ -172,17 +174,27 @@ func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []f
 func (m *monitor) behind(s snapshot, r *Roll, row Service) (all []*api.Service) {
 	name := cmp.Or(row.Name, m.serviceAt(row.URL))
 	for i := range s.st.Services {
-		g, n := &s.st.Services[i], r.Current()
-		unsettled := mustLeave(r, g) || g.State != api.ServiceStarted
-		moved := g.InstanceOf == "" && unsettled
-		rejoined := g.InstanceOn == n.Name && n.Step == StepRejoin && g.State.Running()
-		affected := moved || rejoined
-		candidate := name == "" && affected && s.mustRun(r, g)
-		if g.Name == name || candidate {
+		g := &s.st.Services[i]
+		suspected := name == "" && isAffected(r, g) && s.mustRun(r, g)
+		if g.Name == name || suspected {
 			all = append(all, g)
 		}
 	}
 	return all
+}
+
+// isAffected reports whether the roll may have broken a service. An instance never moves, so it counts only while it
+// is running on the node that is rejoining.
+func isAffected(r *Roll, g *api.Service) bool {
+	n := r.Current()
+	rejoined := g.InstanceOn == n.Name && n.Step == StepRejoin && g.State.Running()
+	if rejoined {
+		return true
+	}
+	if g.InstanceOf != "" {
+		return false
+	}
+	return mustLeave(r, g) || g.State != api.ServiceStarted
 }
 
 // serviceAt returns the service whose address is the host of a URL, or "".

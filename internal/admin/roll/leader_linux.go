@@ -129,14 +129,14 @@ func (l *leader) turn(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	l.monitor.set = nil // The next look starts the clients.
+	l.monitor.set = nil // This makes follow reload the services at the next look, and start the clients.
 	return l.rollNode(ctx, node)
 }
 
 // release ends the standby that the roll has begun; an update cannot be undone. It refuses while the command runs,
 // because the node would get services in the middle of it.
 func (l *leader) release(ctx context.Context, node string) error {
-	l.stopClients(ctx)
+	l.stopClients()
 	if !l.roll.Node(node).Standby {
 		return nil
 	}

@@ -56,7 +56,7 @@ func (l *leader) rollNode(ctx context.Context, node string) error {
 		}
 	}
 	l.run.Sayf("  %s is done.", node)
-	l.stopClients(ctx)
+	l.stopClients()
 	r.Nodes[turn].Step = StepDone
 	return nil
 }

@@ -40,7 +40,7 @@ type fallback struct {
 // The node whose turn it is comes off standby only if its update has not begun, if it is back from the update, or if a
 // service can run nowhere else. In all other cases the node may be half updated, so it must not get services.
 func (l *leader) windDown(ctx context.Context, fault error) {
-	defer l.stopClients(ctx)
+	defer l.stopClients()
 	n := l.roll.Current()
 	if n == nil || ctx.Err() != nil {
 		return
@@ -50,45 +50,74 @@ func (l *leader) windDown(ctx context.Context, fault error) {
 	}
 	l.stopping = &fallback{underWay: map[string]chan error{}, excluded: map[string]bool{}}
 	l.run.Sayf("Stopping: %v.", fault)
-	late := errors.As(fault, new(timeout))
-	if late {
+	timedOut := errors.As(fault, new(timeout))
+	if timedOut {
 		l.blameUnserved()
 	}
-	back := n.Step == StepRejoin && !late
-	toldToReboot := n.Step == StepReboot && n.BootID != ""
-	if toldToReboot && !late {
-		back = l.awaitReboot(ctx, n.Name) == nil
+	// A node that is only being drained has not been touched. After a timeout, the node has had its time to come back.
+	fit := n.Step == StepDrain
+	if !fit && !timedOut {
+		fit = l.awaitReturn(ctx, n)
 	}
-	release := n.Step == StepDrain
-	if !release && back {
-		release = l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
+	fitNode := ""
+	if fit {
+		fitNode = n.Name
 	}
-	err := l.await(ctx, max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit)), func(s snapshot) error {
-		for _, x := range l.roll.Nodes {
-			if !x.Standby || !s.st.Quorate {
-				continue
+	limit := max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit))
+	l.sayOutcome(ctx, l.await(ctx, limit, func(s snapshot) error {
+		if err := l.endOneStandby(ctx, s, fitNode); err != nil {
+			return err
+		}
+		return l.checkRecovered(s)
+	}))
+}
+
+// awaitReturn waits for a node that is coming back from its update, and reports whether it works in the cluster again.
+func (l *leader) awaitReturn(ctx context.Context, n *Node) bool {
+	switch {
+	case n.Step == StepReboot && n.BootID != "": // It has been told to reboot.
+		if l.awaitReboot(ctx, n.Name) != nil {
+			return false
+		}
+	case n.Step != StepRejoin: // Its update has not come to an end.
+		return false
+	}
+	return l.await(ctx, briefLimit, func(s snapshot) error { return s.joined(n.Name) }) == nil
+}
+
+// endOneStandby takes one node off the roll's standby: fitNode, unless a failed service must stay away from it, or any
+// node that a service needs. fitNode may be "". It returns nil only if there was no such node. After a change it
+// returns an error, so that the caller's wait goes on with a fresh snapshot.
+func (l *leader) endOneStandby(ctx context.Context, s snapshot, fitNode string) error {
+	for _, x := range l.roll.Nodes {
+		if !x.Standby || !s.st.Quorate {
+			continue
+		}
+		free := x.Name == fitNode && !l.stopping.excluded[x.Name]
+		if free || s.needs(l.roll, x.Name) {
+			if err := l.endStandby(ctx, x.Name); err != nil {
+				return err
 			}
-			free := release && x.Name == n.Name && !l.stopping.excluded[x.Name]
-			if free || s.needs(l.roll, x.Name) {
-				if err := l.endStandby(ctx, x.Name); err != nil {
-					return err
-				}
-				return fmt.Errorf("%s has just come off standby", x.Name)
-			}
+			return fmt.Errorf("%s has just come off standby", x.Name)
 		}
-		if l.stopping.unfinished != nil {
-			return l.stopping.unfinished
-		}
-		err := s.allRun(l.roll)
-		if err == nil {
-			err = l.served(s)
-		}
-		if err != nil && l.beyondHelp(s) {
-			return fatal{err}
-		}
-		return err
-	})
-	l.sayOutcome(ctx, err)
+	}
+	return nil
+}
+
+// checkRecovered returns nil once fallBack has finished and all services serve. The error is fatal if waiting is
+// useless.
+func (l *leader) checkRecovered(s snapshot) error {
+	if l.stopping.unfinished != nil {
+		return l.stopping.unfinished
+	}
+	err := s.allRun(l.roll)
+	if err == nil {
+		err = l.served(s)
+	}
+	if err != nil && l.beyondHelp(s) {
+		return fatal{err}
+	}
+	return err
 }
 
 // beyondHelp reports whether a service is still failing some time after the last move, and no other one is starting.
@@ -215,8 +244,9 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error
 	return fmt.Errorf("%s has not moved back from %s to %s", name, g.OwnerName, nodes[0])
 }
 
-// exclude puts an updated node back on standby if a failed service would otherwise return to it, or if that is an
-// instance, which cannot move. That also moves the node's other services, so it is not done for every failure.
+// exclude puts an updated node back on standby if the failed service g would otherwise return to it, or if g is an
+// instance there, which cannot move. A standby also moves the node's other services, so other failures do not cause
+// one. The error says what is left to do, as for fallBack.
 func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error {
 	r := l.roll
 	n := s.st.Node(attractor(r, g))
