@@ -177,7 +177,8 @@ func portOffer(question, id, ports string) *Offer {
 	return &Offer{Question: question, Service: id, Settings: []Setting{{"open-port", ports}}}
 }
 
-// accepts reports whether the user has agreed in advance to open ports.
+// accepts reports whether the user has already agreed to open ports, with an option or with an answer that came with
+// the request. Confirm does not wait for an answer: it fails if there is none.
 func (o Operator) accepts(offer *Offer) bool {
 	return o.OpenFirewall || o.Confirm(offer.Question) == nil
 }
@@ -236,45 +237,74 @@ func (r *revision) carryOutWithPorts(
 	return r.carryOut(ctx, mayRepair)
 }
 
-// offerPorts offers to open the new ports of a service that firewalld blocks, and warns of those that stay
-// closed. before are the ports that the service had. It updates r, and fails if no client can get through, unless
-// the person has said to leave the firewall alone, or has chosen the ports.
+// offerPorts deals with the new ports of a running service that firewalld blocks, and warns of those that stay closed.
+// before are the ports that the service had. If the user has agreed in advance, it opens the new ports. Otherwise it
+// puts the offer into r, and fails if no client can get through. It offers nothing if the user has chosen the ports,
+// or has said to leave the firewall alone.
 func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, before []uint16, r *Result) error {
 	all, silent, err := o.awaitFirewalls(ctx, d)
-	opened, ports := spec.choosesPorts(), strings.Join(all.offered(before), ",")
+	ports := strings.Join(all.offered(before), ",")
+	switch {
+	case err != nil:
+		o.warnOfPorts(all, silent)
+		return err
+	case spec.choosesPorts(): // The change itself has opened the ports that the user wants.
+		return o.awaitOpened(ctx, d, all, silent, r)
+	case ports == "" || o.NoFirewall:
+		o.warnOfPorts(all, silent)
+		return ctx.Err()
+	}
 	offer := portOffer(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.name()),
 		d.id(), ports)
-	worthOffering := err == nil && ports != "" && !opened && !o.NoFirewall
-	if worthOffering && o.accepts(offer) {
-		o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.name()))
-		var more Spec
-		_ = more.OpenPort(ports) // They are numbers.
-		id := d.id()
-		_, err = o.change(ctx, &more, applyChange, func(doc *xmldoc.Document) (err error) {
-			d, err = find(doc, id)
-			if err != nil {
-				return err
-			}
-			return more.edit(d)
-		})
-		if err != nil {
-			return fmt.Errorf("%s is running, but its port was not opened: %w", shortName(id), err)
-		}
-		opened, r.Changed = true, true
-		all, silent, err = o.awaitFirewalls(ctx, d)
+	if !o.accepts(offer) {
+		o.warnOfPorts(all, silent)
+		r.Offer = offer
+		return o.checkLetIn(ctx, d, all)
 	}
+	if d, err = o.openPorts(ctx, d, ports); err != nil {
+		return err
+	}
+	r.Changed = true
+	if all, silent, err = o.awaitFirewalls(ctx, d); err != nil {
+		o.warnOfPorts(all, silent)
+		return err
+	}
+	return o.awaitOpened(ctx, d, all, silent, r)
+}
+
+// openPorts adds ports to the open_ports of a service, and returns its new definition.
+func (o Operator) openPorts(ctx context.Context, d definition, ports string) (definition, error) {
+	o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.name()))
+	var more Spec
+	_ = more.OpenPort(ports) // They are numbers.
+	id := d.id()
+	_, err := o.change(ctx, &more, applyChange, func(doc *xmldoc.Document) (err error) {
+		d, err = find(doc, id)
+		if err != nil {
+			return err
+		}
+		return more.edit(d)
+	})
+	if err != nil {
+		return d, fmt.Errorf("%s is running, but its port was not opened: %w", shortName(id), err)
+	}
+	return d, nil
+}
+
+// warnOfPorts prints a warning for each closed port and for each silent node of awaitFirewalls, and counts them.
+func (o Operator) warnOfPorts(all portReports, silent []string) (count int) {
 	warnings := append(all.warnings(), silent...)
 	for _, line := range warnings {
 		o.Progress("warning: " + line)
 	}
-	if worthOffering && !opened {
-		r.Offer = offer
-		return o.checkLetIn(ctx, d, all)
-	}
-	if err != nil {
-		return err
-	}
-	if !opened || len(warnings) >= len(all) { // No port has become reachable.
+	return len(warnings)
+}
+
+// awaitOpened follows the opening of ports. It warns of those that are still closed, waits briefly until a peer
+// reaches the service, and updates r.Unhealthy. all and silent are the results of awaitFirewalls.
+func (o Operator) awaitOpened(ctx context.Context, d definition, all portReports, silent []string, r *Result) error {
+	warnings := o.warnOfPorts(all, silent)
+	if warnings >= len(all) { // No port has become reachable.
 		return ctx.Err()
 	}
 	for range platform.Poll(ctx, o.Clock, lookPause, min(firewallLimit, o.Wait)) { // A peer has to try again.

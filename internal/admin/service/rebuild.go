@@ -211,7 +211,9 @@ func (r rebuilding) requested(ctx context.Context) (bool, error) {
 func (r rebuilding) awaitData(ctx context.Context) error {
 	// An instance may still fail for its old data, in an action that began before the request.
 	const maxStarts = 2
-	starts, told := 0, time.Duration(0) // told is when the next line of progress is due, or 0 before the first.
+	starts := 0
+	seenCopying := false
+	var nextReport time.Duration
 	for spent := range r.poll(ctx) {
 		open, err := r.requested(ctx)
 		if err != nil {
@@ -223,11 +225,12 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 		}
 		own := st.Service(r.id())
 		down := own.State != api.ServiceStarted && own.Busy() == ""
-		early := spent < rebuildReport || told == 0
+		early := spent < rebuildReport || !seenCopying // A later stop means that the copy itself has failed.
 		mayStart := starts < maxStarts && early
 		switch {
 		case down && mayStart:
 			starts++
+			// If the instance goes down again, the next round sees that, and starts it or reports the reason.
 			if _, err := r.Start(ctx, r.id(), ""); err != nil && !errors.As(err, new(*downError)) {
 				return err
 			}
@@ -235,10 +238,10 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 			return errors.New(cmp.Or(own.Reason, own.Wait.Text, "the instance was stopped"))
 		case spent >= r.Wait:
 			return fmt.Errorf("it has not finished after %v; use a longer --wait", phrase.Duration(r.Wait))
-		case spent >= told:
+		case spent >= nextReport:
 			r.Progress(fmt.Sprintf("copying the data of %s to %s (%v so far)",
 				role.OwnerName, r.node, phrase.Duration(spent.Round(time.Second))))
-			told = spent + rebuildReport
+			seenCopying, nextReport = true, spent+rebuildReport
 		}
 	}
 	if ctx.Err() != nil {

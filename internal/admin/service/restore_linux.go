@@ -91,9 +91,10 @@ func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Resul
 				return err
 			}
 			r.Agreed = agreed
-			if len(answers.Confirmed) == 0 {
+			switch {
+			case len(answers.Confirmed) == 0: // This is the first call, so the backup has to be recovered.
 				r.request = &q
-			} else if !slices.Contains(answers.Confirmed, r.Files.ID()) {
+			case !slices.Contains(answers.Confirmed, r.Files.ID()): // The question has the ID of the recovered data.
 				return errors.New("another restore has replaced the recovered data in the meantime; " +
 					"repeat this command")
 			}
@@ -239,7 +240,8 @@ func (r *restoration) install(ctx context.Context, files *postgres.Restore) erro
 	return files.Install(ctx)
 }
 
-// promote accepts the loss only once: afterwards, another instance may be ahead of this one.
+// promote forces the promotion of the recovered data. If the step is repeated after that, it only starts the role: by
+// then another instance may have newer commits, and a second forced promotion would lose them.
 func (r *restoration) promote(ctx context.Context, files *postgres.Restore) error {
 	if !files.Installed() {
 		return fmt.Errorf("%s no longer has the recovered data; %s", r.Node, giveUp)

@@ -86,16 +86,23 @@ func (r rollingRestart) restartPrimary(ctx context.Context) error {
 	lowers := slices.ContainsFunc(st.Instances(r.id), func(c api.Service) bool {
 		return c.Role != api.RolePromoted && pending(st, &c)
 	})
-	// The restart of the role restarts its server, and most instances have no other resource.
-	if !lowers || len(d.uses()) > 1 {
-		if st, err = r.restart(ctx, resource.InstanceName(r.id, st.Service(r.role).OwnerName)); err != nil {
+	// With a lowered limit, the restart of the role below restarts the server. The instance then needs a restart of
+	// its own only if it has further resources.
+	hasOtherResources := len(d.uses()) > 1
+	if !lowers || hasOtherResources {
+		if st, err = r.restart(ctx, r.primaryInstance(st)); err != nil {
 			return err
 		}
 	}
-	if lowers || pending(st, st.Service(resource.InstanceName(r.id, st.Service(r.role).OwnerName))) {
+	if lowers || pending(st, st.Service(r.primaryInstance(st))) {
 		_, err = r.restart(ctx, r.role)
 	}
 	return err
+}
+
+// primaryInstance returns the name of the instance on the node that runs the role. The role must be in st.
+func (r rollingRestart) primaryInstance(st *api.Status) string {
+	return resource.InstanceName(r.id, st.Service(r.role).OwnerName)
 }
 
 func pending(st *api.Status, c *api.Service) bool {
@@ -120,10 +127,7 @@ func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) e
 			if (c.InstanceOn == role.Replication.SyncStandby) != synchronous {
 				continue
 			}
-			if err := r.awaitReplay(ctx, c.InstanceOn, onlyPending); err != nil {
-				return err
-			}
-			if _, err := r.restart(ctx, c.Name); err != nil {
+			if err := r.restartStandby(ctx, c, onlyPending); err != nil {
 				return err
 			}
 		}
@@ -131,12 +135,21 @@ func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) e
 	return nil
 }
 
-// awaitReplay waits, if needed, until a standby has replayed what the primary wrote at its start.
-func (r rollingRestart) awaitReplay(ctx context.Context, node string, needed bool) error {
-	_, err := r.awaitStatus(ctx, r.role, "is waiting for its standby on "+node, func(st *api.Status) bool {
-		if !needed {
-			return true
+// restartStandby restarts one standby. Before its second restart, a standby must have replayed the lowered limit that
+// the primary wrote at its start. Otherwise it would keep the old value once more.
+func (r rollingRestart) restartStandby(ctx context.Context, c api.Service, second bool) error {
+	if second {
+		if err := r.awaitReplay(ctx, c.InstanceOn); err != nil {
+			return err
 		}
+	}
+	_, err := r.restart(ctx, c.Name)
+	return err
+}
+
+// awaitReplay waits until a standby has replayed what the primary wrote at its start.
+func (r rollingRestart) awaitReplay(ctx context.Context, node string) error {
+	_, err := r.awaitStatus(ctx, r.role, "is waiting for its standby on "+node, func(st *api.Status) bool {
 		role := st.Service(r.role)
 		return role != nil && slices.ContainsFunc(role.Replication.Followers,
 			func(f resource.Follower) bool { return f.Node == node && f.Lag+f.Backlog < replayedLag })
