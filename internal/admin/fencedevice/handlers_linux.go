@@ -1,3 +1,7 @@
+// This file has the handlers of "haobox fence show", "add", "set", "remove" and "trust". A change is checked against
+// the agent's metadata, applied to the cluster, and then "proven": the members ask the device for the state of each
+// node, without fencing it.
+
 package fencedevice
 
 import (
@@ -63,22 +67,32 @@ func (in DeviceEdit) check(add bool) error {
 			return rpc.Errorf(rpc.Invalid, "the options of a fence agent have the form KEY=VALUE")
 		}
 	}
-	renames := func(a config.Arg) bool { return a.Name == "name" }
-	dropsAgent := func(a config.Arg) bool { return a.Name == "agent" && a.Value == "" }
-	touchesName := slices.ContainsFunc(all, renames) || slices.Contains(in.Unset, "name")
-	namesNoAgent := add && config.FenceOptions(in.Spec.Options).Get("agent") == ""
-	lacksAgent := namesNoAgent || slices.ContainsFunc(all, dropsAgent)
+	if in.breaksIdentity(add) {
+		return rpc.Errorf(rpc.Invalid, "a fence device cannot be renamed, and needs an agent")
+	}
 	changesOptions := len(all) > 0 || len(in.Unset) > 0
 	changesUse := len(in.Nodes) > 0 || in.Method != "" || in.First
-	switch {
-	case touchesName || lacksAgent:
-		return rpc.Errorf(rpc.Invalid, "a fence device cannot be renamed, and needs an agent")
-	case !changesOptions && !changesUse:
+	if !changesOptions && !changesUse {
 		return rpc.Errorf(rpc.Invalid, "specify what to change, such as password=; see 'haobox fence set --help'")
 	}
 	return nil
 }
 
+// breaksIdentity reports whether the edit would change the name of the device, or leave it without an agent.
+func (in DeviceEdit) breaksIdentity(add bool) bool {
+	for _, a := range in.AllOptions() {
+		dropsAgent := a.Name == "agent" && a.Value == ""
+		if a.Name == "name" || dropsAgent {
+			return true
+		}
+	}
+	if slices.Contains(in.Unset, "name") {
+		return true
+	}
+	return add && config.FenceOptions(in.Spec.Options).Get("agent") == ""
+}
+
+// edit is Add if add is set, and otherwise Set.
 func (h Handlers) edit(ctx context.Context, in DeviceEdit, add bool) (out DeviceResult, err error) {
 	if err := in.check(add); err != nil {
 		return out, err
@@ -95,7 +109,7 @@ func (h Handlers) edit(ctx context.Context, in DeviceEdit, add bool) (out Device
 		}
 		options = slices.Concat(device.Args, options)
 	}
-	if err := h.consultAgent(ctx, options.Get("agent"), spec, add); err != nil && !in.Force {
+	if err := h.completeFromAgent(ctx, options.Get("agent"), spec, add); err != nil && !in.Force {
 		return out, err
 	}
 	out.Missing = spec.missingPasswords(options.Get("username"))
@@ -108,8 +122,12 @@ func (h Handlers) edit(ctx context.Context, in DeviceEdit, add bool) (out Device
 	return (&change{Operator: h.operator(ctx, in.ChangeOptions), spec: spec, add: add}).runAnywhere(ctx)
 }
 
-// consultAgent refuses options that the agent would ignore, and notes in spec what else it needs.
-func (h Handlers) consultAgent(ctx context.Context, name string, spec *Spec, add bool) error {
+// completeFromAgent reads the agent's metadata, and changes spec in two ways. It sets needsPort. For a new device that
+// needs a password, it appends that option without a value, so that missingPasswords reports it.
+//
+// It fails if the agent is not installed, or would ignore an option. spec is completed even then, because the user
+// may force the change.
+func (h Handlers) completeFromAgent(ctx context.Context, name string, spec *Spec, add bool) error {
 	options := spec.AgentOptions()
 	machine := setup.Machine{Node: h.Node.Node, Progress: func(line string) { rpc.Progress(ctx, line) }}
 	agent, err := machine.AskAgent(ctx, name, options)
@@ -156,7 +174,7 @@ func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) 
 		return out, nil
 	}
 	out.Proofs, err = c.prove(ctx)
-	if errors.Is(err, ondemand.ErrGaveWay) { // That fencing may be what the change is for.
+	if errors.Is(err, ondemand.ErrGaveWay) { // The proof has yielded to a real fencing, which may need this change.
 		out.Note, err = ondemand.ErrGaveWay.Error(), nil
 	}
 	if err != nil {
@@ -188,7 +206,9 @@ func (c *change) prove(ctx context.Context) (rows []clusterops.FenceRow, err err
 	return rows, err
 }
 
-// Trust never trusts a certificate that the input does not name, whatever the client has agreed to in advance.
+// Trust pins further certificates for a device. The input must name each of them, as a file or by its fingerprint: a
+// blanket "yes" from the client is not enough. If a server presents another one, the result has its fingerprint, with
+// which the user can repeat the request.
 func (h Handlers) Trust(ctx context.Context, in DeviceTrust) (out DeviceResult, err error) {
 	more, err := in.fingerprints()
 	if err != nil {

@@ -95,8 +95,12 @@ func CheckNames(conf *config.Config, name string, c *x509.Certificate) error {
 		strings.Join(slices.Compact(hosts), " or "))
 }
 
-// Untrusted connects to the servers of a device, without sending a password. It succeeds if they have new
-// certificates, and all of those are confirmed. It returns the first that is not, together with an error.
+// Untrusted connects to the servers of a device, without sending a password, and compares their certificates with the
+// fingerprints that the user has confirmed. A certificate is "new" if the device does not trust it yet.
+//   - If a new certificate is not confirmed, it returns that certificate and an error.
+//   - If there are new certificates, and all are confirmed, it returns nil and nil.
+//   - If none is new, the error names a server that is unreachable or has an expired certificate, or else is
+//     ErrNothingToTrust.
 func Untrusted(
 	ctx context.Context, env platform.Env, conf *config.Config, name string, confirmed []transport.Fingerprint,
 ) (*Certificate, error) {
@@ -104,14 +108,15 @@ func Untrusted(
 	if len(found) == 0 {
 		return nil, fmt.Errorf("%s verifies no certificate, or no node uses it", name)
 	}
-	nothing, anyNew := ErrNothingToTrust, false
+	whyNothingNew, anyNew := ErrNothingToTrust, false
 	for _, c := range found {
 		sums, _ := transport.ParseFingerprints(c.Fingerprint) // The driver has written it.
 		switch {
-		case c.Expires.IsZero():
-			nothing = fmt.Errorf(`%s could not be reached; "haobox fence check" says why`, c.Address)
+		case c.Expires.IsZero(): // The server has presented no certificate.
+			whyNothingNew = fmt.Errorf(`%s could not be reached; "haobox fence check" says why`, c.Address)
 		case env.Clock.Now().After(c.Expires):
-			nothing = fmt.Errorf("the certificate of %s has expired; give that server a new one first", c.Address)
+			whyNothingNew = fmt.Errorf("the certificate of %s has expired; give that server a new one first",
+				c.Address)
 		case c.Fault != "" && !slices.Contains(confirmed, sums[0]):
 			return &Certificate{Host: c.Address, Fingerprint: c.Fingerprint},
 				fmt.Errorf("the certificate of %s is not trusted; its fingerprint is %s", c.Address, c.Fingerprint)
@@ -122,5 +127,5 @@ func Untrusted(
 	if anyNew {
 		return nil, nil
 	}
-	return nil, nothing
+	return nil, whyNothingNew
 }

@@ -205,7 +205,8 @@ func AddNode(doc *xmldoc.Document, e Entry, inviter string) (Passwords, error) {
 	return passwords, validate(doc)
 }
 
-// adapt makes the copy of another node's use of a fence device that of the new node.
+// adapt gives the options of the new node to use, a <device> that was copied from another node. Where the shared
+// <fencedevice> cannot serve both nodes, the new node gets a copy of its own, named DEVICE-NODE.
 func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwords) {
 	shared := conf.FenceDevice(use.Get("name"))
 	if shared == nil {
@@ -213,7 +214,7 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 	}
 	use.RemoveAttr("delay")
 	if shared.IsQdisk() {
-		return // It goes by the node's name, and the options are meant for another device.
+		return // fence_qdisk needs only the node's name. The options of e are meant for the other devices.
 	}
 	args := e.FenceArgs
 	isPlug := func(a xmldoc.Attr) bool { return config.FenceOptionName(shared.Agent, a.Name) == "plug" }
@@ -221,25 +222,32 @@ func (e Entry) adapt(conf *config.Config, use *xmldoc.Element, passwords Passwor
 		args = append(slices.Clone(args), config.Arg{Name: "port", Value: spell(e.Guest, shared.Agent)})
 	}
 	own := shared.Name + "-" + e.Name
-	for i, a := range slices.Concat(args, e.Trust[shared.Name]) {
-		// An option goes into the node's <device> if the shared device lacks it. The options of e.Trust never do: they
-		// go into a <fencedevice>, because "haobox fence trust" adds to them there.
-		if valueOf(shared.Args, a.Name) == "" && i < len(args) {
-			passwords.set(use, a, secretName(own))
-			continue
-		}
-		// An option of a <fencedevice> overrides that of a node's <device>, so the node needs its own copy of the
-		// <fencedevice>.
-		devices := shared.Elem.Parent.ChildrenNamed("fencedevice")
-		k := slices.IndexFunc(devices, func(d *xmldoc.Element) bool { return d.Get("name") == own })
-		if k < 0 {
-			k = len(devices)
-			devices = append(devices, shared.Elem.Parent.Append(shared.Elem.Clone()))
-			devices[k].SetAttr("name", own)
-		}
+	setOnOwnDevice := func(a config.Arg) {
 		use.SetAttr("name", own)
-		passwords.set(devices[k], a, secretName(own))
+		passwords.set(ensureCopy(shared.Elem, own), a, secretName(own))
 	}
+	for _, a := range args {
+		if valueOf(shared.Args, a.Name) == "" {
+			passwords.set(use, a, secretName(own))
+		} else {
+			setOnOwnDevice(a) // The value in the shared <fencedevice> would override one in the node's <device>.
+		}
+	}
+	for _, a := range e.Trust[shared.Name] {
+		setOnOwnDevice(a) // "haobox fence trust" adds to these options in the <fencedevice>.
+	}
+}
+
+// ensureCopy returns the <fencedevice> of a name. If there is none yet, it adds one as a copy of original.
+func ensureCopy(original *xmldoc.Element, name string) *xmldoc.Element {
+	for _, d := range original.Parent.ChildrenNamed("fencedevice") {
+		if d.Get("name") == name {
+			return d
+		}
+	}
+	device := original.Parent.Append(original.Clone())
+	device.SetAttr("name", name)
+	return device
 }
 
 func secretName(device string) string { return strings.ReplaceAll(device, ".", "-") }

@@ -117,25 +117,7 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 	if own.Name != p.Name || node == nil {
 		return Result{}, Taken(m.Env, own)
 	}
-	wanted := append([]config.Arg{{Name: "agent", Value: p.Agent}, {Name: "plug", Value: p.Guest}}, p.FenceArgs...)
-	fits := func(d config.Device) bool {
-		return !slices.ContainsFunc(wanted, func(a config.Arg) bool {
-			if a.Value == "" || config.Password("device", a.Name) {
-				return false
-			}
-			has := valueOf(own.FenceOptions(d), a.Name)
-			isCopyOfGivenFile := slices.Contains(config.FenceFiles(), has)
-			return !strings.EqualFold(has, a.Value) && !isCopyOfGivenFile
-		})
-	}
-	sameFencing := len(node.Methods) == 0
-	if p.Agent != "" {
-		sameFencing = slices.ContainsFunc(node.Devices(), fits)
-	}
-	sameAddress := p.Address == "" || p.Address == node.Address
-	sameSite := p.Site == "" || p.Site == node.NamedSite()
-	sameSettings := sameFencing && sameAddress && sameSite
-	if !sameSettings {
+	if !p.matches(own, node) {
 		return Result{}, fmt.Errorf("cluster %s exists, with different settings: "+
 			`change them with "haobox config edit", or start over after "haobox cluster destroy"`, own.Name)
 	}
@@ -148,6 +130,37 @@ func (m Machine) resume(ctx context.Context, p Plan, own *config.Config) (Result
 		return Result{}, err
 	}
 	return m.proveFirst(ctx, own, node.Name)
+}
+
+// matches reports whether a node of conf has the address, the site and the fencing that p asks for.
+func (p Plan) matches(conf *config.Config, node *config.Node) bool {
+	switch {
+	case p.Address != "" && p.Address != node.Address:
+		return false
+	case p.Site != "" && p.Site != node.NamedSite():
+		return false
+	case p.Agent == "":
+		return len(node.Methods) == 0
+	}
+	return slices.ContainsFunc(node.Devices(), func(d config.Device) bool {
+		return p.matchesDevice(conf.FenceOptions(d))
+	})
+}
+
+// matchesDevice reports whether a fence device has each option to which p gives a value.
+func (p Plan) matchesDevice(options config.FenceOptions) bool {
+	wanted := append([]config.Arg{{Name: "agent", Value: p.Agent}, {Name: "plug", Value: p.Guest}}, p.FenceArgs...)
+	for _, a := range wanted {
+		if a.Value == "" || config.Password("device", a.Name) { // cluster.conf has only the name of a password.
+			continue
+		}
+		has := valueOf(options, a.Name)
+		isCopyOfGivenFile := slices.Contains(config.FenceFiles(), has)
+		if !strings.EqualFold(has, a.Value) && !isCopyOfGivenFile {
+			return false
+		}
+	}
+	return true
 }
 
 // firstFiles returns the files of the first node, without the key, and its name.
@@ -171,6 +184,7 @@ func (m Machine) firstFiles(ctx context.Context, p Plan) (f Files, node string, 
 	if p.givenGuest() != "" {
 		return f, e.Name, nil
 	}
+	// Asking the hypervisor for the guest's name needs the first draft of cluster.conf. The final one has that name.
 	err = m.FindGuest(ctx, f, e.Name, &e)
 	if err == nil {
 		doc, _, err = firstConf(p.Name, p.Agent, e)
@@ -193,7 +207,7 @@ func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, e
 	if p.givenGuest() == "" && !slices.ContainsFunc(agent.Params, takesGuest) {
 		e.Guest = ""
 	}
-	_, _, err = firstConf(p.Name, p.Agent, *e)
+	_, _, err = firstConf(p.Name, p.Agent, *e) // Refuse an invalid configuration before the user is asked anything.
 	if err != nil {
 		return f, err
 	}

@@ -160,9 +160,10 @@ func collect(env platform.Env) (*Archive, error) {
 	return a, nil
 }
 
-// addRecord adds the generations of the keys and secrets, and replaces their files, which may be damaged.
+// addRecord adds the cluster's record of keys and secrets, which has a numbered generation of each value. The values
+// of the record replace those that were read from the single files, because such a file may be damaged.
 func (a *Archive) addRecord(files platform.FS, now time.Time) error {
-	r, err := secrets.Load(files)
+	r, err := secrets.Load(files) // After an error, r has the part that was readable. A lost entry is reported first.
 	r = secrets.Record{Entries: r.Of(secrets.Key, secrets.Secret, secrets.File)}
 	for _, e := range r.Entries {
 		if e.Lost() {

@@ -109,18 +109,19 @@ func (r *Restore) Do(ctx context.Context) error {
 	return r.start(ctx)
 }
 
-// withPresentNodes sets the configuration to restore. present may be nil.
-func (r *Restore) withPresentNodes(present *config.Config) (notes []string) {
-	r.doc = r.archive.Conf.Doc.Clone()
-	if present != nil && !r.options.WithNodes {
-		r.doc, notes = keepNodes(r.archive.Conf, present)
+// configToRestore returns the backup's configuration, by default with the nodes of present, which may be nil. The
+// notes tell the user how the nodes differ.
+func (r *Restore) configToRestore(present *config.Config) (doc *xmldoc.Document, notes []string) {
+	if present == nil || r.options.WithNodes {
+		return r.archive.Conf.Doc.Clone(), nil
 	}
-	return notes
+	return keepNodes(r.archive.Conf, present)
 }
 
+// prepareApply has the members check the backup's configuration, and notes what apply has to do besides.
 func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error {
 	files := r.local.Env.FS
-	text, _ := files.ReadFile(corosyncconf.Path)
+	text, _ := files.ReadFile(corosyncconf.Path) // A file that cannot be read is judged like an empty one.
 	present, err := localnode.ReadConfig(r.local.Env, config.RunningPath, localnode.Running)
 	if err != nil || corosyncconf.Foreign(text) {
 		return errors.New("corosync is running another cluster on this node: stop that first")
@@ -130,7 +131,8 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 			`or run "haobox node stop" here and restore again`)
 	}
 	r.Mode, r.Quorate = Apply, true
-	notes := r.withPresentNodes(present)
+	doc, notes := r.configToRestore(present)
+	r.doc = doc
 	next, saved := config.Decode(r.doc), r.archive.secrets()
 	for _, name := range next.NamedSecrets() {
 		value, err := secrets.Read(files, name)
@@ -158,7 +160,7 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 	o := r.options.ApplyOptions
 	o.Check, o.Base = true, present.Version
 	r.Change, err = r.local.Apply(ctx, withoutSecrets(r.doc, r.missing), o)
-	r.options.Base = o.Base
+	r.options.Base = o.Base // apply must fail if somebody changes the configuration after this check.
 	r.Diff = clusterops.Diff(present.Doc, r.doc)
 	r.Notes = append(notes, r.Notes...)
 	return err

@@ -49,14 +49,18 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 		return fmt.Errorf("%s belongs to another cluster: move it away first", corosyncconf.Path)
 	}
 	present := r.newestOf(own)
-	var ways []configapply.KnownConfig
+	// Running nodes may use this node's configuration and key, or those of the backup. The search tries both.
+	var candidates []configapply.KnownConfig
+	keepsKey := false
 	if present != nil {
-		ways = append(ways, configapply.KnownConfig{Conf: present, Key: localnode.SecretKey(env, present)})
+		key := localnode.SecretKey(env, present)
+		candidates = append(candidates, configapply.KnownConfig{Conf: present, Key: key})
+		keepsKey = key != nil && keyPath(present) == keyPath(a.Conf)
 	}
-	keepsKey := present != nil && ways[0].Key != nil && keyPath(present) == keyPath(a.Conf)
-	ways = append(ways, configapply.KnownConfig{Conf: a.Conf, Key: a.files[keyPath(a.Conf)].data})
+	savedKey := a.files[keyPath(a.Conf)].data
+	candidates = append(candidates, configapply.KnownConfig{Conf: a.Conf, Key: savedKey})
 	r.options.Progress("looking for running nodes of cluster " + a.Conf.Name)
-	found, err := r.local.Search(ctx, ways)
+	found, err := r.local.Search(ctx, candidates)
 	if err != nil {
 		return fmt.Errorf("nothing was done: %w", err)
 	}
@@ -64,10 +68,10 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 	if found.Conf != nil {
 		r.follow(found)
 	} else {
-		r.Notes = r.withPresentNodes(present)
+		r.doc, r.Notes = r.configToRestore(present)
 		r.raiseAbove(present)
 		if !keepsKey {
-			r.key = ways[len(ways)-1].Key
+			r.key = savedKey
 		}
 	}
 	conf := config.Decode(r.doc)
@@ -85,8 +89,8 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 		r.Diff = clusterops.Diff(present.Doc, r.doc)
 	}
 	known := nodeNames(conf)
-	for _, way := range ways {
-		known = append(known, nodeNames(way.Conf)...)
+	for _, c := range candidates {
+		known = append(known, nodeNames(c.Conf)...)
 	}
 	slices.Sort(known)
 	r.Silent = slices.DeleteFunc(slices.Compact(known), func(name string) bool {
@@ -151,7 +155,7 @@ func (r *Restore) start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
 	for told := ""; ; {
-		missing := r.notStarted(ctx)
+		missing := r.pollStart(ctx)
 		if missing == "" {
 			break
 		}
@@ -180,7 +184,7 @@ func (r *Restore) placeSecrets(ctx context.Context, conf *config.Config) error {
 	}
 	err := store.Update(ctx, func(record *secrets.Record) error {
 		if r.key != nil && !bytes.Equal(r.key, record.Get(secrets.KeyID).Value) {
-			record.Forget(secrets.Key)
+			record.Forget(secrets.Key) // The recorded key would otherwise replace the one that placeFiles writes.
 		}
 		if r.Mode == Rebuild {
 			record.Merge(secrets.Decode(r.archive.files[secrets.RecordPath].data), conf.NamedSecrets(), r.key)
@@ -197,9 +201,10 @@ func (r *Restore) placeSecrets(ctx context.Context, conf *config.Config) error {
 	saved := r.archive.secrets()
 	maps.DeleteFunc(saved, func(name, _ string) bool {
 		id := secrets.ID{Kind: secrets.Secret, Name: name}
-		_, missing := secrets.Read(env.FS, name)
+		_, readErr := secrets.Read(env.FS, name)
+		alreadyThere := readErr == nil
 		removedForGood := record.Get(id).Removed && conf.UsersOf(id) == nil
-		return missing == nil || removedForGood
+		return alreadyThere || removedForGood
 	})
 	return store.Place(ctx, saved)
 }
@@ -220,8 +225,8 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 	}
 	for _, name := range names {
 		f, saved := r.archive.files[name]
-		_, missing := env.FS.Stat(name)
-		if saved && errors.Is(missing, fs.ErrNotExist) {
+		_, statErr := env.FS.Stat(name)
+		if saved && errors.Is(statErr, fs.ErrNotExist) { // A file that the node still has may be newer.
 			err = errors.Join(err, write(name, f))
 		}
 	}
@@ -243,8 +248,9 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 	return r.local.Choose(configapply.Choice{From: r.node, Overrule: true})
 }
 
-// notStarted says what has not started yet, or returns "".
-func (r *Restore) notStarted(ctx context.Context) string {
+// pollStart asks the daemons once how far the start has come. It updates r.Quorate, and takes the nodes that have
+// joined out of r.Silent. It returns what this node is still waiting for, or "" when the start is complete.
+func (r *Restore) pollStart(ctx context.Context) (missing string) {
 	status, err := localnode.Status(ctx, r.local.Env)
 	member := err == nil && slices.Contains(status.Members(), status.Local)
 	if !member || runsSample(ctx, r.local.Env) {

@@ -133,7 +133,7 @@ func unreadableSecrets(file string, err error) error {
 func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	k := &knownConf{redactor: config.NewRedactor(), files: map[string]string{}}
 	main := localnode.File(c.env)
-	files, err := c.configFiles(main)
+	older, err := c.olderConfigs(main)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 		return nil, err
 	}
 	var sources config.SecretSources
-	// The others are where systemd has secrets for services (systemd-creds(1)).
+	// systemd keeps the secrets of its units in /etc/credstore and below /run/credentials (systemd-creds(1)).
 	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
 		found, err := c.listFolder(dir)
 		if err != nil {
@@ -154,7 +154,7 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	if err != nil {
 		return nil, err
 	}
-	recorded, _ := secrets.Values(c.env.FS) // If the folder cannot be read, its files say so.
+	recorded, _ := secrets.Values(c.env.FS) // The loop over named reports a file that cannot be read.
 	for _, value := range recorded {
 		k.redactor.Learn(value)
 	}
@@ -168,8 +168,9 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 		}
 		k.redactor.Learn(strings.TrimSpace(text))
 	}
-	for i, file := range files {
-		current := i < 2 // Only cluster.conf and the running configuration go into the report.
+	reported := []string{main, config.RunningPath} // The older versions are read only for their passwords.
+	for _, file := range slices.Concat(reported, older) {
+		current := slices.Contains(reported, file)
 		text, err := config.Read(c.env.FS, file)
 		if err := unreadableSecrets(file, err); err != nil {
 			return nil, err
@@ -199,10 +200,9 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	return k, nil
 }
 
-// configFiles lists main, the running configuration, and then all older versions.
-func (c collector) configFiles(main string) ([]string, error) {
-	files := []string{main, config.RunningPath}
-	// Older versions have passwords that logs still know.
+// olderConfigs lists the regular files of clusterDir, except for main. They may be older versions of cluster.conf,
+// whose passwords can still be in the logs.
+func (c collector) olderConfigs(main string) (files []string, err error) {
 	olds, err := c.listFolder(clusterDir)
 	if err != nil {
 		return nil, err
@@ -224,6 +224,8 @@ func (c collector) configFiles(main string) ([]string, error) {
 func (c collector) learnSecrets(ctx context.Context, k *knownConf, sources config.SecretSources) error {
 	for _, script := range sources.Scripts {
 		out := platform.Tail{Limit: maxGathered}
+		// A script that fails does not prevent the report, which may be about just that failure. Whatever it has
+		// printed counts as a password.
 		_, _ = c.env.Runner.Run(ctx,
 			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
 		k.redactor.LearnFile(lastLines(&out))
@@ -307,7 +309,7 @@ func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, n
 		}
 	}
 	sources := Sources(k.subjects)
-	logs, _ := c.env.FS.ReadDir(clusterLogs)
+	logs, _ := c.env.FS.ReadDir(clusterLogs) // Without this folder, the report still has the journal.
 	for _, e := range logs {
 		if e.Type().IsRegular() {
 			sources = append(sources,

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
@@ -141,60 +140,66 @@ func remedyFor(m ondemand.MethodResult) (fix, cause string) {
 	return "try it by hand: fence_check -f -e shows the agent's arguments", ""
 }
 
+// methodFault is a fence method that has failed for one node, or for several nodes in the same way.
+type methodFault struct {
+	nodes    []string
+	method   int
+	why, fix string
+	// key is equal for faults that have the same reason, although the texts in why name different nodes.
+	key string
+}
+
+// methodFaultOf describes the failure of a method for one node.
+func (f *Facts) methodFaultOf(m ondemand.MethodResult) methodFault {
+	why, _ := api.Diagnose("", m.Reason()) // The remedy comes from remedyFor.
+	plugs := f.plugs(m.Node)
+	for _, name := range plugs {
+		why = strings.TrimPrefix(why, "status of "+name+": ")
+	}
+	anonymous := why
+	for _, name := range plugs {
+		anonymous = strings.ReplaceAll(anonymous, name, "*")
+	}
+	fix, cause := remedyFor(m)
+	return methodFault{
+		nodes: []string{m.Node}, method: m.Method, why: cmp.Or(why, "the agent gave no reason"), fix: fix,
+		key: cmp.Or(cause, anonymous),
+	}
+}
+
+// methodFaults returns the methods that have failed. Nodes with the same devices and the same reason share an entry.
+func (f *Facts) methodFaults() (faults []methodFault) {
+	for _, m := range f.Fencing {
+		if !m.Failed {
+			continue
+		}
+		x := f.methodFaultOf(m)
+		i := slices.IndexFunc(faults, func(o methodFault) bool {
+			sameReason := o.method == x.method && o.key == x.key
+			return sameReason && slices.Equal(f.devices(o.nodes[0]), f.devices(m.Node))
+		})
+		if i < 0 {
+			faults = append(faults, x)
+		} else {
+			faults[i].nodes = append(faults[i].nodes, m.Node)
+		}
+	}
+	return faults
+}
+
 // checkFencing judges the answers of the fence methods.
 func checkFencing(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
 	}
-	type fault struct {
-		nodes            []string
-		method, why, fix string
-		key              string // the same for the same reason
+	for _, x := range f.methodFaults() {
+		r.add(severity.Problem, fmt.Sprintf("%s cannot be fenced by method %d: %s", list(x.nodes), x.method, x.why),
+			x.fix)
 	}
-	var faults []*fault
-	tested, skipped, refused := len(f.Fencing), 0, cmp.Or(f.FencingStopped, "fence_check ended early")
+	tested, skipped := len(f.Fencing), 0
 	for _, m := range f.Fencing {
 		if m.Skipped {
 			skipped++
-		}
-		if !m.Failed {
-			continue
-		}
-		x := &fault{nodes: []string{m.Node}, method: strconv.Itoa(m.Method), why: m.Reason()}
-		x.why, _ = api.Diagnose("", x.why)
-		// The agent's reason names the node's plug. Without that name, the reasons of several nodes can be compared.
-		plugs := f.plugs(m.Node)
-		for _, name := range plugs {
-			x.why = strings.TrimPrefix(x.why, "status of "+name+": ")
-		}
-		x.key = x.why
-		for _, name := range plugs {
-			x.key = strings.ReplaceAll(x.key, name, "*")
-		}
-		fix, cause := remedyFor(m)
-		x.why = cmp.Or(x.why, "the agent gave no reason")
-		x.fix = fix
-		x.key = cmp.Or(cause, x.key)
-		faults = append(faults, x)
-	}
-	for i, x := range faults {
-		// The same reason for several nodes is said once.
-		same := slices.IndexFunc(faults[:i], func(o *fault) bool {
-			if o.nodes == nil {
-				return false // It has been merged into an earlier one.
-			}
-			sameReason := o.method == x.method && o.key == x.key
-			return sameReason && slices.Equal(f.devices(o.nodes[0]), f.devices(x.nodes[0]))
-		})
-		if same >= 0 {
-			faults[same].nodes = append(faults[same].nodes, x.nodes...)
-			x.nodes = nil
-		}
-	}
-	for _, x := range faults {
-		if x.nodes != nil {
-			r.add(severity.Problem, fmt.Sprintf("%s cannot be fenced by method %s: %s", list(x.nodes), x.method,
-				x.why), x.fix)
 		}
 	}
 	methods := 0
@@ -202,9 +207,10 @@ func checkFencing(f *Facts, r *report) string {
 		methods += len(n.Methods)
 	}
 	if tested < methods {
+		why := cmp.Or(f.FencingStopped, "fence_check ended early")
 		r.add(severity.Unknown,
 			fmt.Sprintf("%d of %s for fencing could not be tested: %s",
-				methods-tested, phrase.Count(methods, "method"), refused), "haobox fence check")
+				methods-tested, phrase.Count(methods, "method"), why), "haobox fence check")
 	}
 	if methods == 0 {
 		return "" // The check "config" reports that.

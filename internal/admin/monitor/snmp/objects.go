@@ -17,7 +17,11 @@ import (
 var (
 	// redHatCluster is the subtree of RHEL's cluster-snmp.
 	redHatCluster = agentx.OID{1, 3, 6, 1, 4, 1, 2312, 8}
-	// haobox has what that lacks. It is in net-snmp's area for local use, because we have no enterprise number.
+	// These are its group of objects about the whole cluster, and its two tables.
+	rhcCluster       = redHatCluster.Sub(2)
+	rhcNodesTable    = redHatCluster.Sub(3, 1)
+	rhcServicesTable = redHatCluster.Sub(3, 2)
+	// haobox has the objects that RHEL lacks. It is in net-snmp's area for local use: we have no enterprise number.
 	haobox = agentx.OID{1, 3, 6, 1, 4, 1, 8072, 9999, 9999, 4626}
 )
 
@@ -116,8 +120,8 @@ func Objects(p *statuspage.Page, st *api.Status, conf *config.Config) []agentx.V
 		code = needsAttention
 	}
 	code = cmp.Or(code, allFunctional)
-	t.scalars(redHatCluster.Sub(1), 1, number(1))
-	t.scalars(redHatCluster.Sub(2), 1, text(name), number(code), text(describe(code)))
+	t.scalars(redHatCluster.Sub(1), 1, number(1)) // This is the version of the MIB.
+	t.scalars(rhcCluster, 1, text(name), number(code), text(describe(code)))
 	t.health(p)
 	slices.SortFunc(t, func(a, b agentx.Variable) int { return slices.Compare(a.Name, b.Name) })
 	return t
@@ -145,6 +149,7 @@ func (t *tree) health(p *statuspage.Page) {
 	t.scalars(haobox.Sub(1), haoboxCanLoseNum, list(p.CanLose)...)
 }
 
+// quorum adds the votes, and returns their bits of rhcClusterStatusCode.
 func (t *tree) quorum(st *api.Status) (bits int) {
 	votes, quorate := 0, 1
 	for _, n := range st.Nodes {
@@ -156,9 +161,9 @@ func (t *tree) quorum(st *api.Status) (bits int) {
 		quorate, bits = 0, notQuorate
 	}
 	if st.Quorum != 0 {
-		t.scalars(redHatCluster.Sub(2), rhcClusterVotesNeededForQuorum, number(st.Quorum))
+		t.scalars(rhcCluster, rhcClusterVotesNeededForQuorum, number(st.Quorum))
 	}
-	t.scalars(redHatCluster.Sub(2), rhcClusterVotes, number(votes), number(quorate))
+	t.scalars(rhcCluster, rhcClusterVotes, number(votes), number(quorate))
 	return bits
 }
 
@@ -178,29 +183,38 @@ func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) 
 		if hosted != nil {
 			row = append(row, list(hosted[n.Name])...)
 		}
-		t.row(redHatCluster.Sub(3, 1), n.Name, row...)
+		t.row(rhcNodesTable, n.Name, row...)
 	}
-	t.scalars(redHatCluster.Sub(2), rhcClusterNodesNum,
+	t.scalars(rhcCluster, rhcClusterNodesNum,
 		slices.Concat(list(slices.Concat(in, out)), list(in), list(out))...)
 	return bits
 }
 
-// services adds the services, and returns which of them each node runs.
+// obstacles returns what each service is waiting for, by its name on the page. A clone waits for nothing if one of its
+// started instances waits for nothing. Otherwise it has the obstacle of its last started instance.
+func obstacles(st *api.Status) map[string]api.Obstacle {
+	waits := map[string]api.Obstacle{}
+	for _, s := range st.Services {
+		name := strings.TrimPrefix(s.ConfiguredName(), "service:")
+		wait, seen := waits[name]
+		switch {
+		case s.InstanceOf == "":
+			waits[name] = s.Wait.For
+		case seen && wait == "": // An earlier instance of this clone waits for nothing.
+			continue
+		case s.State == api.ServiceStarted:
+			waits[name] = s.Wait.For
+		}
+	}
+	return waits
+}
+
+// services adds the services. It returns which of them each node runs, and their bits of rhcClusterStatusCode.
 func (t *tree) services(
 	p *statuspage.Page, st *api.Status, conf *config.Config,
 ) (hosted map[string][]string, bits int) {
 	hosted = map[string][]string{}
-	modes, waits := startModes(conf), map[string]api.Obstacle{}
-	for _, s := range st.Services {
-		// For a clone, a started instance that waits for nothing decides.
-		name := strings.TrimPrefix(s.ConfiguredName(), "service:")
-		wait, seen := waits[name]
-		undecided := !seen || wait != ""
-		instanceDecides := s.State == api.ServiceStarted && undecided
-		if s.InstanceOf == "" || instanceDecides {
-			waits[name] = s.Wait.For
-		}
-	}
+	modes, waits := startModes(conf), obstacles(st)
 	var names [failed + 1][]string
 	for _, s := range p.Services {
 		code, node := serviceCode(s, waits[s.Name]), ""
@@ -212,10 +226,10 @@ func (t *tree) services(
 		}
 		names[code] = append(names[code], s.Name)
 		bits |= [...]int{stopped: servicesNotRunning, failed: servicesFailed}[code]
-		t.row(redHatCluster.Sub(3, 2), s.Name, number(code), text([...]string{"running", "stopped", "failed"}[code]),
+		t.row(rhcServicesTable, s.Name, number(code), text([...]string{"running", "stopped", "failed"}[code]),
 			text(cmp.Or(modes[s.Name], "unknown")), text(node))
 	}
-	t.scalars(redHatCluster.Sub(2), rhcClusterServicesNum, slices.Concat(list(slices.Concat(names[:]...)),
+	t.scalars(rhcCluster, rhcClusterServicesNum, slices.Concat(list(slices.Concat(names[:]...)),
 		list(names[running]), list(names[stopped]), list(names[failed]))...)
 	return hosted, bits
 }

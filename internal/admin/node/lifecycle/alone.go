@@ -56,7 +56,8 @@ func (h Handlers) StartAlone(ctx context.Context, in AloneRequest) (r Result, er
 	if err != nil {
 		return r, err
 	}
-	// This comes first, because all other advice is meant for the node, and not for a cloned guest.
+	// Check first that this machine really is the node. A cloned guest must not get the advice of the later errors,
+	// which would lead it to fence the nodes of the original cluster.
 	if err := machineid.Check(j.Env.FS, j.conf, j.ownName(ctx)).Err(); err != nil {
 		return r, err
 	}
@@ -108,7 +109,8 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []longop.S
 	}, Check: func(ctx context.Context) error {
 		return j.await(ctx, j.limit, func() (string, error) { return j.reportOff(ctx, engine.Ring.Seq, off) })
 	}}, {
-		Name: "the start of the services", Do: func(ctx context.Context) error { return j.awaitServices(ctx, r) },
+		Name: "the start of the services",
+		Do:   func(ctx context.Context) error { return j.awaitServices(ctx, unlockIfLocked, r) },
 	}}
 }
 
@@ -330,7 +332,7 @@ func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence
 			continue
 		}
 		what = "fenced waits for " + name
-		switch how { // If fenced does not take it, the next look repeats it.
+		switch how { // If a call fails, the node stays a victim, and the caller's next poll repeats the call.
 		case fenced:
 			_ = j.daemons().ReportFenced(ctx, api.ExternalFence{Node: j.idOf(name), Ring: ring})
 		case confirmed:

@@ -52,8 +52,6 @@ type job struct {
 	conf *config.Config
 	// limit bounds each wait for nodes and services.
 	limit time.Duration
-	// keepLock keeps awaitServices from unlocking the services, because the user has not asked for that.
-	keepLock bool
 	// hung says that this node's engine did not answer when the job began.
 	hung bool
 }
@@ -63,6 +61,8 @@ func (h Handlers) newJob(ctx context.Context, w clusterops.Waiting) (j job, err 
 	engine, err := localnode.Status(ctx, j.Env)
 	member := err == nil && isMember(j.Env, engine)
 	j.hung = errors.Is(err, cluster.ErrSilent)
+	// A member goes by the configuration that its daemons use. A stopped node goes by its cluster.conf, and falls back
+	// on RunningConfig if that file is unusable.
 	j.conf, err = localnode.ReadConfig(j.Env, localnode.File(j.Env), localnode.Running)
 	if member || err != nil {
 		j.conf, err = localnode.RunningConfig(j.Env)

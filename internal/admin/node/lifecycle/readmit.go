@@ -123,7 +123,7 @@ func (j job) startWithChoice(ctx context.Context, in NodeStart) (r Result, err e
 	case stayout.Current(j.Env.FS) == nil:
 		return r, errors.New("nothing prevents this node from joining, so there is nothing to choose: " +
 			`run "haobox node start"`)
-	case choice.Overrule: // Otherwise nothing is lost, and the node may be one that this node's file lacks.
+	case choice.Overrule: // Taking the file of another node loses nothing, so only this case needs a question.
 		err = r.confirm(ctx,
 			"All nodes that stay out continue with this node's cluster.conf and key, although those are out of date.",
 			"If a machine with the newer ones is running or starts later, services can run twice and destroy data.")
@@ -187,9 +187,8 @@ func (j job) awaitReadmitted(ctx context.Context, names []string, wasDown bool, 
 	}
 	r.Text = "The cluster is running on this node."
 	if err == nil && wasDown {
-		j.keepLock = true
 		r.Text = "The cluster and its services are running."
-		err = j.awaitServices(ctx, r)
+		err = j.awaitServices(ctx, failIfLocked, r)
 	}
 	return errors.Join(append(left, err)...)
 }

@@ -71,8 +71,8 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 	defer retries.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var turns atomic.Int64 // It is odd while retryStart is making an attempt.
-	retries.Go(func() { retryStart(ctx, env, &turns) })
+	var attempts attemptTracker
+	retries.Go(func() { retryStart(ctx, env, &attempts) })
 	alerts := daemon.NewNodeAlerts(ctx, env, warn)
 	defer alerts.Close()
 	var last api.ProblemKind
@@ -85,12 +85,11 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 			}
 			continue
 		}
-		node, turn := localnode.DisplayName(ctx, env, conf), turns.Load()
+		node, mark := localnode.DisplayName(ctx, env, conf), attempts.mark()
 		f := lookAtStart(ctx, env, conf, node)
 		// Between the two systemctl calls of retryStart no unit is starting, as if somebody had stopped the node. So
 		// the node counts as busy if an attempt has overlapped with this look.
-		retrying := turn%2 == 1 || turn != turns.Load()
-		f.busy = f.busy || retrying
+		f.busy = f.busy || attempts.activeSince(mark)
 		kind, over := f.problem()
 		switch {
 		case over && f.quorate:
@@ -128,7 +127,7 @@ func lookAtStart(ctx context.Context, env platform.Env, conf *config.Config, nod
 	f.member, f.quorate = member, member && engine.Quorate
 	f.refusal = stayout.Current(env.FS)
 	if f.refusal == nil && member { // fenced has asked the hypervisor by now.
-		errors.As(machineid.Check(env.FS, conf, node).Err(), &f.refusal)
+		f.refusal, _ = errors.AsType[*stayout.Reason](machineid.Check(env.FS, conf, node).Err()) // nil if it matches
 	}
 	return f
 }
@@ -157,19 +156,32 @@ func (f startFacts) describe(ctx context.Context, env platform.Env, kind api.Pro
 	return api.Problem{} // It has just changed, and the next look decides.
 }
 
-// retryStart repeats the preparation while the node stays out, and starts the cluster when that passes. It
-// raises turns before and after each attempt.
-func retryStart(ctx context.Context, env platform.Env, turns *atomic.Int64) {
+// attemptTracker tells one goroutine whether another has been making an attempt during some period. Its counter grows
+// at the beginning and at the end of each attempt, so it is odd while one is under way.
+type attemptTracker struct{ edges atomic.Int64 }
+
+func (t *attemptTracker) begin() { t.edges.Add(1) }
+func (t *attemptTracker) end()   { t.edges.Add(1) }
+
+// mark begins a period for activeSince.
+func (t *attemptTracker) mark() int64 { return t.edges.Load() }
+
+// activeSince reports whether an attempt was under way at any time since mark was taken.
+func (t *attemptTracker) activeSince(mark int64) bool { return mark%2 == 1 || mark != t.edges.Load() }
+
+// retryStart runs the checks of configUnit again and again while the node stays out, and starts the cluster when they
+// pass.
+func retryStart(ctx context.Context, env platform.Env, attempts *attemptTracker) {
 	ctl := systemd.Ctl{Runner: env.Runner, Limit: leaveLimit}
 	for env.Clock.Sleep(ctx, retryPause) == nil {
 		if stayout.Current(env.FS) == nil {
 			continue
 		}
-		turns.Add(1)
+		attempts.begin()
 		if unit := wantedUnit(ctx, env); unit != "" && ctl.Run(ctx, "start", configUnit) == nil {
 			_ = ctl.Run(ctx, "start", "--no-block", unit, configUnit) // The next look shows the result.
 		}
-		turns.Add(1)
+		attempts.end()
 	}
 }
 

@@ -114,7 +114,7 @@ func (h Handlers) Start(ctx context.Context, in ClusterRequest) (r Result, err e
 		err = j.awaitNodes(ctx, j.localPage, joined...)
 	}
 	if err == nil {
-		err = j.awaitServices(ctx, &r)
+		err = j.awaitServices(ctx, unlockIfLocked, &r)
 	}
 	r.Text = "The cluster and its services are running."
 	return r, errors.Join(append(left, err)...)
@@ -268,9 +268,18 @@ func (j job) awaitNodes(
 	})
 }
 
-// awaitServices waits until all services are running that nobody has stopped on purpose. Unless keepLock is set, it
-// ends a lock, which an interrupted "haobox cluster stop" leaves behind.
-func (j job) awaitServices(ctx context.Context, r *Result) error {
+// ifLocked says what awaitServices does if the services are locked, as an interrupted "haobox cluster stop" leaves
+// them.
+type ifLocked int
+
+const (
+	unlockIfLocked ifLocked = iota
+	// failIfLocked is for a command with which the user has not asked to start the services.
+	failIfLocked
+)
+
+// awaitServices waits until all services are running that nobody has stopped on purpose.
+func (j job) awaitServices(ctx context.Context, locked ifLocked, r *Result) error {
 	if j.conf.RM.Disabled {
 		return nil
 	}
@@ -281,7 +290,7 @@ func (j job) awaitServices(ctx context.Context, r *Result) error {
 		switch {
 		case !ready:
 			return `rgmanager is not ready; see "haobox status"`, nil //nolint:nilerr // It may be starting.
-		case st.Locked && j.keepLock:
+		case st.Locked && locked == failIfLocked:
 			return "", errors.New(`the nodes are running, but the services are locked: run "haobox cluster start"`)
 		case st.Locked:
 			r.Changed = true
@@ -313,8 +322,8 @@ func (j job) unlockServices(ctx context.Context) error {
 	return err
 }
 
-// awaitedService describes a service that should be running and is not, or returns "". That is an error instead if
-// the cluster has given up on a service, and works on no other.
+// awaitedService describes a service that should be running and is not, or returns "". It also returns an error if
+// waiting is useless: the cluster has given up on a service, and is not working on any other.
 func awaitedService(st *api.Status) (what string, err error) {
 	busy := false
 	for _, x := range st.Services {

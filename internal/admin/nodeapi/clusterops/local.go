@@ -94,13 +94,13 @@ func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptio
 func (l Local) describe(o confchange.Outcome) (change api.Change, added []string) {
 	oldDoc, err := config.Parse("cluster.conf", o.Old)
 	if err != nil {
-		return change, nil // No cluster runs.
+		return change, nil // o.Old is empty, because no cluster is running.
 	}
 	old := config.Decode(oldDoc)
 	change.Version = old.Version
 	doc, err := config.Parse("cluster.conf", o.New)
 	if err != nil {
-		return change, nil // The file says the same.
+		return change, nil // o.New is empty, because the new file changes nothing.
 	}
 	next := config.Decode(doc)
 	change = api.Change{
@@ -108,7 +108,7 @@ func (l Local) describe(o confchange.Outcome) (change api.Change, added []string
 		Notes: o.Plan.Notes(), Problems: o.Problems, Offers: o.Offers, RolledBack: o.RolledBack,
 	}
 	if o.RolledBack {
-		change.Version++
+		change.Version++ // The rollback is a version of its own.
 	}
 	for _, w := range edit.NewIssues(oldDoc, doc, config.Options{}).Warnings {
 		change.Notes = append(change.Notes, next.Redactor().Text(w.String()))
@@ -131,8 +131,8 @@ func (l Local) describe(o confchange.Outcome) (change api.Change, added []string
 // startPause is the time between two looks at new services. Our choice.
 const startPause = 100 * time.Millisecond
 
-// awaitNew waits until new services are at rest, and adds those that have failed to change. That is no part of the
-// transaction: nothing that ran is lost, and a first start may take long.
+// awaitNew waits until the services in added have started or failed, and notes the failures in change. This wait comes
+// after the transaction, and rolls nothing back: no running service is lost, and a first start may take long.
 func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions, change *api.Change) error {
 	limit := cmp.Or(o.Wait, configapply.DefaultWait)
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -144,24 +144,9 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 			return nil // The preflight has warned of that.
 		}
 		waits := "rgmanager does not answer"
-		added = slices.DeleteFunc(added, func(id string) bool {
-			if err != nil {
-				return false
-			}
-			s := st.Summary(id)
-			switch {
-			case s == nil:
-				return true
-			case verify.Check(s).Pending():
-				waits = status.Short(id) + " " + verify.Check(s).Text
-				return false
-			case s.State != api.ServiceStarted && s.Reason != "":
-				change.NotStarted = append(change.NotStarted, status.Short(id))
-				change.Notes = append(change.Notes,
-					fmt.Sprintf("warning: the new service %s does not start: %s", status.Short(id), s.Reason))
-			}
-			return true
-		})
+		if err == nil {
+			added, waits = noteNewServices(st, added, change)
+		}
 		if len(added) == 0 {
 			break
 		}
@@ -175,6 +160,25 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 		}
 	}
 	return nil
+}
+
+// noteNewServices notes in change which of some new services have failed to start. It returns those whose outcome is
+// still open, and says what the last of them is waiting for.
+func noteNewServices(st *api.Status, ids []string, change *api.Change) (pending []string, waits string) {
+	for _, id := range ids {
+		switch s := st.Summary(id); {
+		case s == nil: // rgmanager does not have it, so there is nothing to wait for.
+			continue
+		case verify.Check(s).Pending():
+			pending = append(pending, id)
+			waits = status.Short(id) + " " + verify.Check(s).Text
+		case s.State != api.ServiceStarted && s.Reason != "":
+			change.NotStarted = append(change.NotStarted, status.Short(id))
+			change.Notes = append(change.Notes,
+				fmt.Sprintf("warning: the new service %s does not start: %s", status.Short(id), s.Reason))
+		}
+	}
+	return pending, waits
 }
 
 // Diff returns the lines of api.Change.Diff. They have no passwords and no comments, and ignore config_version.
@@ -195,7 +199,8 @@ func (l Local) History(ctx context.Context) ([]api.Revision, error) {
 		return nil, err
 	}
 	all, err := revision.List(l.Env.FS, config.NameOf(doc))
-	// The other nodes have told fenced who made the changes that this node has missed.
+	// The other nodes have told fenced who made the changes that this node has missed. If fenced does not answer, the
+	// history only lacks those authors.
 	events, _ := l.daemons().Events(ctx, api.Fenced, api.EventQuery{Kind: api.EventConfigured})
 	for _, e := range events {
 		i := slices.IndexFunc(all, func(r api.Revision) bool { return r.Version == e.Version && r.Command == "" })

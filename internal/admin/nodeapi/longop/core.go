@@ -187,42 +187,52 @@ type absence struct {
 // mayTakeOver reports whether this node should try to get the lock for a running operation.
 func (a absence) mayTakeOver(o api.Operation) bool {
 	switch {
-	case o.Leader == a.local:
+	case o.Leader == a.local: // The leader was a process of this node, so no other machine can still be at work.
 		return a.quorate || o.Unlocked
-	case !a.quorate || a.unfenced:
+	case !a.quorate || a.unfenced: // The leader may still be at work on the other side of a split.
 		return false
 	case o.Unlocked: // Its leader holds no lock that would show that it is at work.
 		return a.lasted >= silenceLimit
 	case o.Offered && a.member: // The next leader may not have taken the lock yet.
 		return a.lasted >= silenceLimit
 	}
-	return !a.member || a.lasted >= restartGrace
+	return !a.member || a.lasted >= restartGrace // A member gets time to restart its worker and take over itself.
 }
 
-// takeOver returns the next term of a running operation that has no leader. If it is still running, local leads it.
+// takeOver returns the next term of a running operation that has no leader. p is this release's policy for the
+// operation's kind. If the result is still running, local leads it; a Fault then tells local that the step has failed.
 func takeOver(o api.Operation, p Policy, local string) api.Operation {
 	next := nextTerm(o, local)
-	lost := fmt.Sprintf("%s, which was running it, has failed or does not answer", o.Leader)
 	known := p.Name == o.Kind && p.Version == o.Version
 	handedOver := o.Offered && o.Leader == local
 	if known && handedOver {
-		return next
-	}
-	if !known {
-		lost = "the release of haobox on " + local + " cannot continue it"
+		return next // The old leader has asked this node to go on, so nothing has failed.
 	}
 	next.Takeovers++
-	pinnedElsewhere := p.Pinned && o.Leader != local
-	mayContinue := known && p.OnLoss != Wait && !pinnedElsewhere && !o.Unlocked
+	fault := fmt.Sprintf("%s, which was running it, has failed or does not answer", o.Leader)
 	switch {
-	case !mayContinue || next.Takeovers > maxTakeovers:
-		next.State = p.stuck()
-		next.Leader = o.Leader
-		next.Fault = cmp.Or(o.Fault, lost)
-	case !o.Committed:
-		next.Fault = cmp.Or(o.Fault, lost)
+	case !known:
+		fault = "the release of haobox on " + local + " cannot continue it"
+	case p.allowsTakeover(o, local) && next.Takeovers <= maxTakeovers:
+		if !o.Committed { // After the point of no return, the new leader repeats the step instead.
+			next.Fault = cmp.Or(o.Fault, fault)
+		}
+		return next
 	}
+	// Nobody goes on. The record keeps the name of the lost leader, to which a pinned operation has to return.
+	next.State, next.Leader, next.Fault = p.stuck(), o.Leader, cmp.Or(o.Fault, fault)
 	return next
+}
+
+// allowsTakeover reports whether the node local may run the steps of an operation whose leader is lost.
+func (p Policy) allowsTakeover(o api.Operation, local string) bool {
+	switch {
+	case p.OnLoss == Wait:
+		return false
+	case o.Unlocked: // The leader has worked outside the running cluster, without the cluster's lock.
+		return false
+	}
+	return !p.Pinned || o.Leader == local
 }
 
 // Outcome returns nil for an operation that is done. Otherwise it says why not, and how to go on.

@@ -201,7 +201,10 @@ func errCommitted(o api.Operation) error {
 		"or use --force to leave everything as it is", o.Title)
 }
 
-// Abort cancels an operation without asking, and returns nil once it is undone. With force, nothing is undone.
+// Abort cancels an operation without asking, and returns nil once it is undone. If its leader still holds the lock,
+// that leader is told to undo it. Otherwise this process takes the lock, and leads an attempt that only undoes.
+//
+// With force, the operation is recorded as cancelled and nothing is undone. That fails while the lock is held.
 func (m Member) Abort(ctx context.Context, o api.Operation, force bool) (api.Operation, error) {
 	t, err := lockAndRefresh(ctx, m.Node.Env, o.Title)
 	leaderAtWork := errors.Is(err, ErrBusy) && o.State == api.OperationRunning
@@ -228,7 +231,7 @@ func (m Member) Abort(ctx context.Context, o api.Operation, force bool) (api.Ope
 	if o.State != api.OperationCancelled {
 		return o, err
 	}
-	return o, nil
+	return o, nil // The error of lead only says that the operation is cancelled, which was the aim.
 }
 
 // stopLeader has the leader cancel its operation.

@@ -73,11 +73,11 @@ func (s Settings) needsCertificate(ctx context.Context, c clusterops.Local, name
 
 // write puts the settings into doc, with the name of a certificate.
 func (s Settings) write(doc *xmldoc.Document, certificate string) {
-	isNew := doc.Root.Child("qdevice") == nil
+	refitVotes := doc.Root.Child("qdevice") == nil
 	e := doc.Root.Ensure("qdevice")
 	if s.Algorithm != "" && s.Algorithm != config.Decode(doc).Qdevice.Algorithm {
-		e.RemoveAttr("votes")
-		isNew = true
+		e.RemoveAttr("votes") // The number of votes depends on the algorithm.
+		refitVotes = true
 	}
 	for _, a := range [][2]string{
 		{"host", s.Host}, {"port", s.Port}, {"algorithm", s.Algorithm}, {"tie_breaker", s.TieBreaker},
@@ -91,7 +91,7 @@ func (s Settings) write(doc *xmldoc.Document, certificate string) {
 		e.SetAttr("tls", config.QdeviceTLSOff)
 		e.RemoveAttr("certificate")
 	}
-	if isNew {
+	if refitVotes {
 		edit.FitVotes(doc)
 	}
 }

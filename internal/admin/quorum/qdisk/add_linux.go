@@ -44,6 +44,9 @@ type addition struct {
 	change   api.Change
 }
 
+// isNewDisk reports whether Device has to be formatted. Otherwise only the settings of the quorum disk change.
+func (a *addition) isNewDisk() bool { return a.Label != "" }
+
 // before is what cluster.conf has said before an addition.
 type before struct {
 	Votes    edit.Votes `json:"votes"`
@@ -58,7 +61,7 @@ var Adding = longop.Kind[addition]{
 	Policy: longop.Policy{Name: "qdisk", Permission: access.Root, OnLoss: longop.Fail, Repeatable: true},
 	Plan: func(run *longop.Run, a *addition) (p longop.Plan) {
 		a.h = Handlers{run.Node}
-		if a.Label != "" {
+		if a.isNewDisk() {
 			p.Steps = []longop.Step{{Name: "the formatting", Do: a.format, Check: a.checkShared, Undo: a.erase}}
 		}
 		p.Steps = append(p.Steps,
@@ -98,7 +101,8 @@ func (h Handlers) Add(ctx context.Context, in Settings) (api.Change, error) {
 	return a.change, nil
 }
 
-// preflight checks all that needs no write to the disk. It returns the plan for a person, and sets a.change.
+// preflight checks all that needs no write to the disk, and returns the plan for a person. It fills in what the steps
+// need: a.Label, a.Before, a.replaces and a.change.
 func (a *addition) preflight(ctx context.Context) (plan []string, err error) {
 	conf, err := a.h.Node.ConfigWith(ctx, "")
 	if err != nil {
@@ -141,7 +145,7 @@ func (a *addition) preflight(ctx context.Context) (plan []string, err error) {
 // answer, and makes a new random label then.
 func (a *addition) describe(next *config.Config) (plan []string) {
 	q := next.Quorumd
-	if a.Label == "" {
+	if !a.isNewDisk() {
 		plan = append(plan, a.Device+" is already the quorum disk, so only its settings change.")
 	} else {
 		plan = append(plan, fmt.Sprintf("%s will be formatted. If all nodes can read it, it gets %d of %d votes.",
@@ -205,7 +209,7 @@ func (a *addition) edit(doc *xmldoc.Document) (was before, err error) {
 			`run "haobox quorum device remove" first, which interrupts no service`)
 	case len(conf.Nodes) < 2:
 		return was, errors.New(`a quorum disk needs at least two nodes; add one with "haobox node invite" first`)
-	case (conf.Quorumd == nil) == (a.Label == ""): // preflight makes a label only if there is no disk yet.
+	case (conf.Quorumd == nil) != a.isNewDisk(): // A quorum disk has been added or removed since preflight.
 		return was, errors.New("somebody else has just changed the quorum disk; run the command again")
 	}
 	if err := conf.CheckSiteName(a.Site); err != nil && a.Site != "" {
@@ -213,7 +217,7 @@ func (a *addition) edit(doc *xmldoc.Document) (was before, err error) {
 	}
 	e := doc.Root.Ensure("quorumd")
 	was = before{Votes: edit.VotesOf(conf), Site: e.Get("site"), Watchdog: e.Get("watchdog")}
-	if a.Label != "" {
+	if a.isNewDisk() {
 		e.SetAttr("label", a.Label)
 		edit.FitVotes(doc)
 	}
@@ -226,7 +230,7 @@ func (a *addition) edit(doc *xmldoc.Document) (was before, err error) {
 // revert undoes edit, if doc has its result.
 func (a *addition) revert(doc *xmldoc.Document) {
 	switch e := doc.Root.Child("quorumd"); {
-	case e != nil && a.Label == "":
+	case e != nil && !a.isNewDisk():
 		setAttr(e, "site", a.Before.Site)
 		setAttr(e, "watchdog", a.Before.Watchdog)
 		edit.RemoveDiskFencing(doc, a.Before.Lacking)

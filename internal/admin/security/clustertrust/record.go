@@ -45,7 +45,9 @@ func (c Cluster) RecordClients(ctx context.Context) error {
 	if err != nil || s.conf == nil {
 		return err
 	}
-	trial, _ := secrets.Load(c.Env.FS) // The transaction reports that.
+	// Try the change on a copy first, to avoid a transaction that changes nothing. If the record is unreadable, the
+	// copy lacks entries, so the transaction runs, reads the record again, and reports the error.
+	trial, _ := secrets.Load(c.Env.FS)
 	if !truststore.RecordClients(&trial, s.conf, s.Report, secrets.Origin{}) && len(s.unrecorded) == 0 {
 		return nil
 	}
@@ -67,8 +69,8 @@ func (c Cluster) Deliver(ctx context.Context, in truststore.Delivery) (trust.Rec
 	return own, c.record(ctx, (&truststore.Clients{FS: c.Env.FS}).Sync)
 }
 
-// revoke carries out revocations on all members, and returns the nodes that lack one afterwards. The nodes gone no
-// longer count as holders.
+// revoke carries out revocations on all members, and returns the nodes that lack one afterwards. gone names removed
+// nodes: the record stops listing them as the holders of clients.
 func (c Cluster) revoke(
 	ctx context.Context, s *inventory, ends []trust.Revocation, gone []string,
 ) ([]trust.Missed, error) {

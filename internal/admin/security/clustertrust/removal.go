@@ -27,8 +27,9 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// revokeNodes wipes removed nodes, changes the key and revokes them on all members. It goes
-// on after a step that fails, and may be repeated. An error means that the trust has not ended.
+// revokeNodes wipes removed nodes if asked to, changes the key, and revokes the nodes and their clients on all
+// members. what.Keep names a client that stays trusted. If a wipe or the change of the key fails, the report says so
+// and the other steps still run. An error means that the trust has not ended. The call may be repeated.
 func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
 	s, err := c.inventory(ctx)
 	if err != nil {
@@ -45,19 +46,13 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	if i := slices.IndexFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }); i >= 0 {
 		return r, rpc.Errorf(rpc.Invalid, "%q is not a full ID: revoke it without --node", what.IDs[i])
 	}
-	var ends []trust.Revocation
-	for _, node := range what.Nodes {
-		addresses := truststore.Addresses(ctx, c.Env.Runner, node)
-		if !what.Replaced {
-			if err := c.checkRemoved(ctx, s.conf, node, addresses); err != nil {
-				return r, err
-			}
-		}
-		ends = append(ends, trust.OfNode(node, append(addresses, c.formerAddresses(ctx, s.conf, node)...), what.Keep))
+	ends, err := c.nodeRevocations(ctx, s.conf, what)
+	if err != nil {
+		return r, err
 	}
 	what.IDs = append(what.IDs, s.heldBy(what.Nodes)...)
 	var steps trust.Report
-	if what.Wipe { // This comes before the key changes, because that machine may know this one by the old key.
+	if what.Wipe { // This precedes the change of the key, because a removed node knows only the old key.
 		for _, node := range what.Nodes {
 			what.IDs = append(what.IDs, c.wipeNode(ctx, c.lastConfigWith(s.conf, node), node, what.Keep, &steps)...)
 		}
@@ -71,7 +66,8 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 		}
 	}
 	c.changeKey(ctx, &steps, what.Nodes...)
-	if s, err = c.inventory(ctx); err != nil { // In a cluster that had no secret, the members answer now.
+	// Ask the members again. If the cluster had no key before, they can only be reached now.
+	if s, err = c.inventory(ctx); err != nil {
 		return r, err
 	}
 	if r, err = c.end(ctx, s, ends, what); err != nil {
@@ -79,9 +75,27 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	}
 	r.Done, r.Left = steps.Done, steps.Left
 	noteRemainingClients(&r, s.Trusts, what.Keep)
-	state, _ := keystore.Store{Env: c.Env}.State(s.conf) // Without a record, it has the files.
+	// The trust has ended, and the rest is advice. If the record is unreadable, state still lists the secrets' files.
+	state, _ := keystore.Store{Env: c.Env}.State(s.conf)
 	r.Change = exposed(s.conf, state.Entries())
 	return r, nil
+}
+
+// nodeRevocations returns a revocation for each node of the request, with its present and former addresses. It refuses
+// a node that is still in the cluster, unless another machine is replacing it under the same name.
+func (c Cluster) nodeRevocations(
+	ctx context.Context, conf *config.Config, what trust.RevocationRequest,
+) (ends []trust.Revocation, err error) {
+	for _, node := range what.Nodes {
+		addresses := truststore.Addresses(ctx, c.Env.Runner, node)
+		if !what.Replaced {
+			if err := c.checkRemoved(ctx, conf, node, addresses); err != nil {
+				return nil, err
+			}
+		}
+		ends = append(ends, trust.OfNode(node, append(addresses, c.formerAddresses(ctx, conf, node)...), what.Keep))
+	}
+	return ends, nil
 }
 
 // noteRemainingClients adds those clients to the report that may run on a removed node, and are still trusted.
@@ -182,8 +196,8 @@ func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node, keep s
 	return ids
 }
 
-// changeKey gives the cluster a new key if that is safe. Otherwise it notes in the report why not. The nodes
-// gone are meant to be left without it.
+// changeKey gives the cluster a new key if that is safe. Otherwise it notes in the report why not. gone names the
+// removed nodes, which must not get the new key.
 func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string) {
 	var change rekey.KeyChange
 	conf, err := c.runningConfig()
