@@ -198,7 +198,8 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 				o.Progress(fmt.Sprintf("waiting until the cluster can act on %s (%s)", shortName(r.Service), a.Text))
 			}
 			reported = a.Code
-			if err = o.Clock.Sleep(limited, repeatPause); err == nil {
+			err = o.Clock.Sleep(limited, repeatPause)
+			if err == nil {
 				continue
 			}
 		}

@@ -139,7 +139,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 	wasRunning := c.isKnownToRun(ctx, n)
 	identity := LoadIdentities(c.env.FS, c.conf.Name).Of(n.Name)
 	// The identity names the machine in which the node last ran as a member, and a method for another machine fails.
-	// A node that is no member (those in Running are none) may have moved to another guest since, so the machine is
+	// A node that is not a member (those in Running are none) may have moved to another guest since, so the machine is
 	// not compared. The node makes that comparison itself when it joins.
 	if !wasRunning || slices.Contains(c.opt.Running, n.Name) {
 		identity.Machine = config.Machine{}

@@ -297,8 +297,11 @@ func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, ow
 	r.Entry.Name, r.Known, r.NoStart = name, name != "", j.NoStart
 	if r.Known {
 		err = j.checkKnown(conf, offer, name)
-	} else if r.Entry, err = j.checkNew(ctx, way, conf, offer); err == nil {
-		err = j.addTo(ctx, &f, conf, &r.Entry, offer.Inviter)
+	} else {
+		r.Entry, err = j.checkNew(ctx, way, conf, offer)
+		if err == nil {
+			err = j.addTo(ctx, &f, conf, &r.Entry, offer.Inviter)
+		}
 	}
 	if err != nil {
 		return r, err

@@ -346,11 +346,12 @@ func (w *Worker) run(ctx context.Context, j *job) {
 	w.mu.Unlock()
 	failed := false
 	for i, m := range w.snapshot(j).Modules {
+		if m.Status == ricci.Done || m.Status == ricci.Removed {
+			continue // The module has ended before a restart.
+		}
 		switch {
 		case m.Status == ricci.Broken || m.Status == ricci.Failed:
 			failed = true
-		case m.Status == ricci.Done || m.Status == ricci.Removed:
-			// The module has ended before a restart.
 		case failed:
 			_ = w.change(j, i, func(m *ricci.Module) { m.Status = ricci.Removed })
 		default:
