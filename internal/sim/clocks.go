@@ -42,7 +42,7 @@ func reading(timeOfDay time.Time, monotonic time.Duration) time.Time {
 	return *(*time.Time)(unsafe.Pointer(&parts))
 }
 
-// now is what the host's clock shows.
+// now is what the host's clock shows. The monotonic clocks are hours apart, as those of real machines are unrelated.
 func (h *host) now() time.Time {
 	return reading(h.w.now().Add(h.clockError), h.w.sim.Now()+h.clockGain+time.Duration(h.id)*time.Hour)
 }
@@ -147,10 +147,11 @@ func (s *story) timedMaintenance() {
 // slewClock lets a host's clock run fast for a while, as chrony does at most. The others then get time to catch up.
 func (s *story) slewClock(fast *host) {
 	const step = 5 * time.Second
+	const gain = step / 12 // chrony slews a clock by at most a twelfth.
 	s.w.count("fast clocks")
 	for t := time.Duration(0); t < 2*cluster.ShareClockEvery+2*step; t += step {
 		if t < cluster.ShareClockEvery {
-			fast.clockError, fast.clockGain = fast.clockError+step/12, fast.clockGain+step/12
+			fast.clockError, fast.clockGain = fast.clockError+gain, fast.clockGain+gain
 		}
 		fast.tick()
 		s.advance(step)

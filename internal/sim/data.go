@@ -63,7 +63,7 @@ type database struct {
 	needsStandby bool
 	// acked is the newest commit that a client was told of.
 	acked position
-	// timelines counts the promotions.
+	// timelines counts the promotions. The empty log is on timeline 1, so promotion n begins timeline n+1.
 	timelines    uint32
 	everPromoted bool
 	// misled says that a replica's data, or rgmanager's record of it, may be wrong, so that an administrator may be
@@ -178,7 +178,8 @@ func (r *replica) report(log position) *resource.Position {
 	}
 	history = append(history, resource.Timeline{ID: 1})
 	slices.Reverse(history)
-	return new(resource.NewPosition(strconv.FormatBool(r.foreign), history, uint64(log.commits)))
+	system := strconv.FormatBool(r.foreign) // Any identifier will do that differs for a foreign database.
+	return new(resource.NewPosition(system, history, uint64(log.commits)))
 }
 
 // replicateData lets the data of all databases move.
@@ -242,6 +243,7 @@ func (r *replica) promote(standby *replica) {
 	role := w.roleOn(r.h, d.clone)
 	exclusive := role == nil || role.instanceNode == 0 // A role that is a clone promotes several instances.
 	for _, o := range d.replicas {
+		// If an administrator has declared a running host to be off, a second primary is not the fault of the cluster.
 		wronglyAcked := o.h.wronglyAckedBoot == o.h.bootCount
 		rival := o.promoted && !wronglyAcked
 		if rival && exclusive {
@@ -289,6 +291,7 @@ func (r *replica) follow(facts *resource.Instance) (report resource.Report, ok b
 	case facts.Rebuild:
 		r.h.w.count("rebuilds")
 		r.log, r.foreign, r.hidden, r.refused, report.Rebuilt = p.log, false, nil, false, true
+	// The standby has data that the primary lacks, and rgmanager has not allowed it to discard them.
 	case r.foreign, !p.log.has(r.log) && !slices.Contains(facts.Abandoned, r.report(r.log).Timeline()):
 		r.source, r.refused = nil, true
 		return report, false

@@ -72,6 +72,8 @@ func hideData(r, primary *replica) {
 			return
 		}
 		r.hidden = new(r.log)
+		// The old copy ends at a random commit before the last position that rgmanager knows, so that rgmanager can
+		// notice it. It is on the timeline that had that commit.
 		r.log.commits = min(r.log.commits, int(known.End)-1-r.h.w.rng.IntN(int(known.End)))
 		for r.log.line != nil && r.log.line.fork.commits >= r.log.commits {
 			r.log.line = r.log.line.fork.line

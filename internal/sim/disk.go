@@ -183,8 +183,10 @@ func (h diskHost) Publish(r quorumdisk.Report) {
 		if d := h.Daemon(); d != nil {
 			var ev quorumdisk.Weight
 			if p := h.rgmanager; p != nil && !p.dead {
-				// No weight is -1, so a working rgmanager answers before the cancel.
-				cancel := p.AwaitWeight(-1, func(n int, _ error) { ev.Weight = n })
+				// AwaitWeight answers as soon as the weight differs from the given one. So a working rgmanager answers
+				// before the cancel. Without an answer, the weight is 0.
+				const impossibleWeight = -1
+				cancel := p.AwaitWeight(impossibleWeight, func(n int, _ error) { ev.Weight = n })
 				cancel()
 			}
 			d.Deliver(ev)
@@ -202,7 +204,7 @@ func (h *host) startDisk() {
 	}
 	e, err := h.w.sim.Engine(h.id)
 	if err != nil {
-		return
+		return // The engine is down. qdiskd starts with the next one.
 	}
 	h.qdiskd = &qdiskdProcess{h: h, engine: e}
 	if h.qdiskd.core, err = h.w.disk.Member(h.id).Start(h.qdiskd, e); err != nil {

@@ -51,13 +51,15 @@ type DiskNode struct {
 // Build returns the cluster with all machines off. Machines and daemons that end stay down until the caller starts
 // them.
 func (x DiskOnly) Build() *DiskCluster {
-	c := x.build(true)
+	const withTimeline = true
+	c := x.build(withTimeline)
 	c.w.manual = true
 	return c
 }
 
 func (x DiskOnly) build(trace bool) *DiskCluster {
-	w := newWorld(Config{Conf: &config.Config{}, Seed: x.Seed, Trace: trace}, 2)
+	const randomStream = 2 // Any constant will do.
+	w := newWorld(Config{Conf: &config.Config{}, Seed: x.Seed, Trace: trace}, randomStream)
 	votes := cmp.Or(x.Votes, max(x.Nodes-1, 1))
 	engine := clustersim.Config{
 		Seed: x.Seed, DeviceVotes: votes, DeviceTimeout: x.Quorumdisk.VoteTimeout, Consensus: x.Consensus,
@@ -115,9 +117,10 @@ func (x DiskOnly) Run(trace bool) *Result {
 	return c.w.runProtected(func(w *world) {
 		length := 90 * time.Second
 		for _, n := range c.Nodes {
-			n.NoSystemd = (x.Seed+uint64(n.ID))%4 == 0
+			n.NoSystemd = (x.Seed+uint64(n.ID))%4 == 0 // one node in four
 			if x.Cables && w.chance(90) {
-				n.Watch(x.Seed%2 == 0)
+				routerAnswers := x.Seed%2 == 0
+				n.Watch(routerAnswers)
 			}
 			w.sim.After(w.upTo(3*time.Second), n.Boot)
 		}
@@ -181,7 +184,8 @@ func (c *DiskCluster) fault() {
 }
 
 // cableOrFault takes the clients' network from some nodes, mostly together with their ring. It leaves many moments
-// without a new fault, so that the rule about reach has time to apply.
+// without a new fault, so that the rule about reach has time to apply: the disk must go to a node that clients can
+// reach. Of ten calls, two cause an ordinary fault, three pull cables, and five do nothing.
 func (c *DiskCluster) cableOrFault() {
 	w := c.w
 	switch k := w.rng.IntN(10); {
@@ -198,7 +202,7 @@ func (c *DiskCluster) cableOrFault() {
 				parts = append(parts, []cluster.NodeID{n.ID})
 			}
 		}
-		if k < 4 {
+		if ringToo := k < 4; ringToo {
 			w.note("%v lose the others", parts)
 			w.sim.Partition(parts...)
 			w.sim.After(span, w.sim.Heal)

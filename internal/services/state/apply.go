@@ -19,6 +19,15 @@ import (
 //
 // An epoch numbers the tasks of a service, and a series its runs of health checks. Both let late reports be ignored.
 
+// These are the first versions of the protocol with a behavior. All members must decide alike, so the old behavior
+// stays for as long as one of them knows only an older version.
+const (
+	// selectiveLoadVersion reconsiders only the services that have waited for a configuration, once it is loaded.
+	selectiveLoadVersion = 9
+	// isolatedStopVersion settles only the service itself after a request to stop it.
+	isolatedStopVersion = 9
+)
+
 // Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is
 // left to do is in TakeEffects. Bytes that cannot be decoded change nothing, and give an error as in Decode.
 func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message, error) {
@@ -167,7 +176,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 		return
 	}
 	s.cause = fmt.Sprintf(api.ConfigCause+" on %s", m.Version, n.Name)
-	if s.Version >= 9 {
+	if s.Version >= selectiveLoadVersion {
 		s.evaluator.configLoaded()
 	} else {
 		s.evaluator.placeServices(n.ID, mayTakeServices)
@@ -288,10 +297,10 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 }
 
 // isolateStop keeps settle from looking at all services if a request stops one that is isolated. A stop of the cluster
-// sends one such request for each service. Members of version 8 look at all, and each member must do the same.
+// sends one such request for each service.
 func (s *State) isolateStop(q Request) {
 	stop, isStop := q.(Stop)
-	if !isStop || s.Version < 9 {
+	if !isStop || s.Version < isolatedStopVersion {
 		return
 	}
 	if r := s.Records[stop.Service]; r != nil && s.isolated(r) {
@@ -322,6 +331,7 @@ func (s *State) settle() {
 	// The limit only guards against an endless loop. It grows with the services, because each may make the next dirty.
 	for range 4 * (len(s.Records) + 2 + refreshRounds) {
 		again := false
+		// With central processing, each change of a service's state runs the event scripts, and does so only once.
 		var triggered []ServiceChange
 		if s.Policy.Central {
 			triggered = s.out.Changes[min(s.changesSeen, len(s.out.Changes)):]

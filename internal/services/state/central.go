@@ -184,6 +184,10 @@ func (t *trigger) fits(ev trigger) bool {
 	return true
 }
 
+// weakExclusive is the lowest value of exclusive with which a service can be displaced, because 1 is the strongest
+// claim.
+const weakExclusive = 2
+
 // serviceEvent does what central processing does when a service has changed, and reports whether that changed
 // anything.
 func (ev *evaluator) serviceEvent(c record.Service) bool {
@@ -196,12 +200,13 @@ func (ev *evaluator) serviceEvent(c record.Service) bool {
 	if final {
 		return len(ev.out.Changes) > before
 	}
-	// A stopped service with exclusive="2" or more is started again: only disabling it keeps it stopped. Those with
-	// the stronger claim come first.
+	// The default policy tries to start two kinds of stopped service, those with the stronger claim first:
+	//   - one that has had a weaker service stopped, to get its node (Record.Displacing);
+	//   - one that may have been displaced itself. Only disabling such a service keeps it stopped.
 	var waiting []*Record
 	for _, r := range ev.OrderedRecords() {
 		startable := r.LocationKnown && r.RetryAt == 0
-		restarts := ev.PolicyOf(r).Exclusive >= 2 && startable
+		restarts := ev.PolicyOf(r).Exclusive >= weakExclusive && startable
 		wantsStart := r.Displacing || restarts
 		if r.StoppedAtRest() && wantsStart {
 			waiting = append(waiting, r)
@@ -220,7 +225,7 @@ func (ev *evaluator) serviceEvent(c record.Service) bool {
 		switch {
 		case r.State != api.ServiceStopped:
 			r.EndDisplacing()
-		case !r.Displacing:
+		case !r.Displacing: // No node is free. The pause keeps the next event from trying again at once.
 			r.RetryLater(ev.now + int64(record.RetryAfter.Seconds()))
 		}
 	}

@@ -83,9 +83,9 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 		lc.log(0, platform.LevelErr, r, "Service %s has caused %s to be fenced again, and will not start there for %v",
 			r.Name, n.Name, phrase.Duration(ban))
 	}
-	n.Joined = false
+	n.Joined = false // The node gets no more tasks, and each of its services counts as having lost its owner.
 	lc.out.SoleAffected, lc.out.ToFence = nil, r
-	if r.Task == record.NoTask {
+	if r.Task == record.NoTask { // A check has failed. Otherwise a stop has.
 		lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 		lc.log(0, platform.LevelCrit, r,
 			"Service %s has failed on %s; fencing that node, as its recovery policy requires", r.Name, n.Name)
@@ -102,11 +102,15 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 	lc.replyToRequester(r, api.ResultFail)
 }
 
+// banRetryVersion is the first version of the protocol in which the end of a ban starts a service.
+const banRetryVersion = 9
+
 // retryAfterBan schedules a retry for the end of the earliest ban of a service that has found no node, unless a retry
 // is due before then. A service is banned from a node that it has had fenced repeatedly.
 func (lc *lifecycle) retryAfterBan(r *Record) {
-	end := r.BanEnd(0, lc.now)
-	if lc.Version < 9 || end == 0 {
+	const anyNode = 0
+	end := r.BanEnd(anyNode, lc.now)
+	if lc.Version < banRetryVersion || end == 0 {
 		return
 	}
 	if r.RetryAt <= lc.now || r.RetryAt > end {

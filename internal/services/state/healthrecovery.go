@@ -24,13 +24,21 @@ import (
 // become usable. Our choice.
 const reviewEvery = 10
 
+// These are the first versions of the protocol with a behavior. Members must decide alike during an update.
+const (
+	// reportOnlyVersion does not restart a server that answers with errors, unless its check is a liveness check.
+	reportOnlyVersion = 9
+	// backOffVersion has the back-off. Before it, all remedies are tried again at intervals, called rounds.
+	backOffVersion = 9
+)
+
 // reviewFailingCheck tries the next remedy for a check that is failing: the node that a move has left, a restart in
 // place, and then each other node. If the check has been passing instead, its node is no longer a suspect.
 func (hc *HealthChecks) reviewFailingCheck(r *Record) {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
 	if r.HealthState == api.HealthPassing {
 		r.ForgetRemedyOn(r.Owner)
-		r.ReviewHealthLater(0)
+		r.ReviewHealthLater(0) // The time 0 ends the reviews.
 		return
 	}
 	r.ReviewHealthLater(hc.now + reviewEvery)
@@ -63,7 +71,7 @@ func (hc *HealthChecks) reviewFailingCheck(r *Record) {
 
 // onlyReports reports whether a failing check is no reason for a restart, because the server answers.
 func (hc *HealthChecks) onlyReports(r *Record) bool {
-	return hc.Version >= 9 && r.HealthCheck.Report.Rejected && !hc.PolicyOf(r).Health.Liveness
+	return hc.Version >= reportOnlyVersion && r.HealthCheck.Report.Rejected && !hc.PolicyOf(r).Health.Liveness
 }
 
 // mayRecover reports whether the way in which a check fails calls for a recovery, and whether the policy allows one.
@@ -91,8 +99,7 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 	x := &r.HealthCheck.Recovery
 	isRepeat := false
 	switch {
-	// Members of protocol version 8 have no back-off. They try all remedies again at intervals, called rounds.
-	case hc.Version < 9:
+	case hc.Version < backOffVersion:
 		r.BeginRoundIfDue(hc.now)
 	case hc.now < x.BackOffUntil:
 		r.ReviewHealthLater(min(x.ReviewAt, x.BackOffUntil))

@@ -76,6 +76,8 @@ func (lc *lifecycle) stop(r *Record, next record.AfterStop) {
 func (lc *lifecycle) stopToRecover(r *Record, next record.AfterStop, policy string) {
 	lc.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
 	r.BeginRecovery(lc.event(), next, policy)
+	// A disrupted service was stopped for a health check, and has not worked since. If this stop fails, it must be
+	// reverted like that one. BeginRecovery has cleared the mark for that, and Disrupt sets it again.
 	if r.HealthCheck.Disrupted {
 		r.Disrupt(lc.event())
 	}
@@ -117,6 +119,10 @@ func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	}
 }
 
+// portsProveStartVersion is the first version of the protocol in which a node stays under suspicion until the service
+// listens on its ports, because a server may exit before it does.
+const portsProveStartVersion = 9
+
 // startDone takes the end of a start. lack names the independent subtrees that are not running. After a failure the
 // service is stopped, and the next node is tried.
 func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
@@ -141,9 +147,8 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	case r.HealthCheck.Recovery.Active || lc.PolicyOf(r).Health.Check != "":
 		break // The outage ends only when the health check passes.
 	case len(r.HealthCheck.Report.Ports) > 0 && !lc.PolicyOf(r).Health.IgnoreSockets:
-		// From protocol version 9 on, the node stays under suspicion until the service listens on its ports, because a
-		// server may exit before it does.
-		if lc.Version < 9 {
+		// The service has no check, but it is known to open ports.
+		if lc.Version < portsProveStartVersion {
 			r.Trust(r.Owner)
 		}
 	default:
@@ -321,7 +326,8 @@ func (lc *lifecycle) migrateDone(r *Record, ok bool, code int) {
 	if lc.PolicyOf(r).Health.Check == "" {
 		lc.replyToRequester(r, api.ResultOK)
 	} else {
-		r.AwaitHealth(0, record.UnprovenStart{Waiting: true, MigratedFrom: owner})
+		const notTimed = 0 // A migration says nothing about how long a start takes.
+		r.AwaitHealth(notTimed, record.UnprovenStart{Waiting: true, MigratedFrom: owner})
 	}
 	r.EndAttempt()
 	r.PassOver(lc.placer.preferredNodes(r))

@@ -205,6 +205,8 @@ func (ms *membership) applyJoin(m JoinMsg) {
 		return
 	case n.Joined && m.Serial <= n.JoinSerial: // It repeats a join that has been applied.
 		return
+	// While running services are being taken over from another cluster manager, a node cannot join with a service that
+	// another node has brought already. The service would have two owners.
 	case ms.runsTwice(n, m):
 		return
 	}
@@ -271,7 +273,11 @@ func (ms *membership) reconcile(r *Record, n *Node, m JoinMsg) {
 	}
 }
 
-// applySafe releases the services of a node that has gone and is off.
+// applySafe releases the services of a node that has gone. The message says one of three things:
+//
+//   - with Idle, that the node is on, and its rgmanager has ended with all services stopped;
+//   - with Left, that the node has left the fence domain in order, and may still be on;
+//   - otherwise, that the node is off.
 func (ms *membership) applySafe(m SafeMsg) {
 	if !ms.AcceptsSafe(m) {
 		ms.out.NoneAffected = true

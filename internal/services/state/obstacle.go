@@ -29,7 +29,7 @@ func (pl *Placer) startObstacle(r *Record) startObstacle {
 	switch {
 	case !r.StoppedAtRest(), pl.Unmanaged(r), r.Removed, pl.Locked:
 		return notStartable
-	case neverEnabled && !r.LocationKnown:
+	case neverEnabled && !r.LocationKnown: // A service whose location is known has had an owner.
 		return autostartOff
 	case pl.clones.MayRunUnseen(r):
 		return locationUnknown
@@ -68,7 +68,9 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 		return true
 	}
 	p := pl.PolicyOf(r)
-	if p.hasRelations() && p.Instances >= 0 { // any node may be the best one
+	// With relations, any node may be the best one. A clone that runs on all nodes (resource.AllInstances, which is
+	// negative) has no choice to wait for.
+	if p.hasRelations() && p.Instances >= 0 {
 		return slices.ContainsFunc(pl.Nodes, behind)
 	}
 	d := pl.Policy.Domain(p.Domain)

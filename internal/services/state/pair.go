@@ -192,6 +192,7 @@ func (ps *Pairs) SyncStandbyReleased(r *Record) bool {
 }
 
 // unfencedStandby names the standby of the pair if it has failed and commits still have to wait for it, or returns "".
+// A standby that is not released always has a Node.
 func (ps *Pairs) unfencedStandby(r *Record) string {
 	if name := ps.PairOf(r).SyncStandby; !ps.SyncStandbyReleased(r) && !ps.NodeNamed(name).Member {
 		return name
@@ -266,7 +267,8 @@ func (ps *Pairs) mergePair(p Pair) bool {
 	return true
 }
 
-// applyPair takes a PairMsg.
+// applyPair takes a PairMsg. A saved pair counts whoever sends it, because the highest counter wins. A resignation
+// counts only from the standby, and a receipt only from its own node. All else counts only from the owner.
 func (ps *Pairs) applyPair(m PairMsg) {
 	ps.cause = "the standbys of " + m.Pair.Service + " changed"
 	newer := false

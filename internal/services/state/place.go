@@ -179,10 +179,13 @@ func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	return placement
 }
 
+// firstNodeVersion is the first version of the protocol in which a new service keeps to its firstNode.
+const firstNodeVersion = 9
+
 // firstNode returns the node on which the application of a new service was running before the cluster took it over,
 // or 0.
 func (pl *Placer) firstNode(r *Record) cluster.NodeID {
-	if pl.Version < 9 || !r.IsNew() {
+	if pl.Version < firstNodeVersion || !r.IsNew() {
 		return 0
 	}
 	for _, n := range pl.Nodes {
@@ -243,7 +246,7 @@ func (pl *Placer) runsElsewhere(r *Record) bool {
 //  2. the node that would get the service if the primary's whole site were lost;
 //  3. the node that would get it if only the primary were lost.
 //
-// It keeps the present standby unless another node is better.
+// It keeps the present standby unless another node is better. r must be the service that promotes the database.
 func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) cluster.NodeID {
 	service := pl.configured(r, assumptions{lost: r.Owner})
 	service.Rate = ignoringData(service.Rate)
@@ -281,7 +284,8 @@ func (pl *Placer) placeAmong(service scheduler.Service, ids []cluster.NodeID) cl
 	return scheduler.Place(nodes, service, pl.running()).Node
 }
 
-// ignoringData returns a scheduler.Service.Rate that refuses no node for its data or its promotion score.
+// ignoringData returns a scheduler.Service.Rate that refuses no node for its data or its promotion score. rate must
+// not be nil, and never is for a service with <promote>.
 func ignoringData(
 	rate func(cluster.NodeID, []scheduler.Placement) scheduler.Rating,
 ) func(cluster.NodeID, []scheduler.Placement) scheduler.Rating {

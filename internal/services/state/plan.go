@@ -58,7 +58,8 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	st := run.st
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
-	// The event "arm" is the end of maintenance mode, which PlanUsage calls "maintenance off".
+	// The event "arm" is the end of maintenance mode. A person types "maintenance off", as PlanUsage says, and package
+	// clusterops translates that.
 	takesArgument := word != "arm"
 	if (what != "") != takesArgument {
 		return nil, fmt.Errorf("%q: %w; choose from: %s", event, ErrPlan, PlanUsage)
@@ -98,6 +99,7 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 		p.Assumed += ", except that " + run.failedStart
 	}
 	p.Others = s.interruptedBy(run, now)
+	// A request for a clone gets a reply for each instance. The forecast has the last one.
 	for _, r := range run.replies {
 		p.Result, p.Reason = r.Result.String(), r.Reason
 	}
@@ -180,7 +182,7 @@ func (p *planner) playFailedCheck(plan *Forecast, what string) error {
 		report.Code = CodeFence
 	}
 	p.send(owner, report.Encode(p.stamp()))
-	if !owner.Joined {
+	if !owner.Joined { // The state has accepted the offer to be fenced, so the node goes down next.
 		plan.Assumed = "the other nodes stay quorate, " + owner.Name + " is fenced, and every start and stop succeeds"
 		p.playNodeLoss(owner)
 	}

@@ -34,7 +34,8 @@ func (s *State) ForecastChange(c Change, now int64) (all []api.ChangeEffect, err
 	if err != nil {
 		return nil, err
 	}
-	// idle plays what would happen without the change.
+	// idle plays what would happen without the change. It only serves to leave effects out, so its error is not
+	// reported: the effects that it has not played stay in the list.
 	idle.finishWithRetries()
 	runs, err := s.playChange(c, now)
 	if err != nil {

@@ -68,7 +68,7 @@ func (s *State) newPlanner(now int64) (*planner, error) {
 func (s *State) interruptedBy(run *planner, now int64) (all []api.Interrupted) {
 	for _, r := range s.OrderedRecords() {
 		after := run.st.Records[r.Name]
-		interrupted := isUp(r.State) && run.stopped[after]
+		interrupted := isUp(r.State) && run.stopped[after] // It is false for a dropped record, which is nil.
 		if interrupted && !slices.Contains(run.subjects, after) {
 			x := api.Interrupted{Service: r.Name, From: s.NodeName(r.Owner)}
 			if after.State == api.ServiceStarted {
@@ -84,7 +84,7 @@ func (s *State) interruptedBy(run *planner, now int64) (all []api.Interrupted) {
 	if err != nil {
 		return all // Without the comparison, the list may only be too long.
 	}
-	idle.finish()
+	idle.finish() // After an error, idle has played fewer stops, so that again the list may only be too long.
 	return slices.DeleteFunc(all, func(x api.Interrupted) bool {
 		r := idle.st.Records[x.Service]
 		return idle.stopped[r] && r.Owner == run.st.Records[x.Service].Owner

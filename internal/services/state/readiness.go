@@ -61,10 +61,13 @@ func (x *Readiness) SetFirewall(f api.Firewall) {
 // maxNeverRan is how many services a node lists in Readiness.NeverRan. Our choice: they take less than 128 KiB.
 const maxNeverRan = 2000
 
+// neverRanVersion is the first version of the protocol that has Readiness.NeverRan.
+const neverRanVersion = 9
+
 // SetNeverRan sets NeverRan, in the form in which it arrives at the other nodes in a version of the protocol.
 func (x *Readiness) SetNeverRan(services []string, version uint8) {
 	x.NeverRan = nil
-	if version >= 9 {
+	if version >= neverRanVersion {
 		x.NeverRan = services[:min(len(services), maxNeverRan)]
 	}
 }
@@ -185,6 +188,8 @@ func (s *State) applyReadiness(m Readiness) {
 	s.cause = n.Name + " has become ready"
 	for _, r := range s.OrderedRecords() {
 		repaired := len(before.affecting(r)) > 0 && len(m.affecting(r)) == 0
+		// A node where the service has failed is under suspicion. If it lacked something for this very service, that
+		// explains the failure, so the repair ends the suspicion.
 		if repaired && len(before.Of(r.Name)) > 0 {
 			r.Trust(n.ID)
 		}

@@ -24,6 +24,16 @@ import (
 //
 // plan_change.go plays the same steps on a copy of the state, for ForecastChange.
 
+// These are the first versions of the protocol with a behavior. Members must decide alike during an update.
+const (
+	// reevaluationVersion has the three steps above. Before it, a new policy clears the failures of all stopped
+	// services, and all services are placed again whenever a member has loaded the file.
+	reevaluationVersion = 9
+	// passedOverVersion has Record.PassedOver: the preferred nodes that a service does not move to, because a request
+	// or a failure has put it elsewhere.
+	passedOverVersion = 9
+)
+
 // attributeSum returns a checksum of the attributes of a service itself. It is never 0.
 func attributeSum(top *resource.Node) uint32 {
 	sum := crc32.NewIEEE()
@@ -36,9 +46,10 @@ func attributeSum(top *resource.Node) uint32 {
 // lacksConfig reports whether a working member has yet to load the policy. n may be nil.
 func (s *Store) lacksConfig(n *Node) bool { return n.Alive() && n.ConfigVersion < s.Policy.Version }
 
-// loading reports whether any member lacks the configuration. It is false in version 8, which looks at all services
-// whenever a member has loaded one.
-func (s *Store) loading() bool { return s.Version >= 9 && slices.ContainsFunc(s.Nodes, s.lacksConfig) }
+// loading reports whether any member lacks the configuration. It is false before reevaluationVersion.
+func (s *Store) loading() bool {
+	return s.Version >= reevaluationVersion && slices.ContainsFunc(s.Nodes, s.lacksConfig)
+}
 
 // retryAfterConfigLoad has the start or the move of a service considered again when a member has loaded the
 // configuration. That member may be the node that the service lacks now. It does nothing if all members have the file.
@@ -115,7 +126,7 @@ func ranked(d scheduler.Domain) (all []scheduler.DomainNode) {
 // observeConfig notes what the present policy means for each service. The function that it returns compares that with
 // the next policy, and marks the services that the change concerns.
 func (ev *evaluator) observeConfig() func() {
-	if ev.Version < 9 {
+	if ev.Version < reevaluationVersion {
 		return ev.clearAllFailures
 	}
 	if len(ev.Policy.Nodes) == 0 {
@@ -143,7 +154,7 @@ func (ev *evaluator) observeConfig() func() {
 	}
 }
 
-// clearAllFailures is what version 8 does with each new policy.
+// clearAllFailures is what each new policy does before reevaluationVersion.
 func (ev *evaluator) clearAllFailures() {
 	for _, r := range ev.OrderedRecords() {
 		if !r.Removed && r.State == api.ServiceStopped {
@@ -243,7 +254,7 @@ func (ev *evaluator) failBackToBest(r *Record) {
 
 // preferredNodes returns the nodes that could run a started service, and that its conditions prefer to the owner.
 func (pl *Placer) preferredNodes(r *Record) (all []record.Preference) {
-	if pl.Version < 9 || len(pl.PolicyOf(r).Prefer) == 0 {
+	if pl.Version < passedOverVersion || len(pl.PolicyOf(r).Prefer) == 0 {
 		return nil
 	}
 	rate, placement := pl.schedulerService(r).Rate, pl.Place(r, 0)

@@ -24,6 +24,7 @@ import (
 // checkFailed takes the next step after a failed status check.
 func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
+	const noStartTarget = 0
 	p := lc.PolicyOf(r)
 	restartIsUseless := m.Code == CodeGiveUp || p.Sensor
 	switch {
@@ -40,13 +41,16 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 		return // A member has just gone. The owner repeats its report, and the state then knows which nodes are left.
 	case m.Outage && lc.placer.Stranded(r, m.Resource):
 		lc.keepRunning(r, "no other node could do better, so it keeps running")
+	// The owner has repaired the resource itself. That is enough, unless the service has failed too often.
 	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name, m.Resource):
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.keepRunning(r, "it was recovered in place"+ordinal(r))
 	case m.Lack.Subtrees != "":
 		lc.subtreesFailed(r, m.Resource, m.Lack)
-	case lc.beginProbes(r, 0):
-		return // It is a virtual machine, and may have moved to another node.
+	// A virtual machine may have moved to another node, so beginProbes has the other nodes look for it. If none finds
+	// it, continueAfterProbes begins the recovery. For any other service, beginProbes asks nobody.
+	case lc.beginProbes(r, noStartTarget):
+		return
 	case p.InstanceOf != "" && restartIsUseless:
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped,
@@ -374,9 +378,9 @@ func (lc *lifecycle) markFailed(r *Record, owner cluster.NodeID, res api.Result)
 		Service: r.Name, From: was, To: api.ServiceFailed,
 		Why: "could not be stopped on " + lc.NodeName(owner) + lc.agentReason,
 	})
-	defer lc.cancelStartsBeside(r, owner)
 	lc.replyToRequester(r, res)
 	r.EndAttempt()
+	lc.cancelStartsBeside(r, owner)
 }
 
 // RecoveryMayBeCanceled reports whether the owner may call off the stop of a recovery because the failed check passes

@@ -389,7 +389,7 @@ func (p *Relations) ranksNodes() bool {
 func (rq *requests) markEnabled(r *Record, q ServiceRequest) {
 	rq.recordSetting(SettingDisabled, r.Name, false)
 	rq.replyToRequester(r, api.ResultAgain) // An earlier one may still be waiting for room.
-	if !guarded(q) {
+	if lenient := !guarded(q); lenient {
 		r.OverrideFailedStop()
 	}
 }
@@ -430,6 +430,7 @@ func (rq *requests) serveStop(r *Record, q record.Pending) (api.Result, bool) {
 }
 
 func (rq *requests) serveDisable(r *Record, q record.Pending) (api.Result, bool) {
+	// A service that has left the configuration needs no setting. For it, the request only repeats the failed stop.
 	if !rq.outlivesRemoval(r) {
 		rq.recordSetting(SettingDisabled, r.Name, true)
 	}
@@ -482,7 +483,7 @@ func (rq *requests) serveRelocate(r *Record, from record.Requester, q Relocate) 
 		return api.ResultFail, true
 	case rq.Locked:
 		return api.ResultAgain, true
-	case r.State != api.ServiceStarted:
+	case r.State != api.ServiceStarted: // This Enable is never lenient, so a move does not override a failed stop.
 		return rq.serveEnable(r, from, Enable{Service: q.Service, Node: q.Node, ByDomain: q.Node == 0})
 	case q.Node == r.Owner:
 		// It is already there, and a stop would only cause an outage.
@@ -591,6 +592,8 @@ func (rq *requests) servePromote(r *Record, from record.Requester, q Promote) (a
 	if !rq.constraints.DependencyMet(r) || placement.Refusal(q.Node) != scheduler.Fits {
 		return api.ResultDepend, true
 	}
+	// forcePromotion records the node as the primary. It refuses if data may be lost, and the request does not accept
+	// that.
 	if !rq.promotion.Promotable(r, q.Node) && !rq.promotion.forcePromotion(r, q) {
 		return api.ResultNo, true
 	}

@@ -231,10 +231,13 @@ func (su *Successors) needsReservedRoom(r *Record) bool {
 	return r.State == api.ServiceStopped && r.MayStart() && su.fitsUnreserved(r)
 }
 
+// awaitRoomVersion is the first version of the protocol in which a request waits for reserved capacity. Before it,
+// such a request is refused.
+const awaitRoomVersion = 9
+
 // mayGetRoom reports whether a request to start a service waits until the successors have given up their reservations.
-// Members of version 8 refuse such a request.
 func (su *Successors) mayGetRoom(r *Record) bool {
-	if su.Version < 9 || su.Locked {
+	if su.Version < awaitRoomVersion || su.Locked {
 		return false
 	}
 	return len(su.PolicyOf(r).Uses) > 0 && su.fitsUnreserved(r)

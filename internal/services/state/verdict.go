@@ -19,6 +19,9 @@ import (
 //   - All other nodes where something of it was found are strays. They stop it first.
 //   - Nothing is started or promoted while a node that may run the service has not answered. Such a reason to do
 //     nothing is a doubt. It leaves the service unmanaged until a later refresh.
+//
+// The answers that say that something may be running are ordered: SeenFault, SeenPart, SeenPromoted, SeenWhole.
+// Where(least, most) returns the nodes whose answers lie in that range, including both ends.
 
 // verdict is what the answers about one service call for.
 type verdict struct {
@@ -298,6 +301,7 @@ func (rf *refresher) acceptPromoted(r *Record, q Promote) api.Result {
 		return api.ResultFrozen
 	case q.Node == 0, q.Node == r.Owner, rf.verdictFor(r).keeper != q.Node:
 		return api.ResultFrozen
+	// forcePromotion records the node as the primary, unless data may be lost and the request does not accept that.
 	case !rf.promotion.Promotable(r, q.Node) && !rf.promotion.forcePromotion(r, q):
 		return api.ResultNo
 	}

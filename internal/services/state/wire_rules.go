@@ -49,6 +49,7 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]resource.Problem](resource.MaxProblems), codec.MaxLen[[]resource.Digest](resource.MaxDigests),
 		codec.MaxLen[[]api.Finding](maxFindings), codec.MaxLen[[]byte](MaxPreflight),
 
+		// Each Range is for the enumeration that its constant belongs to, and names the last value of that.
 		codec.Range(0, record.TaskProbe), codec.Range(0, record.AfterStopRemove), codec.Range(0, record.Revoked),
 		codec.Range(0, record.RefreshUndecided), codec.Range(0, opCount-1), codec.Range(0, pairOpCount-1),
 		codec.Range(ReportDone, reportCount-1), codec.Range(0, recoverFence),
@@ -104,7 +105,8 @@ func checkPair(p *Pair) error {
 // positions become the zero value.
 func checkPosition(p *resource.Position) error {
 	text := p.Text()
-	*p, _ = resource.ParsePosition(text) // the zero value has another text
+	// If the text cannot be parsed, the result is the zero value. That has another text, so the comparison fails.
+	*p, _ = resource.ParsePosition(text)
 	if p.Text() != text || len(text) > maxName {
 		return fmt.Errorf("position %q", text)
 	}

@@ -339,17 +339,18 @@ func (s *Sim) down(id cluster.NodeID, why error) {
 }
 
 // Stop stops a node's engine cleanly. Its processes receive Lost. The other nodes
-// see them as Died, and see the node leave without a token timeout.
+// see them as Died, and see the node leave without a token timeout. The node goes down a few message delays later,
+// when its outbox is empty. Until then, the caller must not crash it and start it again.
 func (s *Sim) Stop(id cluster.NodeID) {
 	n := s.node(id)
 	if !n.running() {
 		return
 	}
 	n.end(cluster.ErrLost)
-	life := n.ring
+	stoppedIn := n.ring
 	var gone func()
 	gone = func() {
-		hasUnsent := len(n.outbox) > 0 && n.ring == life
+		hasUnsent := len(n.outbox) > 0 && n.ring == stoppedIn
 		if hasUnsent && !s.broken(n.ring) {
 			s.After(s.cfg.Delay, gone)
 			return
@@ -875,7 +876,8 @@ func (n *node) count() {
 const notifyAlways, notifyIfChanged = true, false
 
 // recount updates n.quorate, and tells the watches if it has changed, or if always is true. It does nothing while a
-// new ring waits for the quorum device.
+// new ring waits for the quorum device. So a caller that ends this wait passes true: the watches have yet to hear of
+// the quorum in that ring.
 func (n *node) recount(always bool) {
 	if n.waitsForDevice() {
 		return
@@ -1140,7 +1142,7 @@ func (e *engine) SetExpected(_ context.Context, votes int) error {
 	if votes < total || losesQuorum {
 		return fmt.Errorf("expected votes %d: %w", votes, cluster.ErrRefused)
 	}
-	if n.waiting {
+	if n.waiting { // With TwoNode, this is how a person ends the wait for all nodes. The expected votes stay.
 		for _, id := range n.ring.members {
 			n.sim.node(id).waiting = false
 		}

@@ -236,6 +236,8 @@ func (c *Cluster) Fault(m *Member) {
 			}
 		})
 	}
+	// k draws the fault, and the number of values in a case is its weight. PathFails+1 is PathHangs, so each fault of
+	// a path is one of those two.
 	switch k := r.IntN(14); {
 	case k < 4:
 		path := PathFails + Path(k%2)
@@ -257,7 +259,7 @@ func (c *Cluster) Fault(m *Member) {
 		later(func() { c.Disk.Torn = 0 })
 	case k < 9:
 		c.Trace("%s clock is stuck", m.Name)
-		// This updates the time at which the clock will stand.
+		// A stuck clock shows its last reading, so it is read now.
 		m.Clock.Wall()
 		m.Clock.Stuck = true
 		later(func() { m.Clock.Stuck = false })
@@ -375,7 +377,8 @@ func (c *Cluster) Settled() string {
 			return fmt.Sprintf("%s takes %d for the master, others %d", m.Name, d.Master(), master)
 		}
 		master = d.Master()
-		if _, votes := m.votes(); votes != (!m.Setup.MasterWins || master == int(m.ID)) {
+		shouldCount := !m.Setup.MasterWins || master == int(m.ID) // With master_wins, only the master gets the votes.
+		if _, votes := m.votes(); votes != shouldCount {
 			return fmt.Sprintf("%s: the disk's votes count: %v", m.Name, votes)
 		}
 	}

@@ -136,14 +136,17 @@ func (d *Daemon) Engine() cluster.Engine {
 	}}
 }
 
-// Read reads all blocks.
+// Read reads all blocks. It falsifies them for a Member that is Impatient, and hides what the nodes say of their
+// networks from a daemon that does not look at its own.
 func (d *Daemon) Read(done func(*quorumdisk.Blocks)) {
 	d.m.Port.Read(func(b *quorumdisk.Blocks) {
-		for i := 0; i < len(b) && d.m.Impatient; i++ {
-			b[i].Status.Rank = quorumdisk.Rank{Standing: quorumdisk.StandingOutside}
-		}
-		for i := 0; i < len(b) && !d.looks; i++ {
-			b[i].Status.Reach = quorumdisk.ReachUnknown
+		for i := range b {
+			if d.m.Impatient {
+				b[i].Status.Rank = quorumdisk.Rank{Standing: quorumdisk.StandingOutside}
+			}
+			if !d.looks {
+				b[i].Status.Reach = quorumdisk.ReachUnknown
+			}
 		}
 		d.run(func() { done(b) })
 	})
@@ -185,7 +188,7 @@ func (d *Daemon) Register(_ time.Duration, done func(error)) {
 func (d *Daemon) Vote(p quorumdisk.Poll, done func(error)) {
 	err := d.device().PollDevice(context.Background(), d.m.c.name, p.Cast, p.Ring)
 	if errors.Is(err, cluster.ErrWrongRing) {
-		err = nil
+		err = nil // The ring has just changed, which is no fault of the daemon.
 	}
 	if d.checkEngineError("vote", err) != nil || !p.Cast { // The daemon ignores the confirmation of a cast vote.
 		d.process.After(0, func() { d.whenEngineAnswers(func() { done(err) }) })
@@ -238,6 +241,7 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 		d.fenced(a)
 		d.process.Fenced(a)
 	case quorumdisk.Unregister:
+		// checkEngineError reports a violation itself, and the daemon expects no result.
 		_ = d.checkEngineError("unregister", d.device().UnregisterDevice(context.Background(), c.name))
 	case quorumdisk.Kill:
 		target := c.Member(cluster.NodeID(a.Node))

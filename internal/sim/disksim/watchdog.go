@@ -120,6 +120,8 @@ func (d *Daemon) feed() {
 		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum",
 			m.Name, now-w.quorateAt)
 	}
+	// A machine that was frozen may feed a watchdog that has expired, before resetIfExpired runs. With fence_qdisk
+	// that comes too late, because the other nodes rely on the reset.
 	if !m.Setup.Fencing || !m.expired(w) {
 		w.fedAt = now
 	}
