@@ -3,6 +3,7 @@
 //
 // There are two sources of evidence: the cluster's status, which package verify judges, and the roll's own clients,
 // which send requests to the services. The leader polls both; one poll is called a "look".
+// It does so only during the turn of a node, so Roll.Current is not nil then. A "row" is an entry of Roll.Services.
 
 package roll
 
@@ -61,10 +62,13 @@ func (m *monitor) patienceFor(g *api.Service) patience {
 	}
 	check := top.HealthCheck()
 	window := check.Interval * time.Duration(check.Threshold) // An attempt that gets an answer does not time out.
+	silent := max(window, check.Grace)
 	if check.GraceSet {
-		return patience{max(window, check.Grace), max(window, check.Grace)}
+		return patience{silent: silent, rejected: silent}
 	}
-	return patience{max(window, check.Grace), max(window, 2*time.Duration(g.Health.StartSeconds)*time.Second)}
+	const startMargin = 2 // A start may take this many times as long as the last one that passed.
+	lastStart := time.Duration(g.Health.StartSeconds) * time.Second
+	return patience{silent: silent, rejected: max(window, startMargin*lastStart)}
 }
 
 // serves reports whether the cluster sees a service serve now.
@@ -93,13 +97,18 @@ func proofTime(check resource.HealthCheck, asked bool) time.Duration {
 // nil if that is being served.
 func (m *monitor) terms(r *Roll, g *api.Service, clients map[string]error) verify.Terms {
 	t := verify.Terms{
-		Failures: api.Failures{Last: r.Failures[g.Name]}, Strict: true, Partial: true, DownLimit: verify.Forever,
+		Failures:   api.Failures{Last: r.Failures[g.Name]}, // Only failures since this attempt began count.
+		Strict:     true,                                   // One counts even if the cluster has recovered from it.
+		Partial:    true,                                   // The service may run without some of its subtrees.
+		DownLimit:  verify.Forever,                         // The roll's own waits have limits.
 		ErrorLimit: m.patienceFor(g).rejected,
 	}
 	if n := r.Current(); n != nil { // A node in the middle of its update may reach nothing. The clients still ask.
 		t.Unreached = n.Standby && updated(r, n.Name)
 	}
 	if top := m.set.ByID(g.ConfiguredName()); top != nil {
+		// Hold is how long the service must serve on its node. If that is shorter than the default, a fault of its
+		// client makes the time begin again (Doubted).
 		fault, asked := clients[g.Name]
 		t.Hold = min(proofTime(top.HealthCheck(), asked), DefaultSettle)
 		t.Doubted = fault != nil && t.Hold < DefaultSettle

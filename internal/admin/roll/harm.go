@@ -168,6 +168,7 @@ func (s snapshot) excused(r *Roll, service string) bool {
 // that could change that.
 func (s snapshot) stalled(r *Roll) error {
 	atRest := []api.ServiceState{api.ServiceStarted, api.ServiceStopped, api.ServiceDisabled, api.ServiceFailed}
+	// With these obstacles, rgmanager has found no node that may run the service.
 	nowhere := []api.Obstacle{
 		api.WaitForDependency, api.WaitForDomain, api.WaitForStandby, api.WaitForExclusive, api.WaitForCondition,
 		api.WaitForCapacity, api.WaitForDecision,
@@ -177,12 +178,13 @@ func (s snapshot) stalled(r *Roll) error {
 	}
 	var stuck error
 	for _, g := range s.st.Services {
-		if g.Owner != 0 && !slices.Contains(atRest, g.State) {
+		if g.Owner != 0 && !slices.Contains(atRest, g.State) { // Its start or stop may remove another one's obstacle.
 			return nil
 		}
 		cloneDown := slices.Contains(r.Instances, g.InstanceOf) &&
 			!slices.ContainsFunc(s.st.Instances(g.InstanceOf), func(c api.Service) bool { return c.Owner != 0 })
-		awaited := r.Service(g.Name).Name != "" || cloneDown
+		ranAtBeginning := r.Service(g.Name).Name != ""
+		awaited := ranAtBeginning || cloneDown
 		if !awaited || s.excused(r, g.Name) {
 			continue
 		}

@@ -3,6 +3,7 @@
 //
 // While it waits, the leader polls the cluster; one poll is a "look". A look that finds a failed service or a lost
 // node ends the wait with a fatal error. Package longop then calls windDown, which brings the roll to a safe stop.
+// Every look happens during a turn, so Roll.Current is not nil then.
 
 package roll
 
@@ -141,7 +142,7 @@ func (l *leader) release(ctx context.Context, node string) error {
 		return nil
 	}
 	st, err := l.daemons.Status(ctx)
-	if err != nil || st.Node(node) == nil {
+	if err != nil || st.Node(node) == nil { // A node that was removed from the cluster has no standby to end.
 		return err
 	}
 	answer, err := ask(ctx, l.env, node, l.order(verbLook))
@@ -149,7 +150,7 @@ func (l *leader) release(ctx context.Context, node string) error {
 		return fmt.Errorf("the command is still running on %s: wait for it to finish, "+
 			`or run "systemctl stop %s" there`, node, commandUnit)
 	}
-	if err != nil && st.Node(node).Online {
+	if err != nil && st.Node(node).Online { // An offline node cannot answer, and must not prevent the abort.
 		return err
 	}
 	return l.endStandby(ctx, node)
@@ -300,6 +301,8 @@ func (l *leader) follow(ctx context.Context, s snapshot) error {
 		if g == nil || g.OwnerName == was.Owner {
 			continue
 		}
+		// A service that returns by itself to the rejoining node prefers it. If the service fails later, windDown has
+		// to put that node back on standby to keep the service away.
 		failedBack := n.Step == StepRejoin && g.OwnerName == n.Name
 		if failedBack && was.Prefers != n.Name {
 			r.Services[i].Prefers = n.Name

@@ -157,6 +157,7 @@ func (m machine) serve(ctx context.Context, q Order) (Report, error) {
 	case verbCheck:
 		err = m.check(ctx, q)
 	case verbRun:
+		// Within one roll, the command runs again only in a new attempt, and only if it has not succeeded.
 		succeeded := last.Result != nil && last.Result.Failure == ""
 		alreadyRun := last.Attempt == q.Attempt || succeeded
 		due := last.ID != q.ID || !alreadyRun
@@ -340,6 +341,7 @@ func RunCommand(ctx context.Context, env platform.Env) error {
 	res, err := env.Runner.Run(ctx, platform.Cmd{
 		Path: cmp.Or(m.findProgram(j.Command[0]), j.Command[0]), Args: j.Command, Dir: "/", Stdout: out, Stderr: out,
 		Env: append(env.Environ(), "HOME=/root", "USER=root"), Grace: stopGrace,
+		// The output of what the command leaves running is thrown away. Without this, a daemon would get SIGPIPE.
 		LateOutput: func() platform.File { return nil },
 	})
 	j.Result = &result{Output: string(tail.Bytes())}

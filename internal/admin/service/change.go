@@ -31,7 +31,7 @@ func (o Operator) change(
 	options := o.Options
 	options.Check = check
 	options.Wait = o.Wait
-	options.SkipNew = true
+	options.SkipNew = true // The callers wait for a new service themselves.
 	change, err := clusterops.Change(ctx, o.Cluster, options, func(doc *xmldoc.Document) error {
 		old := doc.Clone()
 		if err := edit(doc); err != nil {
@@ -42,7 +42,7 @@ func (o Operator) change(
 		}
 		return spec.checkEdit(old, doc)
 	})
-	if change.Offers != nil {
+	if change.Offers != nil { // A change with consent returns no offers, so this repeats only once.
 		if err := o.confirmCopy(change.Offers); err != nil {
 			return change, err
 		}
@@ -303,7 +303,7 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	if s != nil && s.OwnerName != "" {
 		question = fmt.Sprintf("Stop %s on %s, and remove it? Its data stays on the disks.", result.Name, s.OwnerName)
 	}
-	for _, id := range ids[1:] {
+	for _, id := range ids[1:] { // The first is the service itself.
 		question = fmt.Sprintf("The instances of %s are stopped and removed with it.\n%s", shortName(id), question)
 	}
 	if err := o.Confirm(question); err != nil {

@@ -79,6 +79,8 @@ func (d *downtime) noteRunning(ctx context.Context) error {
 }
 
 // startAgain starts what ran before. It accepts no loss, so the cluster promotes only an instance that has all data.
+// If the role ran before, only its start decides the result: the database then serves again, and a standby that has
+// not started must not fail the undo. The errors of the instances count only as the likely cause of a failure.
 func (d *downtime) startAgain(ctx context.Context) error {
 	o := d.operator(ctx)
 	st, err := o.status(ctx)
@@ -115,7 +117,8 @@ func (d *downtime) checkPrimary(ctx context.Context, former string) error {
 	return nil
 }
 
-// rivalOf returns a node other than own that is the primary, or has been since former was, or else "".
+// rivalOf returns a node other than own that is the primary, or has been since former was, or else "". role comes from
+// lookAtRole, so it has a Replication.
 func rivalOf(role *api.Service, own, former string) string {
 	switch last := role.Replication.Primary; {
 	case role.OwnerName != "" && role.OwnerName != own:

@@ -150,7 +150,7 @@ func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portRep
 		waiting := false
 		for _, n := range st.Nodes {
 			outdated := func(port uint16) bool {
-				if port == 0 {
+				if port == 0 { // The health check asks no port of the service.
 					return false
 				}
 				p, reported := all[port][n.Name]
@@ -161,6 +161,7 @@ func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portRep
 				continue
 			}
 			if slices.ContainsFunc(learnedPorts(st, d.id()), outdated) || outdated(top.HealthCheck().Port()) {
+				// A node that has reported a fault will not report on the ports, so it is not waited for.
 				waiting = waiting || n.Firewall.Fault == ""
 				silent = append(silent, fmt.Sprintf(`the firewall on %s may block %s: %s; see "haobox doctor"`,
 					n.Name, d.name(), cmp.Or(n.Firewall.Fault, "the node has not checked it yet")))
@@ -304,7 +305,9 @@ func (o Operator) warnOfPorts(all portReports, silent []string) (count int) {
 // reaches the service, and updates r.Unhealthy. all and silent are the results of awaitFirewalls.
 func (o Operator) awaitOpened(ctx context.Context, d definition, all portReports, silent []string, r *Result) error {
 	warnings := o.warnOfPorts(all, silent)
-	if warnings >= len(all) { // No port has become reachable.
+	// Each port that is still closed on some node has one warning, and so has each silent node. With as many warnings
+	// as ports, no port is known to be open everywhere, so the wait for a peer is skipped.
+	if warnings >= len(all) {
 		return ctx.Err()
 	}
 	for range platform.Poll(ctx, o.Clock, lookPause, min(firewallLimit, o.Wait)) { // A peer has to try again.

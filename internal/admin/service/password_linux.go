@@ -97,7 +97,7 @@ func (h Handlers) awaitPassword(ctx context.Context, conf *config.Config, secret
 
 // passwordOutcome sums up the answers to ApplyPassword. A node that is down takes the password when it is back.
 func passwordOutcome(answers []peer.Result[bool]) (running bool, err error) {
-	err = cluster.ErrNotMember
+	err = cluster.ErrNotMember // This remains only if no node has answered, so that none has applied the password.
 	for _, r := range answers {
 		if r.Err == nil {
 			running, err = running || r.Out, nil

@@ -87,6 +87,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	if err != nil {
 		return Result{}, err
 	}
+	// This check only refuses early, with better advice. So an unreadable file skips it.
 	if conf, err := config.Load(env.FS, config.Path); err == nil && localnode.SecretKey(env, conf) == nil {
 		return Result{}, errors.New(`the nodes have no key to share the database's password with; ` +
 			`run "haobox security key" first`)
@@ -255,7 +256,8 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	return nil
 }
 
-// prepareLogin gives the server and all nodes the password for the replication.
+// prepareLogin gives the server and all nodes the password for the replication. If the secret is missing or cannot be
+// read, it makes a new one. That is safe, because all nodes and the server then get the same new value.
 func (a *adoption) prepareLogin(ctx context.Context) error {
 	password, err := secrets.Read(a.env.FS, a.secret())
 	if err != nil {

@@ -139,10 +139,11 @@ func (r rebuilding) question(st *api.Status, role *api.Service) string {
 	}
 	text := fmt.Sprintf("%s %s.\nThis replaces %s on %s with a copy of the data of %s. %s are kept in "+
 		"%[3]s.old-TIME.\n", shortName(r.id()), now, data, r.node, role.OwnerName, kept)
+	// A remote standby never becomes the synchronous one.
 	takesOver := func(f resource.Follower) bool { return f.Node != r.node && !role.Replication.On(f.Node).Remote }
 	if role.Replication.SyncStandby == r.node && !slices.ContainsFunc(role.Replication.Followers, takesOver) {
 		effect := "cannot fail over"
-		if r.server.Get("min_copies") == "2" {
+		if r.server.Get("min_copies") == "2" { // Each commit must then reach a standby, too.
 			effect += ", and its commits wait"
 		}
 		text += fmt.Sprintf("Warning: %s is the only synchronous standby. Until it is rebuilt, %s %s.\n", r.node,
@@ -151,6 +152,7 @@ func (r rebuilding) question(st *api.Status, role *api.Service) string {
 	return text + "Rebuild it?"
 }
 
+// streams reports whether the standby on a node receives the data of the primary. role must have a Replication.
 func streams(role *api.Service, node string) bool {
 	return slices.ContainsFunc(role.Replication.Followers, func(f resource.Follower) bool { return f.Node == node })
 }
@@ -225,7 +227,9 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 		}
 		own := st.Service(r.id())
 		down := own.State != api.ServiceStarted && own.Busy() == ""
-		early := spent < rebuildReport || !seenCopying // A later stop means that the copy itself has failed.
+		// The instance is started only during the first rebuildReport of the wait, or if no round has reported the
+		// copy yet. A later stop means that the copy itself has failed, and a new start would repeat it.
+		early := spent < rebuildReport || !seenCopying
 		mayStart := starts < maxStarts && early
 		switch {
 		case down && mayStart:

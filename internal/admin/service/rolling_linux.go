@@ -59,13 +59,13 @@ func (o Operator) restartRolling(ctx context.Context, clone, role string) error 
 }
 
 func (r rollingRestart) restartAll(ctx context.Context) error {
-	const onlyPending = false
-	return r.restartStandbys(ctx, onlyPending)
+	const second = false
+	return r.restartStandbys(ctx, second)
 }
 
 func (r rollingRestart) restartPending(ctx context.Context) error {
-	const onlyPending = true
-	return r.restartStandbys(ctx, onlyPending)
+	const second = true
+	return r.restartStandbys(ctx, second)
 }
 
 // restartPrimary restarts the primary's instance, which causes a switchover. If a standby is still pending after its
@@ -110,7 +110,8 @@ func pending(st *api.Status, c *api.Service) bool {
 }
 
 // restartStandbys restarts one after the other. The synchronous one is last, so that another can take its place.
-func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) error {
+// second says that this is the round after the restart of the primary, which takes only those that are still pending.
+func (r rollingRestart) restartStandbys(ctx context.Context, second bool) error {
 	st, role, err := r.serviceStatus(ctx, r.role)
 	if err != nil {
 		return err
@@ -121,13 +122,13 @@ func (r rollingRestart) restartStandbys(ctx context.Context, onlyPending bool) e
 			if !isStandby {
 				continue
 			}
-			if onlyPending && !pending(st, &c) {
+			if second && !pending(st, &c) {
 				continue
 			}
 			if (c.InstanceOn == role.Replication.SyncStandby) != synchronous {
 				continue
 			}
-			if err := r.restartStandby(ctx, c, onlyPending); err != nil {
+			if err := r.restartStandby(ctx, c, second); err != nil {
 				return err
 			}
 		}
@@ -195,6 +196,8 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 	return st, err
 }
 
+// ready reports whether the next restart may begin: the primary runs, and its synchronous standby streams. A primary
+// without one is ready only if no running instance could become that; a remote instance never does.
 func (r rollingRestart) ready(st *api.Status) bool {
 	role := st.Service(r.role)
 	if role == nil {

@@ -98,6 +98,8 @@ func editSettings(old string, words []string) (string, error) {
 		if quoted, err := postgres.ParseSettings(word); err == nil && len(quoted) == 1 {
 			s = quoted[0]
 		}
+		// The setting must read back under the same name, or the word could bring in another setting. Its text is
+		// never empty, so back has an entry unless there is an error.
 		back, err := postgres.ParseSettings(s.String())
 		readable := found && err == nil && back[0].Name == s.Name
 		if !readable {
@@ -163,13 +165,14 @@ func (o Operator) changeShared(
 		})
 		return err
 	})
-	if hasSecret && err == nil { // a preflight gets no secrets
+	if hasSecret && err == nil { // The check on the nodes before a change gets no secrets.
 		o.Progress("warning: the resource has a secret, so the nodes cannot test the change before they apply it")
 	}
 	result.Name, result.Instances = shortName(id), []SharedOnInstance{}
 	if err != nil || o.Options.Check {
 		return result, err
 	}
+	// Each check of a server reports a checksum of the shared settings and rules that it has.
 	taken := func(h resource.Health) bool {
 		return slices.Contains(h.Digests, resource.Digest{Name: postgres.SharedDigest, Sum: sum})
 	}
@@ -220,17 +223,18 @@ func problemOf(h resource.Health, kind string) resource.Problem {
 	return resource.Problem{}
 }
 
-// awaitChecks waits until the last check of each instance with a running server is good. what is as for
-// awaitStatus.
+// awaitChecks waits until the last check of each instance with a running server is good. what says in an error how
+// the clone is until then.
 func (o Operator) awaitChecks(
 	ctx context.Context, id, what string, good func(resource.Health) bool,
 ) (*api.Status, error) {
 	began := o.Clock.Now()
 	return o.awaitStatus(ctx, id, what, func(st *api.Status) bool {
 		return !slices.ContainsFunc(st.Instances(id), func(c api.Service) bool {
-			if h := checkOf(st, &c); h.Digests != nil {
+			if h := checkOf(st, &c); h.Digests != nil { // Only the check of a running server reports digests.
 				return !good(h)
 			}
+			// Give a server time for its first check, but not so long that a short --wait would run out.
 			return c.State.Running() && o.Clock.Now().Sub(began) < min(firstCheckWait, o.Wait/2)
 		})
 	})

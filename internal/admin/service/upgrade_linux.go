@@ -60,6 +60,7 @@ func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (Resul
 	o := h.operator(ctx, Request{Waiting: in.Waiting})
 	u, err := UpgradeKind.Start(ctx, h.Node, "the upgrade of "+shortName(in.Service),
 		func(ctx context.Context, u *upgrading) error { return u.prepare(ctx, o, h.Node.Env, in) })
+	// Start always returns the state. It has a run only if the steps have begun.
 	undone := err != nil && u.run != nil && !u.run.Operation().Unfinished()
 	if undone {
 		err = fmt.Errorf("upgrade %s: %w; it is running with the old version again", u.name(), err)
@@ -88,6 +89,8 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 		if c.InstanceOn == u.Node {
 			continue
 		}
+		// An instance that is stopped by design, such as one on a node on standby, is left out. If its node has no
+		// rgmanager, the instance is kept in the list, so that the last step reports that it is not upgraded.
 		if !st.Unneeded(&c) || !st.Node(c.InstanceOn).RGManager {
 			u.Standbys = append(u.Standbys, c.InstanceOn)
 		}

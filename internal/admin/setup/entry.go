@@ -254,6 +254,8 @@ func secretName(device string) string { return strings.ReplaceAll(device, ".", "
 
 // SharesTarget returns another node for which a device switches the same machine off as a node's own does, or "".
 func SharesTarget(conf *config.Config, node string, own config.Device) string {
+	// target joins the options that select a machine. It returns "" if the agent goes by the node's name instead,
+	// because that differs for each node.
 	target := func(d config.Device) (machine string) {
 		args := conf.FenceOptions(d)
 		plug, key := valueOf(args, "plug"), valueOf(args, "key")

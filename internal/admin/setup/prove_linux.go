@@ -37,7 +37,9 @@ func (m Machine) FindGuest(ctx context.Context, f Files, like string, e *Entry) 
 			}
 		}
 		if options.SendsPassword(conf.Agent(d)) {
-			continue // Such a hypervisor knows only the name that the machine has told already.
+			// A refused password can get its user revoked, so it is not sent for this question. e keeps the guest that
+			// it has, such as the name that z/VM has told this machine.
+			continue
 		}
 		guest, err := hypervisor.Drivers().Identify(ctx, m.Env, options.With("plug", e.Guest))
 		if err != nil || guest.Name != "" {
@@ -48,7 +50,7 @@ func (m Machine) FindGuest(ctx context.Context, f Files, like string, e *Entry) 
 	return nil
 }
 
-// TryOwn is Try for this machine, which would be the node of that name. It also holds the node's guest against
+// TryOwn is Try for this machine, which would be the node of that name. It also compares the node's guest with
 // the one that the hypervisor knows this machine as.
 func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
 	conf, remove, err := f.stage()
@@ -124,7 +126,8 @@ func Try(ctx context.Context, env platform.Env, f Files, nodes ...string) error 
 	for i, n := range conf.Nodes { // Only a member can give the guarantee that fence_qdisk asks for.
 		conf.Nodes[i].Methods = slices.DeleteFunc(n.Methods, conf.RunsQdisk)
 	}
-	// A node that is cut off from its disks counts as off until its first start has unfenced it.
+	// The check requires each device to report its node as on. A node with <unfence> is cut off from its disks, and so
+	// counts as off, until its first start has unfenced it. Such nodes are therefore left out.
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return conf.Node(name).Unfence != nil })
 	return check(ctx, env, conf, ondemand.CheckOptions{NoRecord: true, Running: nodes}, nodes)
 }

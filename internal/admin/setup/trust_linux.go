@@ -34,7 +34,7 @@ func (m Machine) SettleTrust(ctx context.Context, f Files, t Trust, e *Entry) er
 		return err
 	}
 	defer remove()
-	conf.Nodes = []config.Node{*conf.Node(e.Name)}
+	conf.Nodes = []config.Node{*conf.Node(e.Name)} // Only the devices of the new node are to be inspected.
 	found := hypervisor.Drivers().Inspect(ctx, m.Env, conf, "")
 	e.Trust = map[string][]config.Arg{}
 	for _, d := range conf.Nodes[0].Devices() {
@@ -55,6 +55,7 @@ func (m Machine) SettleTrust(ctx context.Context, f Files, t Trust, e *Entry) er
 			return err
 		}
 		if option.Value != "" {
+			// AddNode names a node's own copy of a device DEVICE-NODE. The key of e.Trust is that of the original.
 			e.Trust[strings.TrimSuffix(d.Name, "-"+e.Name)] = []config.Arg{option}
 		}
 	}
@@ -75,8 +76,9 @@ func (m Machine) readCA(file string) ([]byte, error) {
 	return text, nil
 }
 
-// pin returns the option by which a device also trusts those servers that the person confirms. Its value is "" if none
-// has shown a certificate that could be pinned. The test of the device then says what is wrong.
+// pin asks the person about the certificate of each server. It returns the option that lists the fingerprints which
+// the device trusts, with the confirmed ones added. Its value is "" if no server has shown a certificate that could be
+// added. The test of the device then says what is wrong.
 func (m Machine) pin(device config.FenceOptions, servers []guestwatch.Certificate, t Trust) (config.Arg, error) {
 	option := config.Arg{Name: config.PinnedOption}
 	pinned := strings.FieldsFunc(device.Get(option.Name), func(r rune) bool { return r == ',' })

@@ -4,6 +4,10 @@
 //
 // Two contexts control a term. "forward" ends on a cancel, and stops only the steps; the undo still runs. "leading"
 // ends when this process is deposed (it has lost the lock, or has seen a later term), and stops everything.
+//
+// The Policy of a kind relaxes these rules. A Pinned operation runs only on the node where it began, so no other node
+// needs its record. An Offline one needs no quorum and no running cluster. While it works without the cluster's part
+// of the lock it is Unlocked, and its leader cannot be deposed.
 
 package longop
 
@@ -137,7 +141,9 @@ func (r *Run) LeaveCluster(ctx context.Context) {
 	r.held.lock.leaveGroup()
 }
 
-// publish stores the operation here and on the members, and checks that this process may go on.
+// publish stores the operation here and on the members, and checks that this process may go on. That needs quorum, and
+// a copy on another member as long as one that has stored this term is still a member. Otherwise a later leader would
+// find an outdated record there, and not know what this one has done.
 func (r *Run) publish(ctx context.Context) error {
 	here, o := locate(ctx, r.Node.Env), r.Operation()
 	to := here.others()
@@ -199,6 +205,7 @@ func (r *Run) replicate(ctx context.Context) {
 		known, _ := r.held.read() // Save reports what is wrong.
 		r.heed(known)
 		o := r.Operation()
+		// In the first round, the Save before the first step is about to publish any change.
 		changed := now > 0 && o.Serial != serial
 		if changed || now-shared >= shareEvery {
 			serial, shared = o.Serial, now
@@ -218,12 +225,12 @@ func (r *Run) lead(caller context.Context) (api.Operation, error) {
 	forward, cancel := context.WithCancelCause(leading)
 	defer cancel(nil)
 	r.depose, r.cancel = depose, cancel
-	if r.held.nested {
+	if r.held.nested { // The caller holds the lock and runs this operation as a part of its own work, so both end.
 		defer context.AfterFunc(caller, func() { r.change(func(o *api.Operation) { o.Halt = api.HaltCancel }) })()
 	}
 	r.change(func(o *api.Operation) { o.Audit = r.plan.Audit })
 	r.Update()
-	r.heed(nil)
+	r.heed(nil) // The term may begin with a request to halt, or with a lock that is already lost.
 
 	var background sync.WaitGroup
 	replicating, stop := context.WithCancel(leading)

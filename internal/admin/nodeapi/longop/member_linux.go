@@ -47,10 +47,12 @@ func (m Member) policy(o api.Operation) Policy {
 	return Policy{}
 }
 
+// find returns the selected operation from this node's record, or ErrNone.
 func (s nodeView) find(which Selection) (api.Operation, error) {
 	known, err := s.read()
 	known = slices.DeleteFunc(known, func(o api.Operation) bool {
-		return !slices.Contains([]string{"", o.ID, o.Kind}, which.ID)
+		selected := which.ID == "" || which.ID == o.ID || which.ID == o.Kind
+		return !selected
 	})
 	if err == nil && len(known) == 0 {
 		err = ErrNone
@@ -77,7 +79,8 @@ func Find(ctx context.Context, env platform.Env, which Selection) (api.Operation
 	return here.find(which)
 }
 
-// Follow is the handler of the operation Follow.
+// Follow is the handler of the operation Follow. Any viewer of a console may call it, so a console does not get the
+// progress of an operation that only root or an administrator may start.
 func (m Member) Follow(ctx context.Context, in Selection) (api.OperationSummary, error) {
 	o, err := Find(ctx, m.Node.Env, in)
 	if err != nil {
@@ -85,7 +88,7 @@ func (m Member) Follow(ctx context.Context, in Selection) (api.OperationSummary,
 	}
 	restricted := rootOnly(o) || o.Permission == access.Administer
 	hidden := restricted && rpc.OriginOf(ctx).Console != ""
-	o.Log = nil
+	o.Log = nil // This makes Await begin with the oldest line that the record still has.
 	o, err = Await(ctx, m.Node.Env, o, func(line string) {
 		if !hidden {
 			rpc.Progress(ctx, line)
@@ -122,8 +125,8 @@ func Await(ctx context.Context, env platform.Env, o api.Operation, each func(lin
 
 func rootOnly(o api.Operation) bool { return cmp.Or(o.Permission, access.Root) == access.Root }
 
-// choose returns an unfinished operation that the client may resume or cancel. If only another node can run its steps,
-// it also returns the way there.
+// choose returns an unfinished operation that the client may resume or cancel. If only its last leader can run its
+// steps, and that is another node, owner is the endpoint of that node.
 func (m Member) choose(ctx context.Context, in Selection) (o api.Operation, owner rpc.Endpoint, err error) {
 	o, err = Find(ctx, m.Node.Env, in)
 	switch here := locate(ctx, m.Node.Env); {

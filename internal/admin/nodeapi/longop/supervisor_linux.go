@@ -32,14 +32,14 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 	// due is when to ask other nodes next, and confirmed is when the leader was last known to be alive.
 	var due, confirmed time.Duration
 	var watched api.Operation
-	awake := func() {}
+	allowExit := func() {} // It ends the hold of the last round. A second call has no effect.
 	file := reader{env: env}
 	for now := range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, _ := file.read() // The next round tries again.
 		o := known.current()
-		awake()
+		allowExit()
 		if o.Unfinished() {
-			awake = idle.Hold()
+			allowExit = idle.Hold()
 		}
 		progressed := o.ID != watched.ID || o.Term != watched.Term || o.Serial != watched.Serial
 		if progressed {
@@ -51,8 +51,8 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 			confirmed = now
 		case o.State == api.OperationInterrupted && now >= due:
 			due = now + remindEvery
-			_, _ = locate(ctx, env).refresh(ctx)
-		case now >= due || o.Offered:
+			_, _ = locate(ctx, env).refresh(ctx) // The next reminder tries again.
+		case now >= due || o.Offered: // After a handover, the chosen node must not wait for its next turn to ask.
 			due = now + shareEvery
 			if m.watch(ctx, o, now-confirmed) {
 				confirmed = now
@@ -61,7 +61,8 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 	}
 }
 
-// watch reports whether the leader of a running operation is at work. If not, it may take over.
+// watch reports whether a running operation has a leader at work. absent is the time since that was last confirmed. If
+// the leader is lost and absence.mayTakeOver allows it, watch starts the next term in a goroutine, and returns true.
 func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration) (alive bool) {
 	here := locate(ctx, m.Node.Env)
 	mayAnswer := here.member(o.Leader) || o.Unlocked
@@ -83,6 +84,7 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 		local: here.local, quorate: here.quorate, member: here.member(o.Leader),
 		unfenced: unfenced(ctx, here, o.Leader), lasted: absent,
 	}
+	// The takeover waits until the lost node is fenced, which the operation itself may have blocked.
 	awaitsFencing := a.quorate && a.unfenced
 	if kind, err := m.kind(o); err == nil && awaitsFencing {
 		kind.unblock(ctx, m.Node, o.Leader)
@@ -143,7 +145,7 @@ func unfenced(ctx context.Context, here nodeView, node string) bool {
 // audit logs the changes of this node's record. Viewers of luci read the log, so it has only what they may see.
 func audit(ctx context.Context, env platform.Env, log func(string)) {
 	file := reader{env: env}
-	before, _ := file.read()
+	before, _ := file.read()                                                   // After an error, earlier operations are merely logged once more.
 	before = slices.DeleteFunc(slices.Clone(before), api.Operation.Unfinished) // One may have woken this process.
 	for range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, _ := file.read() // The next round tries again.

@@ -104,7 +104,8 @@ func newCertificate(
 	if err != nil {
 		return "", err
 	}
-	answer, err := sign(ctx, request.Command(conf.Qdevice == nil))
+	isFirst := conf.Qdevice == nil // The command then fails if another cluster of this name is connected.
+	answer, err := sign(ctx, request.Command(isFirst))
 	if err != nil {
 		return "", err
 	}
@@ -126,8 +127,8 @@ func changeSecret(ctx context.Context, c clusterops.Local, change secrets.Change
 	return daemon.DistributeSecret(ctx, c.Node, change)
 }
 
-// dropUnused removes the secrets of a certificate whose change has failed. After an interruption they stay, because
-// the change may go on.
+// dropUnused removes the secrets of a certificate, unless the running configuration names it. After an interruption
+// they stay, because the change may go on. They also stay if the configuration cannot be read.
 func dropUnused(ctx context.Context, c clusterops.Local, name, by string) {
 	conf, err := localnode.RunningConfig(c.Env)
 	if err != nil || ctx.Err() != nil {

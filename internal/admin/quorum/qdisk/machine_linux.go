@@ -143,6 +143,7 @@ func (d disk) checkIs(q *config.Quorumd) error {
 			return err
 		}
 		own, _ := blockdev.NumberOf(d.path) // It has just been opened.
+		// After an error the number is zero, which no disk has. If q has a label, only that counts.
 		configured, _ := blockdev.NumberOf(q.Device)
 		same := own == configured
 		if q.Label != "" {
@@ -168,14 +169,15 @@ func (d disk) checkVacant(ctx context.Context, isOurs func(label string) bool) (
 	return label, err
 }
 
-// checkContent accepts zeros, and an idle quorum disk that this cluster has made.
+// checkContent accepts zeros, and an idle quorum disk that this cluster has made. It reads only the first blankHead
+// and the last blankTail bytes, apart from the blocks of such a quorum disk.
 func (d disk) checkContent(
 	ctx context.Context, open quorumdisk.Disk, size int64, isOurs func(string) bool,
 ) (label string, err error) {
 	remedy := fmt.Sprintf(`choose another device, or if no machine needs it, erase it with "shred -n 0 -z %s"`, d.path)
 	var from int64
 	header, err := quorumdisk.Probe(open)
-	if err == nil {
+	if err == nil { // After any error, the loop below reads the header's sector again, and accepts only zeros.
 		if err := d.checkIdle(ctx, open); err != nil {
 			return "", err
 		}
@@ -186,7 +188,7 @@ func (d disk) checkContent(
 		label, from = header.Label, quorumdisk.MinFenceSize(open.SectorSize())
 	}
 	for ; from < size; from += blankTail {
-		if from >= blankHead {
+		if from >= blankHead { // Skip the middle of the disk.
 			from = max(from, size-blankTail)
 		}
 		piece := make([]byte, min(blankTail, size-from))

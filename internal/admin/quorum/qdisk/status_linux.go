@@ -123,10 +123,10 @@ func (h Handlers) RestartOutdated(ctx context.Context) error {
 		return err
 	}
 	hasWatchdog := conf.Quorumd != nil && conf.Quorumd.Watchdog != ""
-	if !hasWatchdog {
+	if !hasWatchdog { // The restart is only for the watchdog's timeout, which depends on the number of nodes.
 		return nil
 	}
-	if conf.NodeVotes() < conf.Quorum(0) { // A restart would cost the quorum.
+	if conf.NodeVotes() < conf.Quorum(conf.ExpectedVotes()) { // A restart would cost the quorum.
 		return nil
 	}
 	if err := h.checkAllMembers(ctx, conf); err != nil {

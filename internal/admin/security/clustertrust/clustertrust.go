@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file has the handlers that list and revoke "trusts": the credentials that the nodes accept, such as the
+// certificate of a client or corosync's key. A certificate loses its trust through a revocation, which all members
+// store. The key loses it by being replaced.
+
 package clustertrust
 
 import (
@@ -63,12 +67,13 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 	}
 	var ends []trust.Revocation
 	var newKey bool
-	for _, start := range what.IDs {
-		id, err := s.find(start)
+	for _, prefix := range what.IDs {
+		id, err := s.find(prefix)
+		isKey := slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key })
 		switch {
 		case err != nil:
 			return r, err
-		case !slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key }):
+		case !isKey:
 			ends = append(ends, trust.Revocation{ID: id})
 		case what.After > 0:
 			return r, rpc.Errorf(rpc.Invalid, "the key cannot expire: revoke it without --after to change it now")
@@ -87,12 +92,14 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 	return r, nil
 }
 
-// end carries out ends on this node and on the other members, at once or after a time.
+// end carries out the revocations in ends on all members, at once or after what.After. The report lists the trusts
+// that they concern.
 func (c Cluster) end(
 	ctx context.Context, s *inventory, ends []trust.Revocation, what trust.RevocationRequest,
 ) (r trust.Report, err error) {
 	now := c.Env.Clock.Now()
 	for _, e := range ends {
+		// The clocks of the nodes may differ, so the revocation is dated no earlier than all that is known.
 		e.At = trust.After(now, s.Trusts, s.Revocations)
 		if what.After > 0 {
 			e.Until = now.Add(what.After)

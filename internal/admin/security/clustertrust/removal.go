@@ -224,11 +224,13 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 // which this machine was a client.
 func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error) {
 	if rpc.OriginOf(ctx).Console != "" {
-		in.Home = ""
+		in.Home = "" // The user of a console must not choose a directory in which root deletes files.
 		if in.Node == "" {
 			return trust.Report{}, rpc.Errorf(rpc.Invalid, "name the node to wipe")
 		}
 	}
+	// A machine without a readable cluster.conf, or without an entry there, has no name to compare. The check of the
+	// daemons below still protects a running member.
 	if conf, err := config.Load(c.Env.FS, config.Path); err == nil && in.Node != "" {
 		if own, err := localnode.LocalName(ctx, c.Env, conf); err == nil && own != in.Node {
 			return trust.Report{}, fmt.Errorf("this machine is node %s, not %s", own, in.Node)

@@ -153,13 +153,16 @@ func (f facts) chooseSource() (Report, error) {
 func (f facts) mayHaveRealData(other, source Report) bool {
 	ours, theirs := f.total(source), f.total(other)
 	exceeds := func(a, b filetree.Summary) bool { return a.Files > b.Files && a.Bytes > b.Bytes }
-	stopped := source.Running && !other.Running
+	onlySourceRuns := source.Running && !other.Running
+	muchLarger := theirs.Bytes > 2*ours.Bytes+sizeNoise // More than twice the size outweighs all other signs.
 	switch {
-	case theirs.Bytes > 2*ours.Bytes+sizeNoise:
+	case muchLarger:
 		return true
-	case stopped && source.Node == f.local:
-		return false // Some servers write their first file when they stop.
-	case stopped && theirs.Changed.After(ours.Changed):
+	case onlySourceRuns && source.Node == f.local:
+		// The user is on the node with the running server. That may have fewer files than the other node, because some
+		// servers write their first file when they stop.
+		return false
+	case onlySourceRuns && theirs.Changed.After(ours.Changed):
 		return !exceeds(ours, theirs) // The user may have stopped the real server for this command.
 	}
 	return exceeds(theirs, ours)

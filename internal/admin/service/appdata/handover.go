@@ -92,8 +92,9 @@ func (h *Handover) survey(ctx context.Context, s service) (f facts, err error) {
 		default:
 			f.doubt = fmt.Errorf("ask %s about the data of %s: %w", r.Node, s.name, r.Err)
 		}
-		if rpc.CodeOf(r.Err) == rpc.Failed && s.Mounts != nil {
-			err = f.doubt
+		answeredWithError := rpc.CodeOf(r.Err) == rpc.Failed
+		if answeredWithError && s.Mounts != nil {
+			err = f.doubt // The default case above has just set it.
 		}
 	}
 	if f.absent != nil && f.doubt == nil {
@@ -143,7 +144,7 @@ func (h *Handover) Copy(ctx context.Context, progress func(string)) (notes []str
 	return notes, nil
 }
 
-// checkFree asks the nodes again whether a disk may be mounted.
+// checkFree asks the nodes again whether a disk may be mounted. s is a copy, so the narrower request stays local.
 func (h *Handover) checkFree(ctx context.Context, s plannedService, m Mount) error {
 	s.SurveyRequest = SurveyRequest{Mounts: []Mount{m}, OnlyDisks: true}
 	f, err := h.survey(ctx, s.service)
@@ -196,7 +197,7 @@ func (h *Handover) abandon(ctx context.Context, s plannedService) (warnings []st
 		}
 		if disk, err := Inspect.Call(ctx, h.peers.Node(s.node), r.Mount); err == nil {
 			record := RecordRequest{Dir: r.Dir, Digest: disk.Digest, Used: true}
-			_, _ = Record.Call(ctx, h.peers.Node(s.node), record)
+			_, _ = Record.Call(ctx, h.peers.Node(s.node), record) // End says why a failure is safe.
 		}
 	}
 	return warnings
@@ -207,6 +208,7 @@ func (h *Handover) keep(ctx context.Context, s plannedService) {
 	for _, m := range s.Mounts {
 		recorded := func(r Report) bool { return r.Node == s.node || r.Folders[m.Dir].Abandoned != "" }
 		for _, r := range s.where(recorded) {
+			// A request without a digest removes the record. End says why a failure is safe.
 			_, _ = Record.Call(ctx, h.peers.Node(r.Node), RecordRequest{Dir: m.Dir})
 		}
 	}

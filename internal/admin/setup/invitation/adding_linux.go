@@ -40,7 +40,8 @@ type addition struct {
 	Force bool   `json:"force,omitempty"`
 
 	run *longop.Run
-	// Only the first leader has these steps, because they need the guest.
+	// Only the first leader has these steps, because they need the guest. For a later one they are nil: longop skips a
+	// nil Do, and goes straight to the undo after the loss of a leader.
 	add, arrive func(context.Context) error
 }
 
@@ -57,7 +58,8 @@ var Adding = longop.Kind[addition]{
 	},
 }
 
-// add brings an entry into force, and withdraws it unless arrive succeeds.
+// add brings an entry into force, and withdraws it unless arrive succeeds. ctx is that of the guest's call, so the
+// test of the fencing ends if the guest hangs up. The step has its own context, which outlasts the call.
 func (v *visit) add(ctx context.Context, e setup.Entry, arrive func(context.Context) error) error {
 	if !v.guest.New {
 		return fmt.Errorf("the token is for node %s with its existing settings in cluster.conf", v.guest.Node)
@@ -66,6 +68,7 @@ func (v *visit) add(ctx context.Context, e setup.Entry, arrive func(context.Cont
 	_, err := Adding.Start(ctx, v.Local, "the join of "+name, func(_ context.Context, a *addition) error {
 		a.By, a.Force, a.arrive = v.guest.By, v.guest.Force, arrive
 		a.add = func(step context.Context) error {
+			// The edit may run more than once, so it first resets what an earlier run has noted.
 			return a.change(step, "haobox join "+name, func(doc *xmldoc.Document) error {
 				a.Added, a.Votes = nil, setup.OwnVotes(config.Decode(doc))
 				if err := v.addTo(ctx, doc, e, a); err != nil {

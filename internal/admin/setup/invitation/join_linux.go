@@ -46,6 +46,8 @@ func JoinOn(node *configapply.Node) func(context.Context, JoinRequest) (setup.Re
 		if j.FenceArgs, err = setup.ParseFenceArgs(in.FenceOptions); err != nil {
 			return none, err
 		}
+		// Host is the inviting node's name in its cluster, which this machine may not know yet. RicciHost is the
+		// address at which the console reaches the same node. The token identifies that node under either name.
 		if in.RicciHost != "" && setup.Resolve(ctx, node.Env, in.Host) == nil {
 			j.Host = in.RicciHost
 		}
@@ -429,6 +431,7 @@ func (j Joiner) newEntry(ctx context.Context, way route, inviter *config.Node) (
 	if err != nil || e.Address == "" {
 		return e, err
 	}
+	// Entry has formatted the address, so it parses.
 	conn, err := dialer(netip.MustParseAddr(e.Address)).DialContext(ctx, "tcp", way.at(peer.String()))
 	if err != nil {
 		return e, fmt.Errorf("the address %s does not reach node %s at %v: specify another with --address",
