@@ -122,7 +122,10 @@ func (j Joiner) copyFiles(ctx context.Context, way route, v Visit) (setup.Result
 // configWith returns the configuration of f, which must have a node.
 func (j Joiner) configWith(f setup.Files, node string) (*config.Config, error) {
 	conf, err := f.Config()
-	if err != nil || conf.Node(node) == nil {
+	if err != nil {
+		return nil, fmt.Errorf("read the cluster.conf that %s has sent: %w", j.Host, err)
+	}
+	if conf.Node(node) == nil {
 		return nil, fmt.Errorf("%s has sent a cluster.conf without node %s", j.Host, node)
 	}
 	return conf, nil
@@ -434,8 +437,8 @@ func (j Joiner) newEntry(ctx context.Context, way route, inviter *config.Node) (
 	// Entry has formatted the address, so it parses.
 	conn, err := dialer(netip.MustParseAddr(e.Address)).DialContext(ctx, "tcp", way.at(peer.String()))
 	if err != nil {
-		return e, fmt.Errorf("the address %s does not reach node %s at %v: specify another with --address",
-			e.Address, inviter.Name, peer)
+		return e, fmt.Errorf("the address %s does not reach node %s at %v: %w; specify another with --address",
+			e.Address, inviter.Name, peer, err)
 	}
 	return e, conn.Close()
 }

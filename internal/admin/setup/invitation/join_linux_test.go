@@ -22,3 +22,12 @@ func TestJoin_NoQuorumDisk(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// TestJoin_DamagedConfig: a cluster.conf that cannot be parsed is not reported as one that lacks the node.
+func TestJoin_DamagedConfig(t *testing.T) {
+	t.Parallel()
+	_, err := Joiner{Host: "n1"}.configWith(setup.Files{Conf: []byte("<cluster")}, "n1")
+	if err == nil || !strings.HasPrefix(err.Error(), "read the cluster.conf that n1 has sent: ") {
+		t.Errorf("got %v", err)
+	}
+}
