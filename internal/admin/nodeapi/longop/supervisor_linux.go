@@ -145,7 +145,8 @@ func unfenced(ctx context.Context, here nodeView, node string) bool {
 // audit logs the changes of this node's record. Viewers of luci read the log, so it has only what they may see.
 func audit(ctx context.Context, env platform.Env, log func(string)) {
 	file := reader{env: env}
-	before, _ := file.read()                                                   // After an error, earlier operations are merely logged once more.
+	// After an error, earlier operations are merely logged once more.
+	before, _ := file.read()
 	before = slices.DeleteFunc(slices.Clone(before), api.Operation.Unfinished) // One may have woken this process.
 	for range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, _ := file.read() // The next round tries again.
