@@ -202,6 +202,8 @@ func (w *Why) lastError() LastError {
 	if w.Error != "" && len(w.Decisions) > 0 { // The state is not known.
 		d = w.Decisions[len(w.Decisions)-1]
 	}
+	// Once the count of failures has been reset, Explains cannot match the error by it. The error is then still shown
+	// if it came at about the time of the decision that has led to the present state.
 	ledToState := w.Service.Failures.Count == 0 && d.Time.Sub(e.Time).Abs() < failureLag
 	if e.Explains(&w.Service) || ledToState {
 		return e
@@ -218,6 +220,8 @@ func (w *Why) writeHistory(b *strings.Builder, zone *time.Location) {
 		}
 	}
 	for _, d := range slices.Backward(w.Decisions) {
+		// latest is the last moment at which the decision can have been made. A time without a fraction may have been
+		// cut to a second; see Decision.Time.
 		layout, latest := time.DateTime, d.Time.Add(time.Second)
 		if d.Time.Nanosecond() != 0 {
 			layout, latest = layout+".000", d.Time
@@ -289,7 +293,7 @@ func (p *Plan) Verdict() (lines []string) {
 		return nil
 	}
 	lines = []string{"The cluster " + a.Clause() + "."}
-	for _, gap := range a.Gaps[min(1, len(a.Gaps)):] {
+	for _, gap := range a.Gaps[min(1, len(a.Gaps)):] { // Clause has named the first gap.
 		lines = append(lines, "Also, "+strings.TrimSuffix(gap.Text+"; "+gap.Remedy, "; ")+".")
 	}
 	switch {

@@ -79,8 +79,8 @@ func (d Decision) leadsTo(g *Service) bool {
 	return d.To == g.State.String()
 }
 
-// decisive returns the decision that has led to the present state, and the last start before it. It returns zero
-// values for those that the history lacks.
+// decisive returns the decision d that has led to the present state, and the last start before it, which says where
+// the service ran earlier. It returns zero values for those that the history lacks.
 func (w *Why) decisive() (d, before Decision) {
 	changes := slices.DeleteFunc(slices.Clone(w.Decisions), func(d Decision) bool { return d.From == d.To })
 	if len(changes) == 0 {
@@ -91,13 +91,17 @@ func (w *Why) decisive() (d, before Decision) {
 		return Decision{}, before
 	}
 	for _, x := range changes[:len(changes)-1] {
+		// One start can have two decisions, "stopped -> starting" and "starting -> started". If d is the second, the
+		// first is not an earlier start.
 		sameStart := x.Cause == d.Cause && x.To == d.From && x.Node == d.Node
 		if x.places() && !sameStart {
 			before = x
 		}
 	}
+	// A move that the cluster has chosen has two decisions, a stop and a start, both with the Cause "node n2 can run
+	// it". That does not say why the service has moved, so the Why of the stop takes its place.
 	if stop := changes[max(len(changes)-2, 0)]; d.Cause == ValidatedCause(d.Node) && stop.Cause == d.Cause {
-		d.Cause = stop.Why // The first half of the move says why it was made.
+		d.Cause = stop.Why
 	}
 	return d, before
 }

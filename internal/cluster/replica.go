@@ -145,6 +145,8 @@ const (
 	// node, uint32 instance, uint64 era number.
 	eraSize   = 16
 	sinceSize = 16
+	// countSize is the length of the number of eras in a snapshot, and of that of entries.
+	countSize = 4
 
 	// maxEras bounds the history that is kept. A command from before it is
 	// dropped, by all alike.
@@ -175,6 +177,7 @@ func (r *Replica) Command(command []byte) []byte { return r.commandFrom(r.last()
 func (r *Replica) commandFrom(last era, command []byte) []byte {
 	b := make([]byte, 1, 1+noteSize+1+eraSize+len(command))
 	b[0] = frameCommand
+	// Version 1 has the plain frame. From version 2 on, a command travels in a note that also has its version.
 	if r.agreed.Version > 1 {
 		b = append(b[:0], note(noteCommand, r.agreed.Version)...)
 	}
@@ -224,7 +227,7 @@ func (r *Replica) beginEra(failure bool) {
 		e.sum = fnv(e.sum, x)
 	}
 	if failure {
-		e.sum = fnv(e.sum, 1)
+		e.sum = fnv(e.sum, 1) // Any value will do that tells this era from an agreement in the same view.
 	}
 	r.chain = append(r.chain, e)
 	if n := len(r.chain) - maxEras; n > 0 {
@@ -235,13 +238,13 @@ func (r *Replica) beginEra(failure bool) {
 // fnv adds a number to an FNV-1a sum of 64 bits.
 func fnv(h, x uint64) uint64 {
 	for range 8 {
-		h = (h ^ x&0xff) * 1099511628211
+		h = (h ^ x&0xff) * fnvPrime
 		x >>= 8
 	}
 	return h
 }
 
-const fnvStart = 14695981039346656037
+const fnvStart, fnvPrime = 14695981039346656037, 1099511628211
 
 // eraNumber returns the number of the newest era.
 func (r *Replica) eraNumber() uint64 { return r.first + uint64(len(r.chain)) - 1 }
@@ -264,6 +267,7 @@ func (r *Replica) viewChange(v View) {
 		r.beginEra(afterFailure)
 	}
 	merged := slices.ContainsFunc(v.Joined, func(c Change) bool { return c.Reason == Merged })
+	// A state that nobody has acted on must not compete with that of the other side; see Fresh.
 	if merged && r.isFresh() {
 		r.rank = rankNone
 	}
@@ -379,7 +383,8 @@ func (r *Replica) commandFrame(ev Message) error {
 	return nil
 }
 
-// command applies a command if it was sent from this history.
+// command applies a command if it was sent from this history, and in a version that the group has reached. It undoes
+// the framing of commandFrom, whose length commandFrame has checked.
 func (r *Replica) command(ev Message) {
 	version, rest := uint8(1), ev.Payload[1:]
 	if isNote(rest) {
@@ -487,7 +492,8 @@ func (r *Replica) bestHistory() (best candidate) {
 }
 
 // snapshot returns the state and what belongs to it: the history and since when
-// each member is in it.
+// each member is in it. After frameSnapshot come: uint64 number of the first era, uint32 count and the eras, uint32
+// count and the entries of since, and the state of the machine.
 func (r *Replica) snapshot() []byte {
 	b := []byte{frameSnapshot}
 	b = binary.BigEndian.AppendUint64(b, r.first)
@@ -504,15 +510,16 @@ func (r *Replica) snapshot() []byte {
 	return append(b, r.m.Snapshot()...)
 }
 
-// decodeHistory reads the beginning of a snapshot. chain is not empty, and rest has at least four bytes.
+// decodeHistory reads the beginning of a snapshot. chain is not empty, and rest has at least countSize bytes.
 func decodeHistory(b []byte) (first uint64, chain []era, rest []byte, err error) {
-	if len(b) < 12 {
+	const numberSize, headSize = 8, 8 + countSize
+	if len(b) < headSize {
 		return 0, nil, nil, fmt.Errorf("snapshot of %d bytes: %w", len(b), ErrBadFrame)
 	}
-	first, n := binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:])
-	b = b[12:]
+	first, n := binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[numberSize:])
+	b = b[headSize:]
 	countIsValid := n > 0 && n <= maxEras
-	if !countIsValid || len(b) < int(n)*eraSize+4 {
+	if !countIsValid || len(b) < int(n)*eraSize+countSize {
 		return 0, nil, nil, fmt.Errorf("snapshot with %d eras: %w", n, ErrBadFrame)
 	}
 	chain = make([]era, n)
@@ -528,7 +535,7 @@ func (r *Replica) restore(b []byte) error {
 		return err
 	}
 	n := binary.BigEndian.Uint32(b)
-	b = b[4:]
+	b = b[countSize:]
 	if uint64(n)*sinceSize > uint64(len(b)) {
 		return fmt.Errorf("snapshot with %d members: %w", n, ErrBadFrame)
 	}

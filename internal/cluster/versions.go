@@ -120,12 +120,13 @@ func (r *Replica) handleNote(ev Message) (done bool, err error) {
 	if !isNote(ev.Payload[1:]) {
 		return false, nil
 	}
+	// The payload has one byte before the era, so the kind is at noteSize.
 	kind, body := ev.Payload[noteSize], ev.Payload[noteSize+1:]
 	// These are the least lengths of the bodies. An unknown kind has 0.
 	sizes := [256]uint8{noteVersions: 3, noteCommand: 1 + eraSize, noteQuestion: 8, noteAnswer: 16}
 	size := int(sizes[kind])
 	if size == 0 || r.vm == nil {
-		return true, nil // It is for a later version.
+		return true, nil // A later release has sent it, or the machine has no versions. Either way it is dropped.
 	}
 	if len(body) < size {
 		return true, fmt.Errorf("note %q of %d bytes from node %d: %w", kind, len(body), ev.From.Node, ErrBadFrame)
@@ -170,14 +171,14 @@ func (r *Replica) takeAnswer(from Member, body []byte) {
 
 // chooseVersion finds the version that counts: the newest that all members know. If there is none, it is the one that
 // is known to most of the members that have been at work, and then to most of all. It reports whether that lets in a
-// member that was outside before.
+// member that was outside before. It stores the choice in r.agreed, and tells the machine.
 //
 // Members of all releases must arrive at the same choice, so this rule can never change.
 func (r *Replica) chooseVersion() bool {
 	if r.vm == nil {
 		return false
 	}
-	outside := slices.DeleteFunc(slices.Clone(r.view.Members), r.knowsVersion)
+	wereOutside := slices.DeleteFunc(slices.Clone(r.view.Members), r.knowsVersion)
 	for m := range r.known {
 		if !r.view.Has(m) {
 			delete(r.known, m)
@@ -189,7 +190,7 @@ func (r *Replica) chooseVersion() bool {
 	for _, m := range r.view.Members {
 		newest = max(newest, r.rangeOf(m).newest)
 	}
-	for v := newest; v > 0; v-- {
+	for v := newest; v > 0; v-- { // Of versions with equal support, the newest wins, because it comes first.
 		var n support
 		for _, m := range r.view.Members {
 			if s := r.rangeOf(m); s.has(v) {
@@ -211,7 +212,7 @@ func (r *Replica) chooseVersion() bool {
 	r.agreed.Outside = !r.knowsVersion(r.self)
 	r.agreed.Outsiders = slices.DeleteFunc(slices.Clone(r.view.Members), r.knowsVersion)
 	r.vm.Agreed(r.agreed)
-	return slices.ContainsFunc(outside, r.knowsVersion)
+	return slices.ContainsFunc(wereOutside, r.knowsVersion)
 }
 
 // refuse takes the snapshot of the others on a member that is outside. It can use only their history.
@@ -289,6 +290,8 @@ func (r *Replica) compare() {
 	case r.self == donor:
 		r.out = append(r.out, r.snapshot())
 	case slices.Contains(wrong, r.self):
+		// With rankNone, Restore gets replaced = false. That flag means that the member was cut off from the cluster,
+		// and this one was not.
 		r.current, r.waiting, r.rank = false, true, rankNone
 		r.m.Changed(r.view, false)
 	}

@@ -1,5 +1,5 @@
 // This file hides commands and connection strings. No rule could tell which of their words are secrets, so they are
-// hidden whole.
+// hidden whole. A Redactor also "learns" the commands of a configuration, so that it finds them again in a log.
 
 package config
 
@@ -30,6 +30,15 @@ type commandSyntax struct {
 var commandHints = []string{"command", "cmd", "script", "program", "hook", "conn", "dsn"}
 
 var commands = sync.OnceValue(func() commandSyntax {
+	// inText matches NAME=VALUE, where NAME is one of commandNames. Its alternatives for VALUE are, in order:
+	//
+	//  1. 'text', in which a quote is doubled, as in postgresql.conf. It must be followed by end.
+	//  2. The mask *** between the quotes of escaped XML, which is a command that has been hidden already.
+	//  3. "text", in which a backslash escapes, as in XML, JSON and Go.
+	//  4. One word, followed by the end of the line, a quote, or the next NAME=.
+	//  5. The rest of the line.
+	//
+	// end is a blank, the end of the line, or the double quote that closes a surrounding text.
 	const end = `(?:\s|$|"(?:[\s/>,}]|$))`
 	return commandSyntax{
 		attribute: regexp.MustCompile(`(?i)^(?:` + commandNames + `|command|cmd|program|cmdline(?:_options)?)$`),
@@ -62,7 +71,8 @@ func hideCommand(element, command string) string {
 	return hidden
 }
 
-// eachCommand calls found with the place of each command that follows its name in a line.
+// eachCommand calls found with the place of each command that follows its name in a line. lower is the line in lower
+// case.
 func eachCommand(line, lower string, found func(from, to int)) {
 	if firstHint(lower, commandHints) < 0 {
 		return
@@ -72,8 +82,9 @@ func eachCommand(line, lower string, found func(from, to int)) {
 		if groups == nil {
 			return
 		}
+		// groups has a start and an end for the whole match, and then for each group, with -1 if that has not matched.
+		// Each alternative of inText has a group, so the loop finds one.
 		groups = groups[2:]
-		// Each alternative of inText has a group, so one of the groups has matched.
 		for groups[0] < 0 {
 			groups = groups[2:]
 		}

@@ -53,6 +53,7 @@ func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
 		if err != nil {
 			return err
 		}
+		// The second pass activates the file. Announced keeps it from printing again what the change interrupts.
 		r.Check, r.Announced = false, true
 	}
 	if o.Validation == ReportFaults {
@@ -75,6 +76,9 @@ func (t *transaction) activateStored(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// t.request.File is cluster.conf as Activate has read it, before the wait for other changes. makePlan has read it
+	// again, so a difference means that it was replaced meanwhile. If the first read has failed, there is nothing to
+	// compare.
 	wanted, err := config.Parse(a.file(), t.request.File)
 	if err == nil && !confchange.Same(wanted, a.conf.Doc) {
 		return notReloading(fmt.Errorf("%w, and replaced %s: make your change again", ErrOutdated, a.file()))
@@ -90,6 +94,7 @@ func (t *transaction) activateStored(ctx context.Context) error {
 	if err != nil {
 		return a.refuse(err)
 	}
+	// This only checks that a corosync.conf can be made of the file. Each member writes its own in the step Write.
 	_, err = a.translate(ctx, a.conf, a.origin.Node, localnode.Crypto(a.Env))
 	if err != nil {
 		return err
@@ -103,7 +108,7 @@ func (t *transaction) activateStored(ctx context.Context) error {
 		a.announce(t.outcome.Forecast)
 	}
 	switch {
-	case t.sendWith != nil:
+	case t.sendWith != nil: // This is the first pass of Activate, which alone sets sendWith.
 		return a.send(ctx, t.sendWith)
 	case t.request.Check:
 		return nil
@@ -112,7 +117,8 @@ func (t *transaction) activateStored(ctx context.Context) error {
 	return t.carryOut(ctx, a, old)
 }
 
-// activation takes the members to one version. A transaction has two if it rolls back.
+// activation takes the members to one version. A transaction has two if it rolls back. transaction.newActivation sets
+// old, before and origin, and its caller sets the fields that describe the new file. commit sets onlyUnsettled.
 type activation struct {
 	*operation
 	// conf is the new configuration, and plan what this node makes of it.
@@ -466,6 +472,7 @@ func (a *activation) behind(ctx context.Context, s cluster.Status) (names []stri
 	if !a.managesCorosync() {
 		return nil // corosync's versions are then unrelated to those of cluster.conf.
 	}
+	// If corosync cannot be asked, all versions stay 0, so every member counts as behind.
 	cmap, err := corosync.DialCMap(ctx, corosync.Config{Limit: localnode.CallLimit})
 	if err == nil {
 		defer cmap.Close()

@@ -22,8 +22,9 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// findMoves compares the addresses that corosync uses with those of next. It returns Moves and Absent of
-// confchange.Cluster. A name without an address is no move: other checks refuse it.
+// findMoves compares the addresses that corosync uses with those of next. moves has each address that changes. absent
+// describes each node whose id is not in members, with its new addresses. old only says how many rings a node has had.
+// A name without an address is no move: other checks refuse it.
 func (op *operation) findMoves(
 	ctx context.Context, old, next *config.Config, members []int,
 ) (moves []confchange.Move, absent []string, err error) {
@@ -59,7 +60,7 @@ func (op *operation) findMoves(
 			if ring < len(used) {
 				move.From = used[ring].String()
 			}
-			detached := rings > 0 && len(used) == 0
+			detached := rings > 0 && len(used) == 0 // An activation was cut off after corosync had forgotten the node.
 			hasOtherAddress := ring < len(used) && !r.has(used[ring], ring)
 			if detached || hasOtherAddress {
 				moves = append(moves, move)
@@ -71,6 +72,12 @@ func (op *operation) findMoves(
 		}
 	}
 	return moves, absent, nil
+}
+
+// pendingMoves returns the addresses of conf that corosync does not use yet.
+func (op *operation) pendingMoves(ctx context.Context, conf *config.Config) ([]confchange.Move, error) {
+	moves, _, err := op.findMoves(ctx, conf, conf, nil)
+	return moves, err
 }
 
 // has reports whether the name stands for the address that corosync reports for a ring. corosync reports all rings
@@ -93,7 +100,7 @@ func (op *operation) addressStep(ctx context.Context, step confchange.Step, conf
 		defer cancel()
 		return await(ctx, op.Env.Clock, func() string { return op.oldAddress(ctx, conf) })
 	}
-	moves, _, err := op.findMoves(ctx, conf, conf, nil)
+	moves, err := op.pendingMoves(ctx, conf)
 	if err != nil {
 		return err
 	}
@@ -108,13 +115,15 @@ func (op *operation) addressStep(ctx context.Context, step confchange.Step, conf
 		}
 		op.detached = append(op.detached, m.ID)
 	}
+	// rewriteCorosync lists the nodes of op.detached under unused ids, so the next reload drops their old addresses.
+	// Each step has an operation of its own, so the later step Write lists them under their real ids again.
 	local, _ := s.Node(s.Local)
 	return op.rewriteCorosync(ctx, conf, local.Name)
 }
 
 // oldAddress says which address of conf corosync does not use, or returns "".
 func (op *operation) oldAddress(ctx context.Context, conf *config.Config) string {
-	moves, _, err := op.findMoves(ctx, conf, conf, nil)
+	moves, err := op.pendingMoves(ctx, conf)
 	switch {
 	case err != nil:
 		return err.Error()

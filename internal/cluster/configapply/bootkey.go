@@ -73,11 +73,14 @@ func (f keyFacts) choose() keyChoice {
 
 // checkKey repairs the keys and secrets of this node from its record. It keeps the node out if the key is lost.
 func (p *preparation) checkKey(ctx context.Context, conf *config.Config) error {
+	// KeyConfirmed lets Repair overwrite a key file that has a wholly different key. That is safe, because settleKey
+	// runs first, and has then either recorded the file's key or decided against it.
 	store := keystore.Store{Env: p.Env, KeyConfirmed: true}
 	keyIsOverridden := p.Overrides.KeyFile != "" || p.Env.Getenv("CMAN_KEYFILE") != ""
 	if p.reloading || keyIsOverridden {
 		return nil
 	}
+	// ReleaseKey drops the key from the record if the administrator now manages the key by hand.
 	releaseErr := store.ReleaseKey(ctx, conf)
 	recallErr := p.recallKey(ctx, conf) // A lost key must be noticed whatever has become of the release.
 	if err := cmp.Or(releaseErr, recallErr); err != nil {
@@ -116,7 +119,7 @@ func (p *preparation) recallKey(ctx context.Context, conf *config.Config) error 
 		return nil
 	}
 	return keystore.Store{Env: p.Env}.Update(ctx, func(r *secrets.Record) error {
-		r.Set(secrets.KeyID, nil, secrets.Origin{Adopted: true})
+		r.Set(secrets.KeyID, nil, secrets.Origin{Adopted: true}) // An entry without a value means a lost key.
 		return nil
 	})
 }
@@ -139,11 +142,12 @@ func (p *preparation) settleKey(ctx context.Context, conf *config.Config, key se
 	}
 	choice, store := facts.choose(), keystore.Store{Env: p.Env}
 	switch {
+	// The only node of a cluster can ask nobody. If its record has lost the key, the file is all that it has.
 	case choice == useFile, facts.single && key.Lost():
 		store.Log(ctx, "haobox", "accepted the key that was copied to "+secrets.KeyPath)
 		return store.SetKey(ctx, other, secrets.Origin{Time: p.Env.Clock.Now(), Adopted: true})
 	case choice == useRecord:
-		return nil
+		return nil // checkKey goes on to repair the file from the record.
 	}
 	otherwise := fmt.Sprintf(`go back to the recorded key with "rm %s"`, secrets.KeyPath)
 	if key.Lost() {
@@ -165,6 +169,7 @@ func (p *preparation) askAboutKeys(
 	recorded := NewPeerState(p.Env, local, conf)
 	copied := describe(local, conf, NewKeys(other, keyIsSecret, conf), lineage.Record{})
 	copied.File = nil // Do not hand out cluster.conf: it is not known yet who has that key.
+	// Evidence is a saved answer of the cluster that has shown this node to be outdated. It names the cluster's key.
 	if e := recorded.record.Evidence; e != nil && e.Mark.Key == copied.Own.Mark.Key {
 		// The cluster has told this node earlier that it uses this key. Asking again could fail, because this node's
 		// cluster.conf may be too old to list any node that has the key.

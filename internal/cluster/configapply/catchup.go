@@ -76,7 +76,7 @@ func (p *preparation) findClusterConfig(
 	c := &catchUp{preparation: p, fromFile: fromFile, others: max(len(conf.Nodes)-1, 0)}
 	c.state.Store(new(NewPeerState(p.Env, local, conf)))
 	crypto := c.current().Own.Crypto
-	if c.others == 0 && c.isNew() {
+	if c.others == 0 && c.isNew() { // There is nobody to ask, and no earlier cluster that could call this node.
 		return conf, crypto, nil
 	}
 	port := PeerPort(conf)
@@ -122,6 +122,8 @@ func (c *catchUp) isNew() bool {
 	if _, err := c.Env.FS.Stat(config.RunningPath); err == nil {
 		return true // It has been prepared since the boot, and has not had quorum yet.
 	}
+	// Each preparation saves its configuration in LastPath, which outlasts a boot. Even without that file, a start at
+	// boot does not count as new, because a machine that was restored from a snapshot starts that way.
 	_, err := c.Env.FS.Stat(LastPath)
 	neverPrepared := err != nil
 	return neverPrepared && !c.unattended
@@ -160,7 +162,9 @@ func (c *catchUp) decide(ctx context.Context, listen, patience time.Duration) er
 	return c.recordRefusal(c.current(), v.refusal)
 }
 
-// askDisk returns the evidence that the quorum disk has against this node, or nil.
+// askDisk returns the evidence that the quorum disk has against this node, or nil. The node may go on despite a newer
+// mark on the disk in two cases: an administrator has said so, or all nodes were restored to the same older file.
+// askDisk then sets c.diskOverruled, so that configure records that decision for qdiskd.
 func (c *catchUp) askDisk(ctx context.Context, s situation) *lineage.Evidence {
 	conf := c.current().conf
 	mark := c.diskMark(conf)
@@ -272,6 +276,7 @@ func (c *catchUp) adopt(file []byte, from reply) error {
 func (c *catchUp) store(file []byte, from reply) error {
 	own := c.current().Own
 	chosen := choice(c.Env).From == from.name // An administrator has said that the other node's file counts.
+	// Mark.Had says that a file has been active with quorum in the history of that mark.
 	descendsFromOurs := from.Mark.Had(own.Mark.File)
 	oursWasActive := own.Mark.Had(own.Mark.File)
 	worthKeeping := chosen || oursWasActive

@@ -40,8 +40,9 @@ const (
 	dlmPath = "/run/dlm_controld/dlm_controld.pid"
 )
 
-// Plan returns what the cluster that runs on this node makes of a file. The plan is empty if none runs.
-// Plan changes nothing.
+// Plan returns what the cluster that runs on this node makes of a file. The plan is empty if none runs. A file that
+// the cluster cannot take is no error: the plan has the refusals. Plan changes no configuration, but checkCorosync
+// repairs this node's keys and secrets if their files are damaged.
 func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.Plan, err error) {
 	old, err := localnode.ReadConfig(n.Env, config.RunningPath, localnode.Running)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -52,7 +53,9 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	}
 	match, err := localnode.Match(ctx, n.Env, old, corosync.Config{})
 	if err != nil || match.Connect() != nil {
-		return plan, err // corosync runs the sample or somebody else's cluster, and a new file may be the remedy.
+		// Connect fails if corosync runs its package's sample or somebody else's cluster. That gives an empty plan
+		// and no error, because a new file may be the remedy.
+		return plan, err
 	}
 	next := config.Decode(doc)
 	live, err := n.liveCluster(ctx, old, next)
@@ -101,6 +104,7 @@ func (n *Node) PlanAlone(ctx context.Context, old, next *config.Config) (confcha
 
 // liveCluster returns what confchange.Compare needs to know. The result has no members if no cluster runs here.
 func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live confchange.Cluster, err error) {
+	// err is looked at below, because Kept and DiskFault are needed even if no cluster runs here.
 	status, err := n.observe(ctx, old)
 	live = votesOf(status, old)
 	live.Kept = localnode.KeepsCorosyncConf(n.Env)
@@ -155,9 +159,11 @@ func (n *Node) keyChanges(old, next *config.Config) bool {
 		text, _ := n.Env.FS.ReadFile(name) // Without a file, the cluster's name is the key.
 		return text
 	}
+	// corosync does not encrypt now, so only a file that turns on secauth and has a key is a change.
 	if localnode.Crypto(n.Env).Plain() {
 		return next.Totem.SecAuth && key(next) != nil
 	}
+	// corosync encrypts now, so both the end of secauth and another key are a change.
 	return !next.Totem.SecAuth || !bytes.Equal(key(old), key(next))
 }
 
@@ -223,7 +229,8 @@ func (n *Node) checkDisk(plan *confchange.Plan, old, next *config.Config) {
 	}
 }
 
-// checkWatchdog refuses a new use of a watchdog that this machine cannot provide. was and now may be nil.
+// checkWatchdog refuses a new use of a watchdog that this machine cannot provide. was and now may be nil. If now is
+// set, so is n.QuorumDisk, as in checkDisk.
 func (n *Node) checkWatchdog(plan *confchange.Plan, was, now *config.Quorumd) {
 	if now == nil {
 		return
@@ -268,6 +275,7 @@ func (n *Node) checkCorosync(ctx context.Context, plan *confchange.Plan, old, ne
 	if fatal >= 0 {
 		plan.Refuse(what, notes[fatal].Text)
 	}
+	// The test takes time, so it is skipped if corosync.conf would change in nothing but its version.
 	renumbered := *old
 	renumbered.Version = next.Version
 	before, _ := corosyncconf.Translate(&renumbered, o)

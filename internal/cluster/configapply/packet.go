@@ -33,6 +33,10 @@ const (
 
 	// packetFormat is the version of the packets; others are ignored.
 	packetFormat = 1
+	// macSize is how many bytes of an HMAC a proof, a voucher and a checksum have.
+	macSize = 16
+	// maxSenderName bounds Packet.Node in bytes. No host name is longer.
+	maxSenderName = 255
 )
 
 // JoinState is a node's progress in joining the cluster.
@@ -156,7 +160,7 @@ func (k Key) vouch(id uint64) []byte { return k.sign("has answered", id) }
 func (k Key) sign(claim string, id uint64) []byte {
 	mac := hmac.New(sha256.New, k[:])
 	mac.Write(binary.BigEndian.AppendUint64([]byte(claim), id))
-	return mac.Sum(nil)[:16]
+	return mac.Sum(nil)[:macSize]
 }
 
 // vouchFor reports whether an answer comes from a machine that shares a secret with this one.
@@ -175,10 +179,11 @@ func (k Keys) recorded() lineage.Key { return lineage.Key{Packet: k.Packet, Proo
 func (k Keys) Sum(file []byte) []byte {
 	mac := hmac.New(sha256.New, k.Files[0][:])
 	mac.Write(file)
-	return mac.Sum(nil)[:16]
+	return mac.Sum(nil)[:macSize]
 }
 
-// Seal makes the packet of a message.
+// Seal makes the packet of a message, and pads it with blanks to PacketSize. The limits of lineage.Mark and chunkSize
+// are chosen so that a message fits, which TestSeal_Size checks. Open would drop a longer packet.
 func (k Keys) Seal(m Packet) []byte {
 	m.Format = packetFormat
 	b, _ := json.Marshal(m) // cannot fail: numbers, strings and bytes
@@ -209,7 +214,7 @@ func (m Packet) wellFormed() bool {
 	case m.Version < 0, m.Offset < 0, m.Size < 0:
 		return false
 	}
-	return m.Size <= MaxFile && len(m.Node) <= 255
+	return m.Size <= MaxFile && len(m.Node) <= maxSenderName
 }
 
 func decodePacket(b []byte) (m Packet, ok bool) {

@@ -32,10 +32,11 @@ type PeerState struct {
 	File []byte
 
 	// conf is that configuration. If it is nil, the node talks only with those who have its key.
-	conf    *config.Config
+	conf *config.Config
+	// record is the history of the files and keys with which this node has had quorum. Own.Mark is its summary.
 	record  lineage.Record
 	members []cluster.NodeID
-	// wrongMachine is Packet.Machine.
+	// wrongMachine is what this node runs on, if that is not the machine of its node. Its questions report that.
 	wrongMachine config.Machine
 }
 
@@ -74,7 +75,9 @@ func (s PeerState) publicKey() Key {
 	return localnode.DeriveKey([]byte(corosyncconf.PublicKey(s.conf.Name)))
 }
 
-// questions returns the packets that ask one machine: one with this node's key, and one for a machine that lacks it.
+// questions returns the packets that ask one machine: one with this node's key, and one with the public key for a
+// machine that lacks ours. The second tells only the ID of our key. call invites the machine to ask back. It goes
+// into the packet with the public key, which every machine of the cluster can read.
 func (s PeerState) questions(id uint64, call bool) [][]byte {
 	q, public := s.Own, Keys{Packet: s.publicKey()}
 	// Without a version, this process only observes, and has no file that others could ask for.
@@ -137,8 +140,9 @@ func (s PeerState) answer(q Packet, key lineage.Key) []byte {
 	})
 }
 
-// lacks reports whether the sender of a question is no node of this configuration. One that was renamed while it was
-// off still has its id.
+// lacks reports whether the sender of a question is no node of this configuration. A sender whose name is unknown may
+// have been renamed while it was off, so it still counts as a node if its id is listed. That does not hold while a
+// member has the id, because the sender has then been replaced. A sender without an id claims to be no node.
 func (s PeerState) lacks(q Packet) bool {
 	if s.conf == nil || q.NodeID == 0 {
 		return false

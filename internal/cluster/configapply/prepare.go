@@ -48,6 +48,7 @@ type preparation struct {
 	// keepsCorosync is true if somebody else has written corosync.conf.
 	keepsCorosync bool
 	// diskOverruled is true if the node goes on although the quorum disk knows a newer configuration.
+	// catchUp.askDisk sets it.
 	diskOverruled bool
 }
 
@@ -56,6 +57,7 @@ type preparation struct {
 // reloads. It changes nothing in a cluster that has quorum.
 func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	p := &preparation{operation: n.begin(o), unattended: true, patience: bootPatience}
+	// "cman_tool join" is starting corosync, and has just done the preparation with its own options.
 	if localnode.Prepared(n.Env) {
 		return nil
 	}
@@ -65,7 +67,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 		p.infof(`%s was not generated from cluster.conf and is left alone; "cman_tool join" replaces it`,
 			corosyncconf.Path)
 		p.keepsCorosync = true
-		if stayout.Current(n.Env.FS) == nil {
+		if stayout.Current(n.Env.FS) == nil { // Otherwise the checks must run, because only they let the node back in.
 			return nil
 		}
 	}
@@ -207,8 +209,11 @@ func (p *preparation) configure(ctx context.Context) error {
 	// or address while it was off, the file of the other nodes lists it.
 	local, misfit := p.localName(ctx, own)
 	conf, crypto, err := p.findClusterConfig(ctx, own, local, fromFile)
+	// findClusterConfig returns the pointer own itself unless it has taken the file of another node.
 	listedNowhere := conf == own && misfit != nil
 	if err != nil || listedNowhere {
+		// explainMisfit is nil only if misfit is. It comes first, because a machine that is not in its own file has
+		// asked the others without a name, and their refusal would not say what is wrong.
 		return cmp.Or(p.explainMisfit(ctx, own, misfit), err)
 	}
 	if conf != own {
@@ -320,6 +325,8 @@ func (p *preparation) neverActivated(ctx context.Context, file, last *config.Con
 	if err != nil {
 		return false
 	}
+	// The cluster has not activated the file if it has quorum with an older version. If the edit has not raised the
+	// version, the cluster shows that by still having the version of last.
 	return slices.ContainsFunc(p.quoratePeers(ctx, last, local), func(peer Packet) bool {
 		return peer.Version < file.Version || peer.Version == last.Version
 	})

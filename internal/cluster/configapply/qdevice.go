@@ -149,8 +149,10 @@ func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 	}
 	conf, err := n.loadRunning()
 	if err != nil || qnetd.Matches(n.Env.FS, conf) {
-		return nil
+		return nil // Without a running configuration, no certificate is known to be wanted.
 	}
+	// had names the certificate that haobox has put into the old store, and is "" if haobox has not made that store.
+	// complete says that the old store has all its files.
 	had := qnetd.Installed(n.Env.FS)
 	archive, complete := qnetd.Archive(n.Env.FS)
 	err = qnetd.Install(ctx, n.Env, conf)
@@ -159,7 +161,8 @@ func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 	}
 	hadWanted := had == qnetd.CertificateOf(conf)
 	madeByHand := had == "" && complete
-	// Install has replaced a store that somebody had altered or made by hand, so keep a copy of it.
+	// A store that had the wanted certificate and still did not match was altered. Keep a copy of it, and of one that
+	// was made by hand. If the altered store was complete, that counts as a person's change, and not as damage.
 	if hadWanted || madeByHand {
 		kept := keystore.Copy{Of: qnetd.Database, Undone: hadWanted && complete}
 		// The quorum device needs the store, whether or not there is room for a copy.

@@ -110,7 +110,8 @@ func (n *Node) Respond(e cluster.Engine, conf func() *config.Config, o Options) 
 	return r, nil
 }
 
-// Close ends the Responder.
+// Close ends the Responder. It does not wait for keepRecord and keepCalling, which end with their context: the second
+// may be in react, which can take up to reactLimit.
 func (r *Responder) Close() {
 	r.refreshState() // A key that has changed a moment ago must still get into the history.
 	r.stop()
@@ -274,6 +275,7 @@ func (r *Responder) keepCalling(ctx context.Context) {
 		}
 		s := r.peers.survey(clock, nodes)
 		s.ask(stranded...)
+		// Each collect gathers answers for askEvery, so this loop is also the pause until the next call.
 		for range callEvery / askEvery {
 			_ = s.collect(ctx, nil, func() bool { return false }) // It fails only when ctx ends.
 		}
@@ -331,6 +333,7 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 	})
 	r.mu.Unlock()
 	v := s.decide()
+	// v.take is the node whose file this node should fetch, and v.refusal a reason to stay out.
 	keepsOwnFile := v.take == nil && v.refusal == nil
 	if keepsOwnFile || stayout.Current(env.FS) != nil {
 		return
@@ -388,5 +391,7 @@ func (s PeerState) heeds(r reply, met map[cluster.NodeID]bool, staged lineage.Ke
 	if whole || wasMember {
 		return false
 	}
+	// That leaves a cluster that this corosync can never join, because it has replaced our key, or has gone on with a
+	// newer file in which one of the two nodes is missing. yields checks for that.
 	return situation{own: s.Own}.yields(r)
 }

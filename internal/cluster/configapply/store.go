@@ -1,4 +1,5 @@
-// This file writes the cluster.conf of this node.
+// This file writes the cluster.conf of this node, without activating it. Apply also writes that file: it first
+// "proposes" a new one to all members, which store it once all have agreed. Store refuses in between.
 
 package configapply
 
@@ -41,6 +42,7 @@ func (n *Node) file() string { return localnode.File(n.Env) }
 // out of the cluster, or that the running cluster cannot take. The caller holds the Lock of that file.
 func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) error {
 	next, text := config.Decode(doc), doc.Bytes()
+	// A cluster.conf that is missing or broken has no version to compare, and Store is the way to replace it.
 	stored, err := n.stored()
 	if err == nil {
 		err = o.allows(stored, next)
@@ -150,7 +152,8 @@ func (n *Node) checkUsable(ctx context.Context, text []byte) error {
 }
 
 // keepOld copies cluster.conf to cluster.conf.old, unless it equals text. It returns the time of the file, which
-// is zero if there is none.
+// is zero if there is none. A file that cannot be read gets no copy. That is no error, because a node with such a file
+// cannot join, and must be able to get a new one.
 func (n *Node) keepOld(text []byte) (time.Time, error) {
 	file := config.Target(n.Env.FS, config.Path)
 	info, err := n.Env.FS.Stat(file)
@@ -164,8 +167,9 @@ func (n *Node) keepOld(text []byte) (time.Time, error) {
 	return info.ModTime(), n.Env.FS.WriteFile(file+".old", old, info.Mode().Perm())
 }
 
-// OwnCluster returns the configuration of the cluster that this node belongs to, or nil. The running copy
-// outlives a cluster, so it counts only in place of a broken file, or while fenced runs.
+// OwnCluster returns the configuration of the cluster that this node belongs to, or nil. That is cluster.conf if it
+// can be read, and the running configuration if cluster.conf is broken. If cluster.conf is missing, the running
+// configuration may be left over from a cluster that was removed, so it counts only while fenced is running.
 func (n *Node) OwnCluster(ctx context.Context) *config.Config {
 	conf, unreadable := n.stored()
 	if unreadable == nil {
@@ -176,7 +180,7 @@ func (n *Node) OwnCluster(ctx context.Context) *config.Config {
 		return nil
 	}
 	if errors.Is(unreadable, fs.ErrNotExist) {
-		_, _, err = n.Daemons.Victims(ctx)
+		_, _, err = n.Daemons.Victims(ctx) // This call only finds out whether fenced answers.
 		if err != nil {
 			return nil
 		}

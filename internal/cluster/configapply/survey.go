@@ -96,10 +96,12 @@ func (s *survey) add(from netip.AddrPort, m Packet) {
 	r := reply{Packet: m, from: from, name: from.Addr().String(), trusted: keys.vouchFor(m)}
 	namesOtherKey := m.Mark.Key != 0 && m.Mark.Key != keys.recorded().ID()
 	r.foreign = m.otherKey || namesOtherKey
+	// A sender that has proved a secret is believed when it says which node it is.
 	if r.credible() {
 		r.name = m.Node
 		_, r.listed = s.nodes[m.Node]
 	}
+	// An answer from the address of a listed node counts as that node's, whatever name it has.
 	for name, address := range s.nodes {
 		if address == from {
 			r.name, r.listed, r.trusted = name, true, !m.otherKey
@@ -107,8 +109,8 @@ func (s *survey) add(from netip.AddrPort, m Packet) {
 	}
 	// A node may answer with two keys, and from a second process. A trusted answer from its listed address wins.
 	old := s.replies[r.name]
-	asDirect := from == old.from || old.from != s.nodes[r.name]
-	supersedes := r.trusted && asDirect
+	oldHasBetterSource := old.from == s.nodes[r.name] && from != old.from
+	supersedes := r.trusted && !oldHasBetterSource
 	if !old.trusted || supersedes {
 		s.replies[r.name] = r
 	}
@@ -150,7 +152,7 @@ func (s *survey) awaitVerdict(
 			v := decide()
 			return v.take != nil || settled(v)
 		})
-		late := errors.Is(err, errTimeUp)
+		late := errors.Is(err, errTimeUp) // The only other error is that of ctx.
 		if ctx.Err() != nil {
 			return verdict{}, ctx.Err()
 		}
@@ -164,7 +166,7 @@ func (s *survey) awaitVerdict(
 			if err != nil {
 				return v, err
 			}
-			v = decide()
+			v = decide() // This node has the other file now, or has dropped that reply.
 		}
 		if late || settled(v) {
 			return v, nil

@@ -19,7 +19,8 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 )
 
-// takeOver stops and disables the units that the preflight has found.
+// takeOver stops and disables the units that the preflight has found. With c.KeepEnabled, it only stops them.
+// t.Safeguards is not nil here, because only its preflight finds units.
 func (t *transaction) takeOver(ctx context.Context, a *activation, c Candidate) error {
 	if !c.KeepEnabled {
 		t.infof("handing the systemd units over to the cluster")
@@ -46,9 +47,10 @@ func (t *transaction) checkConsent() error {
 		return nil
 	}
 	if t.request.Check {
-		t.note("this will ", t.handover.Offers()...)
+		t.note("this will ", t.handover.Offers()...) // A dry run copies nothing, so it needs no consent.
 		return nil
 	}
+	// A user who has said which files count has agreed to the copy by that.
 	if t.request.Data.From != "" || t.request.Data.Consent == confchange.Agreed {
 		return nil
 	}
@@ -56,8 +58,9 @@ func (t *transaction) checkConsent() error {
 	return errors.New("the change has to copy data, and that was not confirmed")
 }
 
-// copyData stops the applications, and copies their files to the new disks, until caller ends. The units stay enabled
-// meanwhile, so a node that reboots runs its application as before.
+// copyData stops the applications, and copies their files to the new disks. The units stay enabled meanwhile, so a
+// node that reboots runs its application as before. If the context caller ends, that interrupts only the copy, and no
+// order to the members. t.handover must not be nil.
 func (t *transaction) copyData(caller context.Context, a *activation, old *config.Config) error {
 	if !t.handover.Copies() {
 		return nil
@@ -70,7 +73,8 @@ func (t *transaction) copyData(caller context.Context, a *activation, old *confi
 	copying, stop := context.WithCancel(ctx)
 	var renewal sync.WaitGroup
 	renewal.Go(func() {
-		// The members forget a pending change that gets too old, so a long copy has to renew it.
+		// The members forget a pending change that gets too old, so a long copy has to renew it. This needs no lock:
+		// until renewal.Wait, the other goroutine only copies and reports progress, and uses neither a nor t.pending.
 		for t.Env.Clock.Sleep(copying, pendingLimit/3) == nil {
 			t.announceTakeover(ctx, a)
 		}
@@ -82,7 +86,9 @@ func (t *transaction) copyData(caller context.Context, a *activation, old *confi
 	return cmp.Or(err, caller.Err())
 }
 
-// addTakeover notes that units are taken over, so that the new services that replace them have to run.
+// addTakeover notes in the record of a change that units are taken over. added are the new services that replace
+// them. A new service may normally stay stopped after a change (MayWait). These may not, because their application was
+// running before. A second call changes nothing.
 func (p *Pending) addTakeover(added []Expectation) {
 	p.TakesOver = true
 	if p.Old != nil { // Without the old file there is no rollback.

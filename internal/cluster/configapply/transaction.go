@@ -34,7 +34,9 @@ type transaction struct {
 	*operation
 	request confchange.Request
 	outcome confchange.Outcome
-	// pending is this node's record of the change, from the moment at which all members have agreed.
+	// pending is this node's record of the change, from the moment at which all members have agreed. Where it has
+	// Services, Safeguards is set too: the only processes without safeguards are daemons, which only send requests
+	// with Resume, and transact turns those away from such a change.
 	pending Pending
 	// takeovers describe the units to stop or disable. It is nil if there are none.
 	takeovers []string
@@ -66,6 +68,7 @@ func (op *operation) transact(ctx context.Context, r confchange.Request) (confch
 	}
 	defer endTurn()
 	if !r.Check {
+		// resume reports its failures as progress, because they belong to the earlier change.
 		op.resume(context.WithoutCancel(ctx))
 	}
 	t := &transaction{operation: op, request: r}
@@ -237,7 +240,9 @@ func (t *transaction) verify(ctx context.Context, restore bool) Verdict {
 	return t.Safeguards.Verify(ctx, t.Env, t.verification(restore))
 }
 
-// restore starts again what was stopped for a change that has not come into force.
+// restore starts again what was stopped for a change that has not come into force. Those are the services with
+// NeedsStop. It drops the others from t.pending, because the change is over and has not touched them. The verification
+// withOldConfig does the starts.
 func (t *transaction) restore(ctx context.Context) error {
 	t.pending.Services = slices.DeleteFunc(t.pending.Services, func(e Expectation) bool { return !e.NeedsStop })
 	if len(t.pending.Services) == 0 {
@@ -317,6 +322,7 @@ func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, e
 		return "not rolled back: " + cause, fmt.Errorf(`%s; roll the change back: %w; then run "haobox config undo"`,
 			cause, err)
 	}
+	// The old file is in force. err is nil, or says that some members have not finished its activation.
 	t.outcome.RolledBack = true
 	back, err := t.verifyRollback(ctx, err)
 	if err != nil {

@@ -78,7 +78,7 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 	if err != nil {
 		return nil, err
 	}
-	began, told := op.Env.Clock.Now(), false
+	mayWaitFor := op.turnPatience(ctx, e, wait)
 	for {
 		// The turn lasts until release, also if ctx ends while the last steps run.
 		caller, err := joinGroup(context.WithoutCancel(ctx), e, turnGroup)
@@ -87,42 +87,60 @@ func (op *operation) joinAlone(ctx context.Context, wait bool) (leave func(), er
 			return nil, fmt.Errorf("check whether another configuration change is in progress: %w", err)
 		}
 		// When our own message comes back, caller.Members has everybody who was in the group at that point.
-		err = caller.Exchange(ctx, callLimit, []byte("turn"),
-			func(m cluster.Message) bool { return m.From == caller.Self() }, func() bool { return true })
-		other := slices.IndexFunc(caller.Members, func(m cluster.Member) bool { return m != caller.Self() })
-		if err == nil && other < 0 {
-			leave := caller.Stay()
-			connected := *op.Node
-			connected.engine, op.Node = e, &connected
-			return func() {
-				if op.orders != nil {
-					op.orders.Abandon()
-				}
-				leave()
-				e.Close()
-			}, nil
-		}
-		if err == nil && !wait {
-			err = errTurnTaken
-		}
+		isOwn := func(m cluster.Message) bool { return m.From == caller.Self() }
+		needsNoAnswers := func() bool { return true }
+		err = caller.Exchange(ctx, callLimit, []byte("turn"), isOwn, needsNoAnswers)
 		if err == nil {
-			where := nodeName(ctx, e, caller.Members[other].Node)
-			if op.Env.Clock.Now().Sub(began) > queueLimit {
-				err = fmt.Errorf("a change on %s is still in progress after %v: try again later", where,
-					phrase.Duration(queueLimit))
-			} else if !told {
-				told = true
-				op.infof("waiting for a change that is in progress on %s", where)
+			other := slices.IndexFunc(caller.Members, func(m cluster.Member) bool { return m != caller.Self() })
+			if other < 0 {
+				return op.holdTurn(e, caller), nil
 			}
+			err = mayWaitFor(caller.Members[other].Node)
 		}
 		caller.Close()
-		if err == nil {
+		if err == nil { // The pause is random, so that two processes that have both left do not meet again.
 			err = op.Env.Clock.Sleep(ctx, pollEvery+rand.N(2*pollEvery))
 		}
 		if err != nil {
 			e.Close()
 			return nil, fmt.Errorf("wait for other configuration changes: %w", err)
 		}
+	}
+}
+
+// holdTurn stays in turnGroup until leave is called. It replaces op.Node with a copy that asks e, so that other users
+// of the original Node do not share that connection. leave closes e, so op must not ask the engine afterwards.
+func (op *operation) holdTurn(e cluster.Engine, caller *groupCaller) (leave func()) {
+	leaveGroup := caller.Stay()
+	connected := *op.Node
+	connected.engine, op.Node = e, &connected
+	return func() {
+		if op.orders != nil { // The change has joined a second group on e, in which it gave orders to the members.
+			op.orders.Abandon()
+		}
+		leaveGroup()
+		e.Close()
+	}
+}
+
+// turnPatience returns the function that decides whether to try again while a process on the node holder has the turn.
+// That function fails without wait, or after queueLimit. Otherwise it tells the user once what is waited for.
+func (op *operation) turnPatience(ctx context.Context, e cluster.Engine, wait bool) func(holder cluster.NodeID) error {
+	began, told := op.Env.Clock.Now(), false
+	return func(holder cluster.NodeID) error {
+		if !wait {
+			return errTurnTaken
+		}
+		where := nodeName(ctx, e, holder)
+		if op.Env.Clock.Now().Sub(began) > queueLimit {
+			return fmt.Errorf("a change on %s is still in progress after %v: try again later", where,
+				phrase.Duration(queueLimit))
+		}
+		if !told {
+			told = true
+			op.infof("waiting for a change that is in progress on %s", where)
+		}
+		return nil
 	}
 }
 

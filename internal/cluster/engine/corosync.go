@@ -24,6 +24,13 @@ import (
 // leaveLimit bounds how long Close waits for groups to be left. The end of the connection leaves them too.
 const leaveLimit = 2 * time.Second
 
+const (
+	// thisNode stands for the local node in a question to votequorum.
+	thisNode = 0
+	// pidBits is how many bits a process id has at most: PID_MAX_LIMIT of the kernel.
+	pidBits = 22
+)
+
 // corosyncEngine is an engine on the corosync daemon of this node.
 type corosyncEngine struct {
 	cfg   corosync.Config
@@ -163,7 +170,8 @@ func (e *corosyncEngine) watchQuorum() {
 	for {
 		ev, err := reader.read()
 		if err != nil {
-			e.watches.end(asLost(err), !e.closed.Load())
+			lost := !e.closed.Load() // After Close, the watches get no further event.
+			e.watches.end(asLost(err), lost)
 			return
 		}
 		e.watches.publish(ev) // first: a quorum disk's vote waits for it
@@ -233,10 +241,10 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 		return nil, fmt.Errorf("join group %s: %w", name, translate(err))
 	}
 	// corosync names a group's member by a "process id", which may be any number. Ours must differ for each join. Its
-	// lower 22 bits are the real process id, which has no more (PID_MAX_LIMIT of the kernel). The upper bits count the
-	// joins. They include the ring's number, because a daemon often gets the same process id after a reboot.
+	// lower bits are the real process id. The upper bits count the joins. They include the ring's number, because a
+	// daemon often gets the same process id after a reboot.
 	members, _, _ := e.watches.state() // if the engine is gone, the join fails
-	pid := (instances.Add(1)+uint32(members.Ring.Seq))<<22 | uint32(os.Getpid())
+	pid := (instances.Add(1)+uint32(members.Ring.Seq))<<pidBits | uint32(os.Getpid())
 	g := &cpgGroup{name: name, self: cluster.Member{Node: e.local.ID, Instance: pid}, conn: conn, deliver: deliver,
 		ended: make(chan struct{}), wake: make(chan struct{}, 1)}
 	if err := conn.Join(ctx, name, pid); err != nil {
@@ -334,7 +342,7 @@ func (g *cpgGroup) transmit() {
 
 // retry repeats a call for as long as corosync refuses it because the membership is changing. After any other error it
 // closes the connection. A message has then been lost, and a member must not stay in the group with a gap in its
-// messages.
+// messages. The loop needs no pause, because the connection itself retries with pauses before it returns ErrTryAgain.
 func (g *cpgGroup) retry(f func(context.Context) error) error {
 	for {
 		err := f(context.Background())
@@ -489,7 +497,7 @@ func (e *corosyncEngine) RegisterDevice(ctx context.Context, name string) error 
 		if !errors.Is(refused, corosync.ErrExist) || !path.IsAbs(name) {
 			return refused
 		}
-		info, err := v.Info(ctx, 0)
+		info, err := v.Info(ctx, thisNode)
 		if err != nil {
 			return err
 		}
@@ -522,7 +530,9 @@ func (e *corosyncEngine) PollDevice(ctx context.Context, name string, cast bool,
 // NodeQuorum reports whether the members have quorum without the votes of the device.
 func (e *corosyncEngine) NodeQuorum(ctx context.Context) (quorate bool, err error) {
 	err = e.votes.do(ctx, func(v *corosync.VoteQuorum) error {
-		info, err := v.Info(ctx, 0)
+		info, err := v.Info(ctx, thisNode)
+		// info.Total includes the votes of a device that casts them. Adding those to the quorum takes them out of the
+		// comparison. After an error, info is zero.
 		needed := info.Quorum
 		if info.Flags&corosync.FlagDeviceCasts != 0 {
 			needed += info.DeviceVotes

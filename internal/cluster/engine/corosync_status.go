@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file makes a cluster.Status from three services of corosync: cmap (its database of keys) has the nodes,
+// votequorum the votes, and cfg the addresses.
+
 package engine
 
 import (
@@ -84,7 +87,7 @@ func (e *corosyncEngine) nodeList(ctx context.Context) ([]cluster.NodeStatus, er
 		if err != nil {
 			return nil, err
 		}
-		if v, err := cmap.Uint(ctx, at+".quorum_votes"); err == nil {
+		if v, err := cmap.Uint(ctx, at+".quorum_votes"); err == nil { // The key is optional, with the default 1.
 			n.Votes = int(v)
 		}
 		out = append(out, n)
@@ -109,6 +112,7 @@ func (e *corosyncEngine) Status(ctx context.Context) (st cluster.Status, err err
 		if st, err = e.status(ctx, m, q); err != nil {
 			return cluster.Status{}, translate(err)
 		}
+		// If the engine has ended meanwhile, the ring is still the last one, and the next call reports the end.
 		if now, _, _ := e.watches.state(); now.Ring == m.Ring {
 			break
 		}
@@ -134,7 +138,7 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 	if err != nil {
 		return st, err
 	}
-	for _, id := range m.Members { // without a nodelist
+	for _, id := range m.Members { // corosync can have members that its nodelist lacks, or have no nodelist.
 		if !slices.ContainsFunc(nodes, func(n cluster.NodeStatus) bool { return n.ID == id }) {
 			nodes = append(nodes, unlisted(id))
 		}
@@ -192,7 +196,7 @@ func (e *corosyncEngine) addTotals(ctx context.Context, st *cluster.Status) (*co
 	if err != nil {
 		return nil, err
 	}
-	info, err := v.Info(ctx, 0)
+	info, err := v.Info(ctx, thisNode)
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +228,7 @@ func isDaemonAnswer(err error) bool {
 	return errors.As(err, &code)
 }
 
-// joinedAt fills in what recordJoin wrote.
+// joinedAt fills in what recordJoin wrote. That is only shown, so after any failure it stays unknown.
 func joinedAt(ctx context.Context, cmap *corosync.CMap, ns *cluster.NodeStatus) {
 	text, err := cmap.String(ctx, joinedKey+strconv.FormatUint(uint64(ns.ID), 10))
 	if err != nil {

@@ -71,9 +71,11 @@ func dialTracking(ctx context.Context, cfg corosync.Config) (*corosync.CMap, err
 	return c, nil
 }
 
-// Read returns what corosync runs with. The caller must not change the results.
+// Read returns what corosync runs with. The caller must not change the results, nor use them after an error.
 func (c *ConfigCache) Read(ctx context.Context) (corosyncconf.Identity, corosyncconf.Running, error) {
 	err := c.cmap.do(ctx, func(m *corosync.CMap) (err error) {
+		// Changed also clears the changes that have arrived, so it must be called each time, and before the keys are
+		// read. A new connection has missed all changes since the old one ended.
 		current := !m.Changed() && m == c.readOn
 		if current {
 			return nil
@@ -127,11 +129,10 @@ type LinkState struct {
 
 // State returns the state of a link to another node.
 func (l Links) State(ctx context.Context, node, link int) (LinkState, error) {
-	var connected, retries, attempts, pongs uint64
-	values := []*uint64{&connected, &retries, &attempts, &pongs}
+	values := map[string]uint64{}
 	err := l.stats.do(ctx, func(c *corosync.CMap) (err error) {
-		for i, key := range []string{"connected", "tx_ping_retries", "tx_ping_packets", "rx_pong_packets"} {
-			*values[i], err = c.Uint(ctx, fmt.Sprintf("stats.knet.node%d.link%d.%s", node, link, key))
+		for _, key := range []string{"connected", "tx_ping_retries", "tx_ping_packets", "rx_pong_packets"} {
+			values[key], err = c.Uint(ctx, fmt.Sprintf("stats.knet.node%d.link%d.%s", node, link, key))
 			if err != nil && !errors.Is(err, corosync.ErrNotExist) {
 				return err
 			}
@@ -140,8 +141,9 @@ func (l Links) State(ctx context.Context, node, link int) (LinkState, error) {
 	})
 	// knet counts each attempt to send a ping, and needs many while another node has stopped its corosync:
 	// findings/knet-counts-a-retried-ping-twice.sh.
+	attempts, retries := values["tx_ping_packets"], values["tx_ping_retries"]
 	pings := attempts - min(retries, attempts)
-	return LinkState{Connected: connected != 0, Pings: pings, Pongs: pongs}, err
+	return LinkState{Connected: values["connected"] != 0, Pings: pings, Pongs: values["rx_pong_packets"]}, err
 }
 
 // Addresses returns the addresses of a node, one for each link.

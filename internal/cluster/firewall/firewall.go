@@ -23,8 +23,16 @@ const (
 	ServicePriority = 5406
 )
 
-// With calls do if firewalld is running, and returns the first error of the connection. A node that lives in a
-// folder has no firewall of its own.
+// These are the default port of corosync, and the ports of ricci and of the lock manager (DLM).
+const (
+	corosyncPort = 5405
+	ricciPort    = "11111/tcp"
+	dlmPort      = "21064/tcp"
+)
+
+// With calls do if firewalld is running. The methods of the connection return no errors: they do nothing after the
+// first one, and With returns it. A node of the demo or of a test, whose files are in a folder, has no firewall of its
+// own.
 func With(ctx context.Context, env platform.Env, do func(*firewalld.Conn)) error {
 	if env.InFolder() {
 		return nil
@@ -75,7 +83,7 @@ func (l Link) Anywhere(port string) firewalld.Traffic {
 // expected on own, its links in the cluster.
 func MetricsTraffic(m *config.Metrics, own []Link) (all []firewalld.Traffic) {
 	port := fmt.Sprintf("%d/tcp", m.Port)
-	if len(m.Allow) == 0 {
+	if len(m.Allow) == 0 { // Everybody may read them. firewalld may put the own network into another zone.
 		for _, l := range own {
 			all = append(all, l.Anywhere(port), l.Nearby(port))
 		}
@@ -108,7 +116,7 @@ type Nodes struct {
 func Resolve(ctx context.Context, env platform.Env, names ...string) (n Nodes) {
 	networks := host.Networks()
 	for _, name := range names {
-		all, _ := host.Addresses(ctx, env.Runner, name)
+		all, _ := host.Addresses(ctx, env.Runner, name) // No answer is the same as no address.
 		for _, a := range all {
 			a = a.Unmap()
 			i := slices.IndexFunc(networks, func(x host.Network) bool { return x.Prefix.Addr() == a })
@@ -133,14 +141,15 @@ func Hosts(conf *config.Config) (names []string) {
 // Ports returns those on which the nodes of a cluster listen, as in packaging/haobox.xml: for cluster.conf, corosync,
 // ricci, invitations and the lock manager. With nil, it returns the defaults.
 func Ports(conf *config.Config) (ports []string) {
-	rings := []int{5405}
+	rings := []int{corosyncPort}
 	if conf != nil {
 		rings = corosyncconf.Ports(conf)
 	}
+	// There is always a first ring. On the port below it, the nodes ask each other for cluster.conf.
 	for _, p := range append([]int{rings[0] - 1}, rings...) {
 		ports = append(ports, fmt.Sprintf("%d/udp", p))
 	}
-	return append(ports, "11111/tcp", "21064/tcp")
+	return append(ports, ricciPort, dlmPort)
 }
 
 // Missing returns the rules without which other nodes cannot reach some ports, now or after a boot. Without known
@@ -151,7 +160,7 @@ func (n Nodes) Missing(c *firewalld.Conn, ports []string) (rules []firewalld.Rul
 			zone, now := c.Admits(firewalld.Runtime, t)
 			_, later := c.Admits(firewalld.Permanent, t)
 			r := firewalld.Rule{Zone: zone, Priority: ClusterPriority, Port: port}
-			closed := min(now, later) == firewalld.Closed
+			closed := now == firewalld.Closed || later == firewalld.Closed
 			needsRule := closed && !c.Bans(t) // A ban is the administrator's decision.
 			if needsRule && !slices.Contains(rules, r) {
 				rules = append(rules, r)
@@ -161,6 +170,8 @@ func (n Nodes) Missing(c *firewalld.Conn, ports []string) (rules []firewalld.Rul
 	return rules
 }
 
+// traffic returns what the peers send to a port of this node. A link gets the traffic of the peers in its network. If
+// it has none there, any peer of its address family may reach it through a router.
 func (n Nodes) traffic(port string) (all []firewalld.Traffic) {
 	for _, l := range n.Own {
 		t := l.Nearby(port)

@@ -40,7 +40,8 @@ type State struct {
 // Entries returns all that the node has or should have, recorded or not.
 func (s State) Entries() []secrets.Entry { return append(s.Record.Of(), s.Found...) }
 
-// State reads what this node has. conf may be nil.
+// State reads what this node has. conf may be nil. The error is that of reading the record, and state then has what
+// could be read.
 func (s Store) State(conf *config.Config) (state State, err error) {
 	state.Record, err = secrets.Load(s.Env.FS)
 	state.Found = slices.DeleteFunc(secrets.Unrecorded(s.Env.FS, state.Record), func(e secrets.Entry) bool {
@@ -83,6 +84,7 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 	by := s.Origin(ctx, "haobox")
 	err := s.Update(ctx, func(r *secrets.Record) error {
 		r.Cluster = conf.Name
+		// err is returned at the end, and Update then saves nothing of the record.
 		own, err := s.State(conf)
 		used, key := conf.NamedSecrets(), s.key(conf)
 		found, edits := [][]secrets.Entry{own.Found}, [][]secrets.Entry{own.Edited}
@@ -92,6 +94,7 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 		}
 		// A fault in ricci's folder must not hold up a password. "haobox security trust" reports it.
 		_ = (&truststore.Clients{FS: s.Env.FS}).Sync(r, conf, by)
+		// Adopt records the files that no entry covers yet, and AdoptEdits the edits that all members have.
 		if adopt {
 			r.Adopt(found, len(conf.Nodes), s.Env.Clock.Now())
 			for _, id := range r.AdoptEdits(edits, len(conf.Nodes), s.Env.Clock.Now()) {
@@ -128,7 +131,8 @@ func (s Store) Exchange(ctx context.Context, conf *config.Config) (Survey, error
 	}
 	members := peer.Client{Env: s.Env, Conf: conf}
 	var replies Survey
-	for range 2 { // The second round passes on what one member had and another lacks.
+	const rounds = 2 // The second round passes on what one member had and another lacks.
+	for range rounds {
 		sent := own.Record.Encode(secrets.RecordPath)
 		replies = peer.CallMembers(ctx, members, members.Others(ctx), Share, own.Record)
 		// Adopt no files after a fault, because a member that has not answered may have a recorded value for them.
@@ -138,7 +142,7 @@ func (s Store) Exchange(ctx context.Context, conf *config.Config) (Survey, error
 			return nil, err
 		}
 		if bytes.Equal(sent, own.Record.Encode(secrets.RecordPath)) {
-			break
+			break // This node has learned nothing new, so there is nothing to pass on.
 		}
 	}
 	return append(Survey{{Node: local, Out: own}}, replies...), nil
@@ -167,10 +171,12 @@ func (s Survey) Lacking(edit secrets.Entry) (nodes []string) {
 	return nodes
 }
 
-// Inventory returns the survey without values. conf may be nil.
+// Inventory returns the survey without values, for display. It has an item for each key and secret, and a holder for
+// each node. The first node that has an entry, normally this one, sets the value of its item. A node "holds" the item
+// if it has the same value, in an intact file. conf may be nil.
 func (s Survey) Inventory(conf *config.Config) secrets.Inventory {
 	inventory := secrets.Inventory{Used: conf.NamedSecrets()}
-	var first []secrets.Entry // It has the entry behind each item.
+	var first []secrets.Entry // first[i] is the entry from which inventory.Record[i] was made.
 	for _, r := range s {
 		h := secrets.Holder{Node: r.Node, Down: errors.Is(r.Err, cluster.ErrNotMember), Has: map[string]bool{}}
 		if r.Err != nil && !h.Down {

@@ -79,6 +79,7 @@ func startUnit(ctx context.Context, env platform.Env) error {
 	err := env.FS.WriteFile(preparedPath, nil, 0o600)
 	if err == nil {
 		err = systemd.Manager{}.Start(ctx, corosyncUnit)
+		// The file was just written, and is in /run. So this can hardly fail, and a boot removes the file anyway.
 		_ = env.FS.Remove(preparedPath)
 	}
 	if err != nil {
@@ -118,7 +119,8 @@ func EndCorosync(ctx context.Context, env platform.Env, restart bool) error {
 	defer cancel()
 	switch {
 	case !unitIs(ctx, corosyncUnit, "active"):
-		pid, _ := RequestShutdown(ctx, corosync.ShutdownRegardless) // It may exit before it answers.
+		// corosync may exit before it answers, so an error means nothing. If it keeps running, AwaitExit fails.
+		pid, _ := RequestShutdown(ctx, corosync.ShutdownRegardless)
 		return AwaitExit(ctx, env, pid)
 	case restart:
 		return systemd.Manager{}.QueueRestart(ctx, corosyncUnit)
@@ -163,6 +165,7 @@ func hasEnded(env platform.Env, pid int) bool {
 	if err != nil {
 		return true
 	}
+	// The state follows the program's name, which is in parentheses and may contain any character. Z is a zombie.
 	i := bytes.LastIndexByte(stat, ')')
 	return i >= 0 && bytes.HasPrefix(stat[i+1:], []byte(" Z"))
 }
@@ -173,5 +176,5 @@ func unitIs(ctx context.Context, unit, state string) bool {
 		return false
 	}
 	u, err := systemd.Manager{}.Describe(ctx, unit)
-	return err == nil && u[0].Active == state
+	return err == nil && u[0].Active == state // Describe returns one result for each name.
 }

@@ -66,6 +66,7 @@ func SecretKey(env platform.Env, conf *config.Config) []byte {
 	return secretKeyIn(env, conf, name)
 }
 
+// secretKeyIn returns the key in a file, or nil if the file is missing, unreadable or not secret.
 func secretKeyIn(env platform.Env, conf *config.Config, name string) []byte {
 	if info, err := env.FS.Stat(name); err != nil || corosyncconf.CheckKey(name, info) != nil {
 		return nil
@@ -91,7 +92,7 @@ func Secret(env platform.Env, conf *config.Config) (all []byte) {
 		return derived[:]
 	}
 	if recordedKey(env, conf).Exists() {
-		return nil
+		return nil // The cluster has a key, so this node must not fall back to the weaker passwords.
 	}
 	for _, k := range PasswordKeys(DeriveKey([]byte(corosyncconf.PublicKey(conf.Name))), conf) {
 		all = append(all, k[:]...)
@@ -100,7 +101,12 @@ func Secret(env platform.Env, conf *config.Config) (all []byte) {
 }
 
 // Secrets returns all secrets that a member may have now, because the nodes do not change theirs at the same moment.
-// That of conf comes first, and some may be equal. conf may be nil.
+// Some may be equal. conf may be nil. They are, in this order:
+//
+//  1. The secret that is made from corosync's key.
+//  2. Only without such a key, the secrets made from the passwords of conf, of the running configuration and of
+//     cluster.conf. These differ while a change of a password is under way.
+//  3. The secret of a staged key, if its change is under way, or if it is the first key of this member.
 func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
 	addKey := func(key []byte) {
 		if key != nil {
@@ -119,7 +125,7 @@ func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
 	}
 	all = slices.DeleteFunc(all, func(secret []byte) bool { return secret == nil })
 	if staged := secretKeyIn(env, conf, StagedKeyPath); staged != nil {
-		id, _ := env.FS.ReadFile(StagedIDPath)
+		id, _ := env.FS.ReadFile(StagedIDPath) // Without the file, no change is under way.
 		if string(id) == KeyID(staged) || awaitsFirstKey(env, conf, all) {
 			addKey(staged)
 		}

@@ -60,21 +60,22 @@ func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
 	defer cancel()
 	pid := 0
 	for range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
-		asked, err := localnode.RequestShutdown(ctx, how)
-		pid = cmp.Or(asked, pid)
+		askedPID, err := localnode.RequestShutdown(ctx, how)
+		pid = cmp.Or(askedPID, pid) // It is 0 if corosync has exited since an earlier attempt.
 		exited := errors.Is(err, corosync.ErrLost) || errors.Is(err, corosync.ErrNotRunning)
 		if err == nil || exited {
 			return localnode.AwaitExit(ctx, env, pid)
 		}
+		// ErrBusy means that a client has said no, and ErrExist that corosync is still deciding another request.
 		refused := errors.Is(err, corosync.ErrBusy) || errors.Is(err, corosync.ErrExist)
 		triesAgain := refused && o.Retry
-		if ctx.Err() == nil && !triesAgain {
+		if ctx.Err() == nil && !triesAgain { // If ctx has ended, so does the loop, and the error is ErrTimedOut.
 			restoreVotes()
 			return &LeaveError{err}
 		}
 		if refused && o.OnRetry != nil {
 			o.OnRetry()
-			o.OnRetry = nil
+			o.OnRetry = nil // It is called only once. o is a copy.
 		}
 	}
 	restoreVotes()
@@ -88,10 +89,10 @@ func giveUpVotes(ctx context.Context, e cluster.Engine, o LeaveOptions) (restore
 		return nil, err
 	}
 	if len(s.Members()) < 2 {
-		return func() {}, nil
+		return func() {}, nil // There are no others.
 	}
 	own, _ := s.Node(s.Local)
-	admin := e.(cluster.Admin)
+	admin := e.(cluster.Admin) // Both corosync and the embedded engine implement it.
 	restore = func() {
 		ctx := context.WithoutCancel(ctx) // The votes must also come back after an interrupt.
 		err := admin.SetVotes(ctx, s.Local, own.Votes)

@@ -70,8 +70,10 @@ func Keys(env platform.Env, conf *config.Config) (keys []Key) {
 
 // weakKeys returns those of keys that are made from passwords, and not from a key file of this node. conf may be nil.
 func weakKeys(env platform.Env, conf *config.Config, keys []Key) []Key {
+	// Keys uses the passwords of conf only if this node has no secret key. In that case it gets no conf here, so that
+	// it returns only the keys that come from key files.
 	if localnode.SecretKey(env, conf) == nil {
-		conf = nil // This leaves its passwords out.
+		conf = nil
 	}
 	strong := Keys(env, conf)
 	return slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return k.in(strong) })
@@ -84,7 +86,8 @@ func (k Key) in(keys []Key) bool {
 // ServerName returns the name (SNI) by which a client asks for this key. A server shows the public key to nobody
 // else, because a stranger could test guessed passwords against it.
 func (k Key) ServerName() string {
-	return hex.EncodeToString(DeriveKey(k, "server name")[:16]) + nameSuffix
+	const size = 16 // In hexadecimal, that fits into a label of a host name, which has at most 63 characters.
+	return hex.EncodeToString(DeriveKey(k, "server name")[:size]) + nameSuffix
 }
 
 // TLS returns the configuration for either end of a connection. It accepts only a peer that has the same key. name is

@@ -48,7 +48,13 @@ func NewRequest(cluster string) (*Request, error) {
 const answerPrefix = "qnetd:"
 
 // signScript runs as root on corosync-qnetd's machine. It gets the cluster's name, the request in base64, and "new" if
-// the cluster cannot be a client of it yet. Red Hat's package neither makes the CA nor starts the server.
+// the cluster cannot be a client of it yet. It is one line, so that a person can paste it. Its steps are:
+//
+//  1. It sends all output to stderr, and keeps stdout as descriptor 3 for the answer.
+//  2. It makes the CA if there is none, and starts the server. Red Hat's package does neither.
+//  3. With "new", it fails if a cluster of that name is connected already.
+//  4. It signs the request.
+//  5. It prints answerPrefix, the CA's certificate, a colon, and the cluster's certificate, both in base64.
 const signScript = `set -e; PATH=$PATH:/usr/sbin:/sbin; db=/etc/corosync/qnetd/nssdb; exec 3>&1 >&2; ` +
 	`command -v corosync-qnetd-certutil >/dev/null || { echo "install the package corosync-qnetd"; exit 1; }; ` +
 	`[ -e $db/qnetd-cacert.crt ] || corosync-qnetd-certutil -i >/dev/null; ` +
@@ -118,7 +124,7 @@ func (c *Certificate) Secrets() ([]secrets.Change, error) {
 		return nil, err
 	}
 	var changes []secrets.Change
-	values := [][]byte{c.ca.Raw, c.cluster.Raw, key}
+	values := [][]byte{c.ca.Raw, c.cluster.Raw, key} // That is the order of CertificateSecrets.
 	for i, name := range config.CertificateSecrets(c.Name()) {
 		changes = append(changes, secrets.Change{Name: name, Value: base64.StdEncoding.EncodeToString(values[i])})
 	}
@@ -144,12 +150,14 @@ func load(files platform.FS, name string) (*Certificate, error) {
 		}
 		values = append(values, value)
 	}
-	der, _ := base64.StdEncoding.DecodeString(values[2]) // What is left of it is no key.
+	caText, clusterText, keyText := values[0], values[1], values[2] // That is the order of CertificateSecrets.
+	// A text that cannot be decoded gives bytes that are no key, which the next call reports.
+	der, _ := base64.StdEncoding.DecodeString(keyText)
 	key, err := x509.ParseECPrivateKey(der)
 	if err != nil {
 		return nil, fmt.Errorf("the key of the certificate %s is damaged; %s", name, remedy)
 	}
-	c, err := newCertificate(values[0], values[1], key)
+	c, err := newCertificate(caText, clusterText, key)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; %s", name, err, remedy)
 	}

@@ -1,4 +1,6 @@
-// This file keeps the NSS database of corosync-qdevice.
+// This file keeps the NSS database of corosync-qdevice, which is a folder with its certificates. A database is "ours"
+// if it has the marker file. One that the administrator has made is moved aside while ours is in use, and comes back
+// when cluster.conf no longer names a certificate.
 
 package qnetd
 
@@ -84,6 +86,7 @@ func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
 	if Matches(files, conf) {
 		return nil
 	}
+	// next is the folder that becomes the database: a new one, or the backup if conf names no certificate.
 	next := backup
 	if name != "" {
 		next = Database + "." + rand.Text()
@@ -93,6 +96,7 @@ func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
 			return fmt.Errorf("create the NSS database for corosync-qdevice: %w", err)
 		}
 	}
+	// Make room for next. The first database that is not ours becomes the backup, and any other is removed.
 	var err error
 	replacesForeign := name != "" && !exists(files, Database+marker)
 	if replacesForeign && !exists(files, backup) {
@@ -124,6 +128,8 @@ func create(ctx context.Context, env platform.Env, dir, name string) error {
 	if err == nil {
 		err = env.FS.MkdirAll(dir, 0o700)
 	}
+	// The tools read their input from files, which are removed again when create returns. After the first error, both
+	// loops do nothing more.
 	for file, text := range map[string][]byte{"/ca": c.ca.Raw, "/p12": p12, "/password": []byte(password)} {
 		if err == nil {
 			err = env.FS.WriteFile(dir+file, text, 0o600)
@@ -132,6 +138,7 @@ func create(ctx context.Context, env platform.Env, dir, name string) error {
 	}
 	at := env.FS.Path(dir)
 	for _, args := range [][]string{
+		// These make an empty database, add the CA as trusted, and import the cluster's certificate with its key.
 		{"certutil", "-N", "--empty-password"},
 		{"certutil", "-A", "-n", "QNet CA", "-t", "CT,c,c", "-i", at + "/ca"},
 		{"pk12util", "-i", at + "/p12", "-w", at + "/password"},

@@ -30,10 +30,11 @@ const (
 	// announcedPath holds the Announcement while an activation is under way.
 	announcedPath = "/run/haobox/announced.json"
 
-	// Most is how many revisions are kept, and maxBytes how large they may be together. The newest two always stay.
-	// Both are our choice.
+	// Most is how many revisions are kept, and maxBytes how large they may be together. Both are our choice.
 	Most     = 50
 	maxBytes = 32 << 20
+	// alwaysKept counts the newest revisions that stay whatever their size: the active one, and the one for an undo.
+	alwaysKept = 2
 )
 
 // head is the first line of a file.
@@ -96,7 +97,7 @@ func Record(files platform.FS, now time.Time, old, conf *config.Config) error {
 	var err error
 	hasPredecessor := r.Replaces != 0 && old != nil
 	if hasPredecessor && readHead(files, old.Version).Cluster != old.Name {
-		// It came into force before this node kept revisions.
+		// old has no revision, because it came into force before this node kept any. An undo needs it.
 		err = keep(files, old, confchange.Revision{Version: old.Version})
 	}
 	return errors.Join(err, keep(files, conf, r), prune(files, conf), followSecrets(files, conf))
@@ -118,6 +119,9 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 	if len(named) == 0 {
 		return nil
 	}
+	// The loop goes from the newest revision to the oldest. If the first readable one before conf needs no change, it
+	// has the references already, and the call that recorded it has cleaned the older ones. So the loop ends there.
+	// Otherwise it goes through all of them, because a password may be missing from some and still be in older ones.
 	all, err := allVersions(files)
 	scrubbedAny := false
 	for _, version := range all {
@@ -138,7 +142,7 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 		})
 		scrubbedAny = scrubbedAny || !bytes.Equal(before, doc.Bytes())
 		if !scrubbedAny {
-			break // The previous revision has no such password, so an earlier call has cleaned the older ones.
+			break
 		}
 		err = errors.Join(err, keep(files, config.Decode(doc), Get(files, version)))
 	}
@@ -162,6 +166,7 @@ func Amend(files platform.FS, version int, change func(*confchange.Revision)) er
 	return files.WriteFile(file(version), slices.Concat(line, []byte("\n"), conf), 0o600)
 }
 
+// keep writes a revision, unless its file has the same cluster.conf already. Its first line then stays as it is.
 func keep(files platform.FS, conf *config.Config, r confchange.Revision) error {
 	text := conf.Doc.Bytes()
 	kept, err := files.ReadFile(file(r.Version))
@@ -190,7 +195,7 @@ func prune(files platform.FS, conf *config.Config) error {
 		if ours {
 			kept, size = kept+1, size+info.Size()
 		}
-		tooLarge := kept > 2 && size > maxBytes
+		tooLarge := kept > alwaysKept && size > maxBytes
 		overLimit := kept > Most || tooLarge
 		if !ours || overLimit {
 			_ = files.Remove(file(version)) // Another daemon may be faster, and the next revision tries again.

@@ -36,6 +36,8 @@ func OfNode(node string, addresses []string, keep string) Revocation {
 // given the password again since. The revocation of a node covers its invitations, and the clients that have its name
 // or one of its addresses.
 func (e Revocation) Concerns(t Trust) bool {
+	// For an authority and its clients, a later Since does not show that anybody has given the password. So the
+	// revocation of their ID stays in force.
 	byAuthority := t.Kind == Authority || t.Kind == Signed
 	trustedAgain := !byAuthority && t.Since.After(e.At)
 	switch {
@@ -45,6 +47,8 @@ func (e Revocation) Concerns(t Trust) bool {
 		return e.ID == t.ID
 	case t.Kind == Invitation:
 		return t.Machine == e.Node
+	// The revocation of a node does not cover an authority, which belongs to no machine. Nor does it cover a Signed
+	// client that was first seen later, which is the only kind with a later Since that gets here.
 	case t.Kind == Authority, t.ID == e.Keep, t.Since.After(e.At):
 		return false
 	}
@@ -150,6 +154,7 @@ func Passwords(doc *xmldoc.Document) (places []string) {
 	return union(places)
 }
 
+// leadsToSecret reports whether an attribute holds a secret, or names a file or a script that gives one.
 func leadsToSecret(element string, a xmldoc.Attr) bool {
 	base := strings.TrimSuffix(strings.TrimSuffix(a.Name, "_file"), "_script")
 	switch {

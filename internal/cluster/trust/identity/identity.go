@@ -23,6 +23,8 @@ import (
 
 // newCertificate makes a certificate that names a program, its user and this machine, and returns it as PEM too.
 func newCertificate(program string) (pair tls.Certificate, text []byte, err error) {
+	// Package transport makes a new key, and a self-signed certificate with the names of this machine. That serves as
+	// the template: it gets another subject, and is signed again with the same key.
 	config, _, err := transport.ServerTLS{}.Config(transport.Endpoint{})
 	if err != nil {
 		return pair, nil, err
@@ -32,7 +34,8 @@ func newCertificate(program string) (pair tls.Certificate, text []byte, err erro
 	if err != nil {
 		return pair, nil, err
 	}
-	host, _ := os.Hostname() // the address tells the machine, too
+	host, _ := os.Hostname() // The name is only shown, so it may be empty.
+	// CreateCertificate would use RawSubject in place of Subject.
 	cert.RawSubject = nil
 	cert.Subject.CommonName = nss.Self().Name + "@" + host
 	cert.Subject.OrganizationalUnit = []string{program}
@@ -42,11 +45,12 @@ func newCertificate(program string) (pair tls.Certificate, text []byte, err erro
 	return pair, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
 }
 
-// CertFile and keyFile are the names of the original.
+// CertFile and keyFile are the names that ricci and ccs use on RHEL 6, so their files stay usable.
 const CertFile, keyFile = "cacert.pem", "privkey.pem"
 
-// Load reads cacert.pem and privkey.pem of a folder, and makes them if they
-// are missing, in the name of a program.
+// Load reads cacert.pem and privkey.pem of a folder. If the certificate is missing, it makes both in the name of a
+// program. It writes the key first, so an attempt that was cut off is repeated. The error wraps ErrDamaged if there is
+// a certificate, but its key is missing or the two do not make a pair.
 func Load(fsys platform.FS, dir, program string) (pair tls.Certificate, err error) {
 	certFile, keyFile := path.Join(dir, CertFile), path.Join(dir, keyFile)
 	cert, err := fsys.ReadFile(certFile)

@@ -136,7 +136,8 @@ func readInvitations(files platform.FS) (map[string]invitation, error) {
 var invitationsMu sync.Mutex
 
 // FollowInvitations takes the invitations along to a new cluster.conf, or removes them. before is
-// the time of the old file. If that fails, they end with the next version.
+// the time of the old file. It reports no errors: an invitation that it could not update or remove keeps its old
+// version, so fits refuses it with the next version at the latest.
 func FollowInvitations(files platform.FS, conf *config.Config, before time.Time) {
 	invitationsMu.Lock()
 	defer invitationsMu.Unlock()
@@ -182,7 +183,8 @@ func Invite(env platform.Env, conf *config.Config, guest Guest, valid time.Durat
 		Made: uptime.Now(env.FS), Cluster: conf.Name, Version: conf.Version, Written: confWritten(env.FS)}, 0o600)
 }
 
-// OpenInvitations returns the invitations that are still good, by their ID. It removes those whose time is over.
+// OpenInvitations returns the invitations that are still good, by their ID. It removes the files of those that have
+// expired or were revoked.
 func OpenInvitations(env platform.Env, conf *config.Config) (map[string]Guest, error) {
 	all, err := readInvitations(env.FS)
 	open := map[string]Guest{}
@@ -220,6 +222,7 @@ func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, er
 		err = load(env.FS, inviteFile(v.Token), &i)
 	}
 	claim := trust.ID([]byte(v.Claim))
+	// Only root can send from a privileged port. An empty claim is refused too, because anybody could repeat it.
 	provesRoot := v.From.Port() < peer.FirstUserPort && v.Claim != ""
 	switch {
 	case err != nil:
@@ -242,7 +245,8 @@ func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, er
 	return i.Guest, save(env.FS, inviteFile(v.Token), i, 0o600)
 }
 
-// NameInvitation makes an invitation good for one node only.
+// NameInvitation makes an invitation good for one node only. If its file has been removed meanwhile, the new file has
+// no cluster and no term, so it admits nobody, and OpenInvitations removes it.
 func NameInvitation(files platform.FS, secret, node string) error {
 	invitationsMu.Lock()
 	defer invitationsMu.Unlock()

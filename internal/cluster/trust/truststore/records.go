@@ -67,7 +67,7 @@ func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, e
 // key describes the secret of the members.
 func (c *Clients) key(conf *config.Config) trust.Trust {
 	file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
-	key, _ := c.FS.ReadFile(file)
+	key, _ := c.FS.ReadFile(file) // The result is only shown, and says below if there is no key.
 	t := trust.Trust{
 		ID: trust.ID(append([]byte("haobox trust "), key...)), Kind: trust.Key, Name: "the members", By: file,
 	}
@@ -133,31 +133,12 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 	if e.At.IsZero() {
 		e.At = trust.After(now, all, []trust.Revocation{old})
 	}
-	var follow []string // These trusts end together with e.
-	for _, t := range all {
-		if e.Node != "" && e.Concerns(t) {
-			follow = append(follow, t.ID)
-		}
-	}
-	invited, _ := readInvitations(c.FS) // List has read them
-	for id, i := range invited {
-		if e.Node != "" && e.Concerns(i.trust(c.FS, id, now)) { // also one that is not listed, as its node is out
-			follow = append(follow, id)
-		}
-	}
-	files, err := c.files()
-	for _, f := range files { // an authority must not let the same client in again
-		cert, parseErr := x509.ParseCertificate(f.der)
-		revoked := parseErr == nil && trust.ID(f.der) == e.ID
-		if revoked && len(c.authorities()) > 0 {
-			follow = append(follow, signedID(cert))
-		}
-	}
+	follow, err := c.followers(e, all, now)
 	for _, id := range follow {
 		err = errors.Join(err, c.revoke(conf, now,
 			trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
 	}
-	if e.Until.IsZero() { // The original ricci knows no revocations, so the file must go.
+	if e.Until.IsZero() { // The ricci of RHEL 6 knows no revocations, so the client's file must go.
 		err = errors.Join(err,
 			c.removeIf(func(f clientFile) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
 	}
@@ -171,6 +152,35 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 		return err // it is not kept, so the next attempt does it all again
 	}
 	return save(c.FS, revocationPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
+}
+
+// followers returns the IDs of the trusts that end together with e. all is the result of List. After an error, it
+// returns those that it has found.
+func (c *Clients) followers(e trust.Revocation, all []trust.Trust, now time.Time) (ids []string, err error) {
+	if e.Node != "" {
+		for _, t := range all {
+			if e.Concerns(t) {
+				ids = append(ids, t.ID)
+			}
+		}
+		// List leaves out an invitation whose node is no longer in cluster.conf, and that one must end too.
+		invited, _ := readInvitations(c.FS) // List has read the same folder.
+		for id, i := range invited {
+			if e.Concerns(i.trust(c.FS, id, now)) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	// An authority could let a revoked client in again, under the ID of its key. So that ID is revoked too.
+	files, err := c.files()
+	for _, f := range files {
+		cert, parseErr := x509.ParseCertificate(f.der)
+		revoked := parseErr == nil && trust.ID(f.der) == e.ID
+		if revoked && len(c.authorities()) > 0 {
+			ids = append(ids, signedID(cert))
+		}
+	}
+	return ids, err
 }
 
 // Exchange takes the revocations that a console has sent, and returns this node's Records.

@@ -115,12 +115,14 @@ func values[T any](r secrets.Record, kind secrets.Kind) (all []T) {
 }
 
 // Sync carries out the revocations of the record, and adds those that only this node has. It also revokes the clients
-// of nodes that have left conf, by whatever means that was changed.
+// of nodes that have left conf, by whatever means that was changed, unless the removal has kept the client. It goes on
+// after a failure, and returns the first. A holding stays in the record until its client has been dealt with.
 func (c *Clients) Sync(r *secrets.Record, conf *config.Config, by secrets.Origin) error {
 	recorded := slices.DeleteFunc(values[trust.Revocation](*r, revocationKind),
 		func(e trust.Revocation) bool { return e.Cluster != conf.Name })
 	failure := c.Revoke(conf, by.Time, recorded...)
-	own, _ := c.Revocations(conf.Name) // The second call reports that.
+	// The loop may add revocations, so they are read again after it. That call reports the error.
+	own, _ := c.Revocations(conf.Name)
 	for _, h := range Holdings(*r, conf.Name) {
 		if !h.removedFrom(conf) {
 			continue
@@ -148,7 +150,8 @@ func (h Holding) keptBy(e trust.Revocation) bool {
 	return e.Node == h.Node && e.Keep == h.ID && e.At.After(h.Since)
 }
 
-// MaxHeld is the most that heldCertificates returns.
+// MaxHeld is the most that heldCertificates returns: one each for ricci and luci, and two for the home directories of
+// root and of the user who wipes the node. Callers use it to bound what a removed node reports.
 const MaxHeld = 4
 
 // heldCertificates returns the IDs of the certificates with which this machine can be a client: those of ricci, of

@@ -173,6 +173,7 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 	if err := firewall.Close(context.Background(), env); err != nil {
 		r.Left = append(r.Left, err.Error())
 	}
+	// A file with a secret is removed only in the cluster's own folders. Elsewhere, it may be on shared storage.
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(c.named))) {
 		if slices.Contains([]string{"/etc/cluster", "/etc/corosync", secrets.Dir}, path.Dir(name)) {
 			c.others = append(c.others, name)
@@ -181,22 +182,28 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 		}
 	}
 	r.Left = append(r.Left, removeKeys(env, cluster, keep, homes)...)
-	err = (&Clients{FS: env.FS}).removeIf(func(f clientFile) bool { return trust.ID(f.der) != keep })
-	// The record goes first, because the other files would be repaired from it.
-	for _, list := range [][]string{{secrets.RecordPath, secrets.IndexPath}, c.others, c.confs} {
+	if err := c.removeFiles(env.FS, keep); err != nil {
+		return r, fmt.Errorf("remove the copies: %w", err)
+	}
+	return r, nil
+}
+
+// removeFiles removes all clients but the one with the ID keep, and then the copies, in stages. It finishes a stage
+// despite a failure, but begins no further one, so that a second attempt still finds the configurations.
+func (c copies) removeFiles(files platform.FS, keep string) error {
+	err := (&Clients{FS: files}).removeIf(func(f clientFile) bool { return trust.ID(f.der) != keep })
+	// The record of keys and secrets goes first, because the other files would be repaired from it.
+	for _, stage := range [][]string{{secrets.RecordPath, secrets.IndexPath}, c.others, c.confs} {
 		if err != nil {
-			break
+			return err
 		}
-		for _, name := range list {
-			if failure := remove(env.FS, name); failure != nil {
+		for _, name := range stage {
+			if failure := remove(files, name); failure != nil {
 				err = failure
 			}
 		}
 	}
-	if err != nil {
-		return r, fmt.Errorf("remove the copies: %w", err)
-	}
-	return r, nil
+	return err
 }
 
 // removeKeys deletes the private keys that have served only this cluster, and returns what a person still has to do.
