@@ -85,13 +85,13 @@ var patterns = sync.OnceValue(func() (p struct{ harmless, system, plain, bare, s
 func rankOf(line string) rank {
 	p, line := patterns(), strings.ToLower(line)
 	harmless, plain := p.harmless.FindStringIndex(line), p.plain.FindStringIndex(line)
-	// The level of a line comes before its text.
+	// The level of a line comes before its text, so "warning: cannot ..." is no error, but "error: no info ..." is.
 	switch {
 	case harmless != nil && plain == nil, harmless != nil && harmless[0] <= plain[0]:
 		return noError
 	case p.system.MatchString(line):
 		return systemError
-	case strings.HasSuffix(line, "] aborting"):
+	case strings.HasSuffix(line, "] aborting"): // Such as "[ERROR] Aborting", which gives no reason.
 		return bareFailure
 	case plain != nil:
 		return plainError
@@ -110,48 +110,59 @@ func search(all []string) (best finding) {
 			lines = append(lines, withoutTime(line))
 		}
 	}
-	first, at := 0, 0
-	for i := len(lines) - 1; i >= first; i-- {
+	// The search goes backward. Once it has met an error, it goes on for only errorReach more lines.
+	stopAt, at := 0, 0
+	for i := len(lines) - 1; i >= stopAt; i-- {
 		if r := rankOf(lines[i]); r > best.rank {
 			if best.rank == noError {
-				first = max(0, i-errorReach)
+				stopAt = max(0, i-errorReach)
 			}
 			best, at = finding{lines[i], r}, i
 		}
 	}
-	// Redis writes "Permission denied" in a line of its own, and Apache puts the place before the error.
-	if at == 0 {
-		return best
-	}
-	alone := patterns().system.FindString(strings.ToLower(best.text))
-	if strings.HasSuffix(lines[at-1], ":") || strings.EqualFold(alone, best.text) {
-		best.text = strings.Trim(lines[at-1], ">: ") + ": " + best.text
+	if at > 0 {
+		best.text = withContext(lines[at-1], best.text)
 	}
 	return best
 }
 
+// withContext puts the previous line in front of an error that is incomplete without it. Redis writes "Permission
+// denied" in a line of its own, and Apache names the place in a line that ends with a colon.
+func withContext(previous, line string) string {
+	onlySystemText := strings.EqualFold(patterns().system.FindString(strings.ToLower(line)), line)
+	if strings.HasSuffix(previous, ":") || onlySystemText {
+		return strings.Trim(previous, ">: ") + ": " + line
+	}
+	return line
+}
+
 func withoutTime(line string) string { return line[len(patterns().stamp.FindString(line)):] }
 
-// searchJournal prefers the application's own lines to those of systemd.
+// systemdPID is entry.PID in the lines that systemd itself has written about a unit.
+const systemdPID = "1"
+
+// searchJournal returns the best explanation among the recent entries of the journal, which it filters in place. In
+// the order of preference, that is an error of the application, the first system error that systemd has met, or the
+// application's last line if it has exited right afterwards.
 func searchJournal(entries []entry, failed time.Time) finding {
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return failed.Sub(e.time()) > errorAge })
 	var own []string
-	var last entry
-	var other finding
+	var lastOwn entry
+	var fallback finding
 	for _, e := range entries {
 		switch text := e.text(); {
-		case e.PID != "1" && strings.TrimSpace(text) != "":
-			own, last = append(own, text), e
-		case other.rank == noError && rankOf(text) == systemError:
-			other = finding{text, managerError}
+		case e.PID != systemdPID && strings.TrimSpace(text) != "":
+			own, lastOwn = append(own, text), e
+		case fallback.rank == noError && rankOf(text) == systemError:
+			fallback = finding{text, managerError}
 		}
 	}
-	exited := func(e entry) bool { return e.Exit == "exited" && e.time().Sub(last.time()).Abs() < exitReach }
-	if other.rank == noError && slices.ContainsFunc(entries, exited) {
-		other = finding{withoutTime(last.text()), lastWords}
+	exited := func(e entry) bool { return e.Exit == "exited" && e.time().Sub(lastOwn.time()).Abs() < exitReach }
+	if fallback.rank == noError && slices.ContainsFunc(entries, exited) {
+		fallback = finding{withoutTime(lastOwn.text()), lastWords}
 	}
-	if found := search(own); found.rank > other.rank {
+	if found := search(own); found.rank > fallback.rank {
 		return found
 	}
-	return other
+	return fallback
 }

@@ -179,35 +179,25 @@ func (r *Recorder) ObserveAll(all []Observation, quorate bool) {
 func (r *Recorder) Observe(o Observation) {
 	t := r.services[o.Service]
 	if t == nil {
-		t = new(timeline)
-		r.services[o.Service] = t
-		// The service was not in a complete list a moment ago, so it has just been added.
-		if r.sweptAt >= 0 && r.age-r.sweptAt <= MaxGap.Milliseconds() {
-			t.own.AddedAt = r.now
-		}
+		t = r.addTimeline(o.Service)
 	}
 	if o.WorksHere && !t.ranHere {
 		t.ranHere = true
 		r.changes++
 	}
-	if o.OnTrial {
+	if o.OnTrial { // Whatever was recorded is dropped, and the service counts as added just now.
 		*t = timeline{own: api.Observations{AddedAt: r.now}, ranHere: t.ranHere}
 		return
 	}
-	if t.own.AddedAt != 0 && t.own.Spans == nil {
+	if t.own.AddedAt != 0 && t.own.Spans == nil { // The time of a new service counts from its first span.
 		t.own.AddedAt = r.now
 		if o.Condition == Starting || o.Condition == Rechecking { // Nobody misses a service before its first start.
 			return
 		}
 	}
-	if open := t.open(r.now); open != nil {
-		open.To = r.now
-		onSuccessor := open.Condition == api.UpOnSuccessor || open.Condition == api.UncheckedOnSuccessor
-		if t.last.Nodes == nil && onSuccessor {
-			t.successorUntil = r.age + 2*clockTolerance.Milliseconds()
-		}
-	}
+	r.extendOpenSpan(t)
 	r.backdate(t, o)
+	// Other nodes may record an outage until they hear of a takeover. In a Report, UpOnSuccessor overrules that.
 	if o.Condition == api.SeenUp && r.age < t.successorUntil {
 		o.Condition = api.UpOnSuccessor
 	}
@@ -216,8 +206,34 @@ func (r *Recorder) Observe(o Observation) {
 		t.limit(min(max(totalSpans/len(r.services), minSpans), maxSpans))
 	}
 	t.last = o
-	for _, id := range o.Nodes {
+	for _, id := range o.Nodes { // A node that serves is not lost.
 		delete(r.silent, id)
+	}
+}
+
+// addTimeline begins the timeline of a service that this process has not seen yet.
+func (r *Recorder) addTimeline(service string) *timeline {
+	t := new(timeline)
+	r.services[service] = t
+	// If the service was not in a complete list a moment ago, it has just been added.
+	if r.sweptAt >= 0 && r.age-r.sweptAt <= MaxGap.Milliseconds() {
+		t.own.AddedAt = r.now
+	}
+	return t
+}
+
+// extendOpenSpan lets the span that is still going on last until now. During a takeover it also keeps successorUntil
+// ahead by as much as two clocks may differ. That ends with the first observation that names the service's nodes,
+// because the cluster knows of the takeover by then.
+func (r *Recorder) extendOpenSpan(t *timeline) {
+	open := t.open(r.now)
+	if open == nil {
+		return
+	}
+	open.To = r.now
+	onSuccessor := open.Condition == api.UpOnSuccessor || open.Condition == api.UncheckedOnSuccessor
+	if t.last.Nodes == nil && onSuccessor {
+		t.successorUntil = r.age + 2*clockTolerance.Milliseconds()
 	}
 }
 
@@ -226,7 +242,7 @@ func (r *Recorder) Observe(o Observation) {
 func (r *Recorder) backdate(t *timeline, o Observation) {
 	needed := t.last.Nodes
 	if len(needed) == 0 || o.Condition == api.SeenUnchecked {
-		return
+		return // The service was not serving before, or nothing is known of it now.
 	}
 	checkJustFailed := t.failedAt != 0 && r.age-t.failedAt <= MaxGap.Milliseconds()
 	if o.Condition == api.SeenDown && checkJustFailed {
@@ -237,6 +253,7 @@ func (r *Recorder) backdate(t *timeline, o Observation) {
 	if o.Blocked {
 		needed = []cluster.NodeID{o.Awaits}
 	}
+	// The outage is due to the loss of nodes only if all needed ones are silent. It has begun with the last of them.
 	var latest silence
 	for _, id := range needed {
 		s, lost := r.silent[id]
@@ -247,6 +264,7 @@ func (r *Recorder) backdate(t *timeline, o Observation) {
 			latest = s
 		}
 	}
+	// record runs next, and confirms the presumed outage if o shows that the cluster has gone on without that node.
 	t.last.Awaits = needed[0]
 	r.beginOutage(t, latest.since, api.PresumedDown, latest.cause)
 }

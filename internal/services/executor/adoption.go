@@ -37,7 +37,8 @@ type adopter struct {
 	leftAlone map[string]string
 }
 
-// adoptAll takes the search a step further, and reports whether this node may join with its result.
+// adoptAll takes the search a step further, and reports whether this node may join with its result. It begins a round
+// if one is due, and evaluates the round once all its probes have ended.
 func (ad *adopter) adoptAll() bool {
 	betweenRounds := ad.found == nil
 	switch {
@@ -80,11 +81,11 @@ func (ad *adopter) beginRound() {
 		ad.pending++
 		ad.sequences.add(&sequence{instance: l, may: ad.current}, func(seq *sequence) {
 			for _, n := range resourcesOf(l) {
-				if n.Promotes() == "" {
+				if n.Promotes() == "" { // A <promote> has no agent. foundOf takes its result from the local instance.
 					found[n] = seq.probe(n)
 				}
 			}
-			if round == ad.round {
+			if round == ad.round { // Otherwise a new round has replaced found and pending meanwhile.
 				ad.pending--
 			}
 		})
@@ -109,8 +110,9 @@ func (ad *adopter) offerAttributes() {
 func (ad *adopter) adoptService(l *localService) string {
 	found := ad.found
 	x := ad.prober.takeInventory(found, resourcesOf(l))
-	promoted := func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit != 0 }
-	l.FoundRole(len(ad.st.Promoters(l.clone)) > 0 && slices.ContainsFunc(x.running, promoted))
+	promoted := func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit == resource.ExitPromoted }
+	hasRole := len(ad.st.Promoters(l.clone)) > 0 // The service is an instance that another service may promote.
+	l.FoundRole(hasRole && slices.ContainsFunc(x.running, promoted))
 	l.BeginAdoption(x.running != nil || x.unclear != nil)
 	nothingMissing := x.stopped == nil && x.unclear == nil
 	if x.running != nil && nothingMissing {

@@ -30,8 +30,9 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	}
 	c.followStamp()
 	effects := c.st.TakeEffects()
+	// Clock messages and heartbeats arrive all the time. Unless one has affected a service, it skips the steps below.
 	if msg == (state.ClockMsg{}) && effects.NoneAffected {
-		c.clock.ShareToo()
+		c.clock.ShareToo() // This node's own ClockMsg may go with the same round.
 		return
 	}
 	if beat, ok := msg.(state.HeartbeatMsg); ok {
@@ -81,17 +82,19 @@ func (m replicaAdapter) Restore(b []byte, replaced bool) {
 // Refused is called when the other members go on without this one. It forgets the state, and fenced's reports about
 // those members. Otherwise this node could take one of them for off or idle after they have left, although it may be
 // running services.
-func (m replicaAdapter) Refused() []byte {
+func (m replicaAdapter) Refused() (command []byte) {
 	c := m.c
 	const replaced = true
 	c.replaceState(state.New(c.opt.Newest), replaced)
 	for _, member := range c.engine.view.Members {
 		delete(c.safeNodes, member.Node)
 	}
-	return nil
+	return nil // This node has nothing to tell the others.
 }
 
-// replaceState goes on with another state. replaced says that the old one is void.
+// replaceState goes on with another state. replaced says that the old one is void, because the cluster has gone on
+// without this node. Then this node has to join again, and so does one that had joined under the old state. Its
+// clients are told to repeat their requests.
 func (c *Core) replaceState(st *state.State, replaced bool) {
 	c.agenda.all = true
 	c.checks.forgetAll()
@@ -128,10 +131,10 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 func (m replicaAdapter) Changed(v cluster.View, current bool) {
 	m.c.engine.view = v
 	m.c.agenda.all = true
-	delete(m.c.inFlight, "view")
+	delete(m.c.inFlight, subjectView) // A ViewMsg that is on its way must not hold back the one for this view.
 	m.c.compareSoon()
 	if !v.Has(m.c.self) && m.c.shutdown.left {
-		m.c.finish(0)
+		m.c.finish(exitAsked)
 	}
 }
 

@@ -25,6 +25,7 @@ func (StopProgressed) isEvent() {}
 // While an emergency is active, only stops run. It ends when everything has stopped. If a stop fails, or if none makes
 // progress for StopLimit, the node reboots at once. A slow stop endangers nothing, because the others fence this node
 // before they take over. In maintenance mode nothing is stopped, because no other node starts anything then.
+// The same holds during an adoption, in which another cluster manager has started the services and may get them back.
 type emergencyStop struct {
 	*node
 	disk      *settingsStore
@@ -51,7 +52,7 @@ func (es *emergencyStop) engineLost() {
 	}
 	switch {
 	case es.shutdown.left && !es.services.anyPossiblyRunning():
-		es.finish(0) // The process was ending anyway.
+		es.finish(exitAsked) // The process was ending anyway.
 	default:
 		es.engine.lost = true
 		es.log(platform.LevelWarning, "", "#67: Shutting down uncleanly")
@@ -94,9 +95,10 @@ func (es *emergencyStop) advance() {
 		es.begin("the previous rgmanager left services running, and there is no quorum")
 	}
 	if es.engine.lost && es.disk.adopting() {
-		es.finish(1) // the next process finds the services again
+		es.finish(exitForced) // the next process finds the services again
 		return
 	}
+	// While maintenance mode lasts, the emergency only waits for quorum, and StopLimit does not run.
 	if es.emergency.active() && es.sparedByMaintenance() {
 		// No other node starts a service before this one is off, so nothing needs to be stopped.
 		es.noteProgress()
@@ -109,7 +111,7 @@ func (es *emergencyStop) advance() {
 	case es.emergency.active() && es.conf.current != nil:
 		es.stopAll()
 	case es.engine.lost && len(es.services.saved) == 0:
-		es.finish(1) // It has no configuration yet, and no earlier process has left services running.
+		es.finish(exitForced) // It has no configuration yet, and no earlier process has left services running.
 	}
 }
 
@@ -156,7 +158,7 @@ func (es *emergencyStop) stopAll() {
 	case !busy:
 		es.emergency.why = ""
 		if es.engine.lost {
-			es.finish(1)
+			es.finish(exitForced)
 		}
 	}
 }
@@ -178,8 +180,8 @@ func (es *emergencyStop) claimMigrated() {
 	}
 }
 
-// stopUnclean begins or continues the emergency stop of a service. It returns false
-// if the stop has failed.
+// stopUnclean begins or continues the emergency stop of a service. It is called in every step of an emergency, and
+// returns false once a stop has failed. That stop is not repeated, because the node reboots instead.
 func (es *emergencyStop) stopUnclean(l *localService) bool {
 	l.DropReport()
 	if l.job != nil && l.job.op != resource.Stop {

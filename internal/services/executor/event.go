@@ -218,6 +218,9 @@ type Leave struct {
 // Exit ends the process with a status. No action follows it.
 type Exit struct{ Code int }
 
+// These are the values of Exit.Code: after a shutdown that was asked for, and when the process cannot go on.
+const exitAsked, exitForced = 0, 1
+
 func (Send) isAction()      {}
 func (RunAgent) isAction()  {}
 func (KillAgent) isAction() {}

@@ -119,11 +119,14 @@ func (lk *link) broadcast(m state.Message) {
 	lk.do(Send{Payload: lk.rep.Command(m.Encode(lk.stamp()))})
 }
 
+// These are the subjects that other files look up in link.inFlight.
+const subjectView, subjectHeartbeat = "view", "heartbeat"
+
 // subject returns the key in link.inFlight of a message that is sent one at a time, and "" for all others.
 func subject(m state.Message) string {
 	switch m := m.(type) {
 	case state.ViewMsg:
-		return "view"
+		return subjectView
 	case state.JoinMsg:
 		return "join"
 	case state.ConfigMsg:
@@ -139,7 +142,7 @@ func subject(m state.Message) string {
 	case state.PingMsg:
 		return "ping"
 	case state.HeartbeatMsg:
-		return "heartbeat"
+		return subjectHeartbeat
 	case state.PairMsg:
 		return fmt.Sprint("pair ", m.Op, m.Pair.Service)
 	case state.PositionMsg:

@@ -27,6 +27,9 @@ const (
 	longestCheckedGrace = 5 * time.Minute
 )
 
+// pageOKSince is the first version of the protocol that has healthcheck.Report.PageOK.
+const pageOKSince = 9
+
 // WatchHealth asks for HealthChecked events about a service, as healthcheck.Monitor.Watch delivers them.
 type WatchHealth struct {
 	// ID is new for each watch.
@@ -199,7 +202,7 @@ func (hc *healthChecker) knownReport(r *state.Record, w *healthWatch) healthchec
 
 // sendReport sends the newest result of a watch, unless the state has it or an outage excuses it.
 func (hc *healthChecker) sendReport(r *state.Record, w *healthWatch) {
-	if hc.st.Version < 9 {
+	if hc.st.Version < pageOKSince {
 		w.report.PageOK = false // The state cannot keep it, so the result would be sent again and again.
 	}
 	if !w.report.Same(hc.knownReport(r, w)) && !hc.excused(r.Name, w) {
@@ -227,7 +230,7 @@ func (hc *healthChecker) excused(name string, w *healthWatch) bool {
 		return outage != nil && outage.Requested
 	}
 	l := hc.services.locals[name]
-	return l != nil && l.outage.resource != ""
+	return l != nil && l.outage.active()
 }
 
 // watch begins a watch, unless the service has yet to change over to the configuration of the cluster.
@@ -240,12 +243,13 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 	switch l := hc.services.get(r.Name); {
 	case w.peerPorts != nil:
 		t.Peer, t.Ports = true, w.peerPorts
-	case r.Task != record.NoTask:
+	case r.Task != record.NoTask: // The owner begins only when the service is idle; see noteIdle.
 		return
-	case l.Tree() != top || l.job.isFor(forUpdate):
+	case l.Tree() != top || l.job.isFor(forUpdate): // The old server may still be answering.
 		return
 	default:
 		t.Ports, t.Page, t.Relearn = h.Report.Ports, h.Report.Page, h.Relearn
+		// Only until the service has passed after a start or a change must its page be as good as it was before.
 		unproven := h.StartedAt != 0 || h.Changed
 		t.PageOK = h.Report.PageOK && unproven
 	}
@@ -255,6 +259,7 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 		// each outage, a link that keeps flapping would hide a server that hangs.
 		t.Check.Grace = min(t.Check.Grace, time.Duration(t.Check.Threshold)*t.Check.Interval)
 	}
+	// The servers of the clones that the service promotes answer at its address, so their sockets count too.
 	for _, role := range hc.st.PolicyOf(r).Roles {
 		if x := hc.st.RecordOn(role.Of, hc.self.Node); x != nil && hc.conf.tree[x.Name] != nil {
 			t.Trees = append(t.Trees, hc.conf.tree[x.Name])

@@ -131,7 +131,8 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 	l.job = j
 	if l.Tree() == nil {
 		// This node's configuration lacks the service, so there is no agent to run.
-		jr.jobDone(j, 0)
+		const success resource.Result = 0
+		jr.jobDone(j, success)
 		return
 	}
 	starts := slices.Contains([]resource.Op{resource.Start, resource.Convalesce, resource.CondStart}, op)
@@ -146,12 +147,21 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 		l.Tree().All((*resource.Node).Recheck)
 	}
 	if op == resource.Stop {
-		if l.Started() { // the next process must not adopt what is half stopped
+		// The next process must not adopt what is half stopped. save records the condition at the end of this step,
+		// so it includes what BeginStop changes.
+		if l.Started() {
 			jr.services.save()
 		}
 		l.BeginStop()
 		jr.endOutage(l)
 	}
+	j.operation = resource.BeginNode(op, l.Tree(), jr.shell(j, target))
+	jr.advance(j)
+}
+
+// shell returns the options and callbacks with which package resource carries out the operation of a job.
+func (jr *jobRunner) shell(j *job, target string) resource.Shell {
+	l := j.service
 	sh := resource.Shell{Now: func() time.Time { return jr.now }, Target: target,
 		LeaveOut: true, Tolerance: jr.tolerance(j), Database: jr.database(j), StopStrays: !jr.opt.SkipInit,
 		Stranded: func(n *resource.Node) bool { return jr.stranded(j, n) },
@@ -165,11 +175,10 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 				jr.log(platform.LevelDebug, l.Name(), "%s", text)
 			}
 		}}
-	if op == resource.Status && jr.conf.current.Config.RM.StatusChildMax > 0 {
+	if j.op == resource.Status && jr.conf.current.Config.RM.StatusChildMax > 0 {
 		sh.NoStatus = func() bool { return jr.statusRunning() >= jr.conf.current.Config.RM.StatusChildMax }
 	}
-	j.operation = resource.BeginNode(op, l.Tree(), sh)
-	jr.advance(j)
+	return sh
 }
 
 // database returns the replicated database that the service of a job promotes, or "". With a database, a stop demotes
@@ -288,6 +297,7 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	usable := !ev.Unknown && !j.abandoned
 	if checksInstance && usable {
 		jr.health.noteCheck(j.service, ev)
+		// The tree knows no roles, so "promoted" becomes success from here on.
 		ev.Exit = jr.roles.takeInstanceCheck(j, r.step.Node, ev.Exit)
 	}
 	r.id = 0

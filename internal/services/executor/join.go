@@ -160,7 +160,7 @@ func (jn *joiner) initAndJoin() {
 			jn.declare(l, &m)
 		}
 	}
-	if busy || jn.exited {
+	if busy || jn.exited { // declare may have rebooted this node.
 		return
 	}
 	if !jn.join.initialized {
@@ -174,7 +174,8 @@ func (jn *joiner) initAndJoin() {
 	jn.broadcast(m)
 }
 
-// declare adds a service to the join message if it may be running here.
+// declare adds a service to the join message if it may be running here. One that is not completely started by now is
+// declared failed. If the cluster has given such a service to another node, declare reboots this node.
 func (jn *joiner) declare(l *localService, m *state.JoinMsg) {
 	switch name := l.Name(); {
 	case l.Started() && !l.StopFailed():
@@ -224,6 +225,9 @@ func mayRunOn(r *state.Record, id cluster.NodeID) bool {
 
 // initialize stops a service once that is not known to be running here, because somebody may have started parts of it
 // by hand. A healthy virtual machine is adopted instead.
+//
+// It is called again whenever the service has no job. So a virtual machine is checked in the first call of each join,
+// and stopped in the next call if adoptDone has set joinProbe.failed.
 func (jn *joiner) initialize(l *localService, r *state.Record) {
 	guest := l.isGuest()
 	switch {
@@ -254,15 +258,16 @@ func (jn *joiner) initialize(l *localService, r *state.Record) {
 func (jn *joiner) adoptDone(l *localService, ok bool) {
 	l.Initialize()
 	broken := !ok && l.Started()
-	if broken && jn.jobs.leftAlone(l) {
-		// A person may be working on it. It is checked again when it is unfrozen.
-		ok = true
-		l.Tree().All((*resource.Node).Recheck)
-	}
-	if ok {
+	switch {
+	case ok:
 		l.Adopt()
-	} else {
-		l.Degrade() // whatever may be running is stopped next
+	case broken && jn.jobs.leftAlone(l):
+		// It is frozen or in maintenance mode, so a person may be working on it. It is checked again afterwards.
+		l.Tree().All((*resource.Node).Recheck)
+		l.Adopt()
+	default:
+		l.Degrade() // settleBeforeJoin stops the service next if it may be running.
+		// A virtual machine that was not known to be running gets a stop too, unless the option -N forbids that.
 		l.joinProbe.failed = !l.PossiblyRunning() && !jn.opt.SkipInit
 	}
 }

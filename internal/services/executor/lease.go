@@ -26,6 +26,9 @@ import (
 // lease to prove that a node is off. With a longer pause, more proofs would come too late for an early takeover.
 const heartbeatEvery = cluster.RoundEvery
 
+// promptEchoSince is the first version of the protocol in which an appointer echoes a new mark at once.
+const promptEchoSince = 9
+
 // leases are those that this process holds as a successor, and those that it has granted as an appointer.
 //
 // A successor counts its lease from when it sent the heartbeat that the appointer has echoed. The appointer counts
@@ -68,7 +71,7 @@ type receivedHeartbeat struct {
 // period returns the time between two rounds. An appointer of release 0.3.0 echoes only with its next heartbeat, which
 // comes up to a Beat later.
 func (ls *leases) period() time.Duration {
-	if ls.st.Version < 9 {
+	if ls.st.Version < promptEchoSince {
 		return cluster.Beat
 	}
 	return heartbeatEvery
@@ -86,13 +89,13 @@ func (ls *leases) sendHeartbeat() {
 	next := ls.nextHeartbeatAt()
 	// The regular Ticks are too coarse for a round that other daemons share.
 	needsTimer := next.at.After(ls.now) && !next.at.Equal(ls.wakeAt)
-	if needsTimer && !ls.inFlight["heartbeat"] {
+	if needsTimer && !ls.inFlight[subjectHeartbeat] {
 		ls.wakeAt = next.at
 		ls.do(Timer{After: next.at.Sub(ls.now)})
 	}
 }
 
-// findPartners sets successors and appointers from the state.
+// findPartners sets successors and appointers from the state, and sets greet if one of them is new.
 func (ls *leases) findPartners() {
 	var successors, appointers []cluster.NodeID
 	add := func(all, known []cluster.NodeID, id cluster.NodeID) []cluster.NodeID {
@@ -117,7 +120,7 @@ func (ls *leases) findPartners() {
 
 func (ls *leases) heartbeatDue() bool {
 	next := ls.nextHeartbeatAt()
-	if !next.found || ls.inFlight["heartbeat"] {
+	if !next.found || ls.inFlight[subjectHeartbeat] {
 		return false
 	}
 	return !ls.now.Before(next.at)
@@ -145,7 +148,8 @@ func (ls *leases) nextHeartbeatAt() (next earliest) {
 	return next
 }
 
-// nextHeartbeat returns the heartbeat to send now. It has a new mark if this node has to ask.
+// nextHeartbeat returns the heartbeat to send now, and records it as sent. It has a new mark if this node has to ask,
+// and echoes the last mark of every other node.
 func (ls *leases) nextHeartbeat() state.HeartbeatMsg {
 	renewalDue := len(ls.appointers) > 0 && !ls.now.Before(ls.round.Next(ls.period()))
 	if ls.greet || renewalDue {
@@ -167,7 +171,7 @@ func (ls *leases) nextHeartbeat() state.HeartbeatMsg {
 // takeHeartbeat takes a heartbeat. A newcomer is greeted at once, because it has not seen this node's last mark.
 func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 	if from == ls.self {
-		delete(ls.inFlight, "heartbeat")
+		delete(ls.inFlight, subjectHeartbeat)
 		return
 	}
 	last := ls.received[from.Node]
@@ -191,7 +195,8 @@ func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 func (ls *leases) noteProof(p MemberProvenOff) {
 	ls.provenAt[p.Node] = ls.now
 	named := func(r *state.Record) bool { return r.Successor == ls.self.Node && r.Owner == p.Node }
-	tooLate := p.Ring != 0 && !ls.leased(p.Node)
+	withdrawn := p.Ring == 0
+	tooLate := !withdrawn && !ls.leased(p.Node)
 	if tooLate && slices.ContainsFunc(ls.st.OrderedRecords(), named) {
 		ls.log(platform.LevelWarning, "",
 			"%s is off, but has not renewed this node's takeover lease for %v; "+

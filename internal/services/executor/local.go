@@ -179,12 +179,15 @@ func (tb *serviceTable) involved(r *state.Record) bool {
 	return r.AssignedTo(tb.self.Node) || r.Successor == tb.self.Node || tb.locals[r.Name].active()
 }
 
+// idleInterval stands for "never" where a time is needed but nothing is due, as for a service without checks.
+const idleInterval = 24 * time.Hour
+
 // scheduleCheck sets the time of the next status check when one has ended.
 func (tb *serviceTable) scheduleCheck(l *localService) {
 	// A check may skip a resource, which is then due at once. The least pause keeps that from becoming a busy loop.
 	d, found := l.Tree().Due(tb.now)
 	if !found {
-		d = 24 * time.Hour
+		d = idleInterval
 	}
 	least := time.Second
 	if rm := tb.conf.current.Config.RM; rm.StatusPollSet {

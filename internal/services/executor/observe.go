@@ -29,11 +29,15 @@ func (rr *reporter) RecordCount() int { return len(rr.st.Records) }
 
 // ObserveAll returns the condition of each service of cluster.conf. It needs CanObserve.
 func (rr *reporter) ObserveAll() []availability.Observation {
-	all, clones := make([]availability.Observation, 0, len(rr.st.Records)), map[string]bool{}
+	all, observedClones := make([]availability.Observation, 0, len(rr.st.Records)), map[string]bool{}
 	for _, r := range rr.st.OrderedRecords() {
-		if clone := rr.st.PolicyOf(r).InstanceOf; !r.Removed && !clones[clone] {
-			all = append(all, rr.observeService(r))
-			clones[clone] = clone != ""
+		clone := rr.st.PolicyOf(r).InstanceOf
+		if r.Removed || observedClones[clone] {
+			continue
+		}
+		all = append(all, rr.observeService(r))
+		if clone != "" { // The observation of its first instance covers the whole clone.
+			observedClones[clone] = true
 		}
 	}
 	return all
@@ -73,6 +77,7 @@ var bestFirst = []api.Condition{
 	api.PresumedDown, availability.Starting, api.SeenDown, api.SeenStopped,
 }
 
+// observeBest returns the observation of the instance in the best condition, with the nodes of all that serve.
 func (rr *reporter) observeBest(instances []*state.Record) (best availability.Observation) {
 	var nodes []cluster.NodeID
 	for i, r := range instances {
@@ -92,6 +97,7 @@ func (rr *reporter) observeBest(instances []*state.Record) (best availability.Ob
 // notPlaced is the cause of an outage for which the record has no better one.
 const notPlaced = "no node could run it"
 
+// observeRecord returns the condition of one service or instance. The first case that applies counts.
 func (rr *reporter) observeRecord(r *state.Record) availability.Observation {
 	s, o := rr.st, availability.Observation{Service: r.Name}
 	switch {
@@ -163,7 +169,7 @@ func (rr *reporter) observeRunning(r *state.Record) availability.Observation {
 		o.Cause = r.ShortName() + " " + g.Unhealthy()
 	case g.Health.Recovering:
 		o.Cause = "its health check had failed"
-	case repairing && r.Flags&api.FlagPartial == 0:
+	case repairing && r.Flags&api.FlagPartial == 0: // A partial service was serving without those resources.
 		o.Cause = r.TaskCause
 	case step == "stop":
 		o.Cause = "a configuration change stopped one of its resources"

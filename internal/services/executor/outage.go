@@ -31,12 +31,29 @@ const (
 	freshFor = time.Second
 )
 
+// outagesSince is the first version of the protocol that has state.Readiness.Outages.
+const outagesSince = 9
+
 // outage is a transient fault that a started service is waiting out. It is zero if there is none.
 type outage struct {
+	// resource is the ID of the resource that is down, and reason is what its agent has said.
 	resource, reason string
 	since            time.Time
-	// requested says that a resource has been stopped or restarted on purpose.
+	// requested says that the resource has been stopped or restarted on purpose.
 	requested bool
+}
+
+// active reports whether there is an outage.
+func (o outage) active() bool { return o.resource != "" }
+
+// worthShowing reports whether the other nodes should hear of an outage while it lasts. A fault must have lasted for
+// longer than the cluster waits for a silent node. A stop on purpose counts at once, but not a restart that is over
+// already, for which the agent gives no reason.
+func (o outage) worthShowing(now time.Time, token time.Duration) bool {
+	if o.requested {
+		return o.reason != ""
+	}
+	return now.Sub(o.since) > token
 }
 
 // report describes an outage that has just ended.
@@ -108,7 +125,7 @@ func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 	if failed.Fault != resource.Transient || jr.tolerance(j) == 0 {
 		return
 	}
-	if l.outage.resource != "" {
+	if l.outage.active() {
 		return // It has begun already.
 	}
 	l.outage = outage{resource: failed.Node.ID(), reason: j.reason, since: jr.now}
@@ -121,23 +138,29 @@ func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 // noteIntervention takes what a check says about stops and starts that were not the cluster's. A server that an
 // administrator restarts, or a package upgrade, must not cause a failover.
 func (jr *jobRunner) noteIntervention(j *job, step *resource.Step, ev AgentEnded) {
-	l := j.service
 	if jr.tolerance(j) == 0 || step.Action != "status" {
 		return
 	}
 	if ev.Report.Crash != "" {
+		// The server has crashed since the last check, and somebody else has restarted it. The check passes, but
+		// statusDone tells the cluster of a failure that is repaired already.
 		j.recovered, j.culprit, j.reason = true, step.Node.ID(), state.OneLine(ev.Report.Crash)
 	}
-	down := ev.Report.Fault.OnPurpose()
-	if !down && !ev.Report.Restarted {
-		return
+	if ev.Report.Fault.OnPurpose() || ev.Report.Restarted {
+		jr.noteRequestedOutage(j, step, ev)
 	}
-	if l.outage.resource == "" {
+}
+
+// noteRequestedOutage begins or continues the outage of a resource that is down on purpose, or has been restarted on
+// purpose since its last check. The first check that finds the whole service running ends the outage (statusDone).
+func (jr *jobRunner) noteRequestedOutage(j *job, step *resource.Step, ev AgentEnded) {
+	l, down := j.service, ev.Report.Fault.OnPurpose()
+	if !l.outage.active() {
 		l.outage.since = jr.now
 		jr.services.inOutage = append(jr.services.inOutage, l)
 	}
 	l.outage.requested = true
-	if j.interrupted { // The first resource that is down speaks for the service.
+	if j.interrupted { // This check has found another resource down already, and the outage keeps that name.
 		return
 	}
 	reason := state.OneLine(strings.TrimPrefix(ev.Reason, "["+step.Node.Resource.Rule.Type+"] "))
@@ -154,21 +177,18 @@ func (jr *jobRunner) endOutage(l *localService) {
 	jr.services.inOutage = slices.DeleteFunc(jr.services.inOutage, func(x *localService) bool { return x == l })
 }
 
-// lastingOutages returns state.Readiness.Outages: the faults that this node has waited for longer than for a silent
-// node, and the resources that are down on purpose.
+// lastingOutages returns the list for state.Readiness.Outages. It is empty if the agreed version lacks that field.
 func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 	for _, l := range rt.services.inOutage {
-		lasts := rt.now.Sub(l.outage.since) > rt.conf.current.Config.Totem.Token
-		if l.outage.requested {
-			lasts = l.outage.reason != ""
-		}
-		reportable := lasts && rt.st.Version >= 9
+		lasts := l.outage.worthShowing(rt.now, rt.conf.current.Config.Totem.Token)
+		reportable := lasts && rt.st.Version >= outagesSince
 		if reportable && rt.runsHere(rt.st.Records[l.Name()]) {
 			all = append(all, api.Shortfall{
 				Service: l.Name(), Resource: l.outage.resource, Text: l.outage.reason, Requested: l.outage.requested,
 			})
 		}
 	}
+	// Outages and shortfalls have the same type. NewReadiness sorts and shortens such a list to fit into a message.
 	return state.NewReadiness(all).Shortfalls
 }
 
@@ -176,7 +196,10 @@ func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 // counts as successful only when every check has passed after that time, and some checks would not be due again for
 // long.
 func (wk *worker) proveRepair(l *localService, r *state.Record) {
+	// repairedIn is the epoch that the report of the repair begins, or 0 without a repair. The record reaches it when
+	// the state has taken that report, and later tasks may raise the epoch further.
 	repaired := l.repairedIn != 0 && l.repairedIn <= r.Epoch
+	// reportOutcome sets l.hold once in each epoch. A deadline of another epoch belongs to an earlier start or repair.
 	holdTimeOver := l.hold.epoch == r.Epoch && !wk.now.Before(l.hold.at)
 	if repaired && holdTimeOver {
 		l.repairedIn = 0
@@ -205,7 +228,7 @@ func (wk *worker) beginReview(l *localService, r *state.Record) bool {
 func (wk *worker) reviewDone(j *job, res resource.Result) {
 	l := j.service
 	r := wk.st.Records[l.Name()]
-	if res != 0 || !wk.owns(r) {
+	if res != 0 || !wk.owns(r) { // res has a bit for each kind of failure.
 		return
 	}
 	if r.Epoch == j.epoch+1 && wk.st.RecoveryMayBeCanceled(r) {

@@ -493,7 +493,7 @@ func (rp *replicator) confirmStall(l *localService, r *state.Record) {
 		if rp.st.Pairs.Stall(r) == stall && rp.st.Pairs.SyncStandbyWrites(r) {
 			rp.reports.failInstance(l,
 				end.Report.Health.Stalled+", while the instance on "+rp.disk.pair(l.clone).SyncStandby+" is healthy",
-				0)
+				noCode)
 		}
 	})
 }

@@ -14,6 +14,9 @@ import (
 // thing that is missing is a "shortfall". Every node keeps checking the services that it may have to take over, and
 // tells the group, so that a fault shows before a failover needs the node.
 
+// inventoriesSince is the first version of the protocol that has state.Readiness.Inventories.
+const inventoriesSince = 9
+
 // readinessTracker keeps what this node lacks for the services that it may have to take, and sends it to the group.
 // The checks themselves run in the daemon. A check of a service proves nothing while agents or a
 // person work on it, so the earlier result stays then.
@@ -23,7 +26,7 @@ type readinessTracker struct {
 
 	// own is what this node lacks, as of the last check.
 	own state.Readiness
-	// neverRan is the last such event.
+	// neverRan is the last NeverRan event.
 	neverRan NeverRan
 }
 
@@ -43,7 +46,7 @@ type ResetDue bool
 
 func (ResetDue) isEvent() {}
 
-// setResetDue takes that event.
+// setResetDue takes a ResetDue event.
 func (rt *readinessTracker) setResetDue(due bool) {
 	if due {
 		rt.log(platform.LevelWarning, "", "This node will not run services until its watchdog has reset it")
@@ -78,7 +81,7 @@ func (rt *readinessTracker) takeCheck(ev ReadinessChecked) {
 	for _, x := range ev.Shortfalls {
 		r := rt.st.Records[x.Service]
 		checkable := rt.mayHaveToTake(r) && !rt.busyWith(r)
-		if x.Service == "" || checkable {
+		if x.Service == "" || checkable { // A shortfall without a service, such as a full disk, concerns all.
 			all = append(all, x)
 		}
 	}
@@ -110,7 +113,7 @@ func (rt *readinessTracker) replace(next state.Readiness) {
 // send tells the others what this node lacks, unless the state has that. A start that has worked disproves what the
 // last check has found for that service.
 func (rt *readinessTracker) send() {
-	if rt.st.Version < 9 { // They would never arrive, and so be sent again and again.
+	if rt.st.Version < inventoriesSince { // The state would drop them, so they would be sent again and again.
 		rt.own.Inventories = api.Inventories{}
 	}
 	disproved := func(x api.Shortfall) bool { return rt.runsHere(rt.st.Records[x.Service]) }

@@ -14,12 +14,14 @@ import (
 // epoch that the report being made will begin. An outage is a transient fault that the service waits out. A "lack"
 // names the subtrees that a service is running without.
 
-// statusDone reports a check that has failed, has repaired a resource, or has seen the end of an outage.
+// statusDone reports a check that has failed, has repaired a resource, or has seen the end of an outage. All of these
+// are reports of a failed check (FailCheck), and a Code tells the state if the fault is over. Unless a case returns
+// early, the outage of the service ends here.
 func (wk *worker) statusDone(j *job, res resource.Result) {
 	l, found := j.service, j.operation.Findings()
 	m := state.ReportMsg{Reason: j.reason, Resource: state.OneLine(j.culprit)}
 	switch {
-	case res&resource.Failure != 0:
+	case res&resource.Failure != 0: // The service as a whole has failed.
 		m.Recovery = j.operation.Recovery()
 		m.Outage = found.Out && j.culprit == l.outage.resource
 		l.Tree().All(func(n *resource.Node) {
@@ -33,24 +35,26 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 			l.Tree().RepeatFailed()
 			return
 		}
-	case res&resource.Recoverable != 0:
+	case res&resource.Recoverable != 0: // Only independent subtrees have failed.
 		wk.log(platform.LevelWarning, l.Name(), "Some independent resources in %s failed; Attempting inline recovery",
 			l.Name())
 		m.Lack = forReport(l.Tree().Damage())
 		l.FailCheck(wk.now, m)
-	case found.Repaired != nil || j.recovered:
+	case found.Repaired != nil || j.recovered: // A resource has failed, and has been repaired in place.
 		if found.Repaired != nil {
 			m.Resource = state.OneLine(found.Repaired.ID())
 		}
 		m.Code = state.CodeRecovered
 		l.FailCheck(wk.now, m)
 		l.repairedIn = l.Epoch() + 1
-	case found.Undecided() || found.Out:
+	case found.Undecided() || found.Out: // A later check will tell, and an outage goes on until then.
 		return
-	case l.outage.requested: // Its server is a new one, and so gets the whole grace period.
+	case l.outage.requested:
+		// A stop or restart on purpose is over. outlastedIn is not set, because the server is a new one, and its
+		// health check needs the whole grace period.
 		m = state.ReportMsg{Code: state.CodeOutlasted, Resource: state.OneLine(l.outage.resource), Requested: true}
 		l.FailCheck(wk.now, m)
-	case l.outage.resource != "":
+	case l.outage.active(): // A transient fault is over, and the server is still the same.
 		l.FailCheck(wk.now, l.outage.report(wk.now, found))
 		l.outlastedIn = l.Epoch() + 1
 	}
@@ -63,7 +67,8 @@ func forReport(lack resource.Lack) resource.Lack {
 	return lack
 }
 
-// beginRepair begins TaskConvalesce.
+// beginRepair begins the task record.TaskConvalesce. RepairAll only starts what is missing. Any other repair stops the
+// failed subtrees, and continueRepair then starts those that are not to be left out.
 func (wk *worker) beginRepair(l *localService, r *state.Record) {
 	if r.Repair == record.RepairAll {
 		wk.log(platform.LevelInfo, l.Name(), "Repairing %s", l.Name())

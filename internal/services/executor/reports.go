@@ -25,6 +25,9 @@ type reportQueue struct {
 	disk *settingsStore
 }
 
+// noCode is the ReportMsg.Code of an ordinary failure.
+const noCode = 0
+
 // failInstance reports a failure of an instance that no check of its own has found. code is for ReportMsg.Code.
 func (rq *reportQueue) failInstance(l *localService, reason string, code int32) {
 	rq.reportFailure(l, state.ReportMsg{Reason: state.OneLine(reason), Code: code})

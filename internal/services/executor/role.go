@@ -33,6 +33,9 @@ type roleManager struct {
 	sequences *sequencer
 }
 
+// These are the arguments of local.Service.FoundRole.
+const asPromoted, asDemoted = true, false
+
 // runRoleAction carries out an action of the <promote> of a role, on this node's instance of a clone.
 func (rm *roleManager) runRoleAction(seq *sequence, action, clone string, role *localService) AgentEnded {
 	switch {
@@ -110,7 +113,7 @@ func (rm *roleManager) checkPromoted(seq *sequence) AgentEnded {
 			rm.services.check(Check{Service: seq.instance.Name()})
 			return end
 		}
-		seq.instance.FoundRole(true) // as after an adoption
+		seq.instance.FoundRole(asPromoted) // This process may not know that yet, as after an adoption.
 	}
 	return AgentEnded{}
 }
@@ -133,25 +136,27 @@ func (rm *roleManager) demote(seq *sequence) AgentEnded {
 		}
 		rm.log(platform.LevelNotice, l.Name(), "Demoting %s of %s", n.ID(), l.Name())
 		l.resetReplication()
-		first := seq.call(n, resource.ActionDemote, nil)
-		end := seq.call(n, "status", nil)
+		demotion := seq.call(n, resource.ActionDemote, nil)
+		end := seq.call(n, "status", nil) // This check decides, even if the demotion has reported a failure.
 		switch {
 		case end.Exit == resource.ExitNotRunning:
 			rm.services.check(Check{Service: l.Name()}) // some agents demote with a stop
 		case end.Unknown:
 			return end
-		case first.Exit != 0 && !demoted(end):
-			return first
+		case demotion.Exit != 0 && !demoted(end):
+			return demotion
 		case !demoted(end):
 			return failure("Demoting %s of %s did not take effect: %s", n.ID(), l.Name(), end.Reason)
 		}
-		l.notePosition(first.Report.Position)
+		l.notePosition(demotion.Report.Position)
 	}
-	l.FoundRole(false)
+	l.FoundRole(asDemoted)
 	return AgentEnded{}
 }
 
-// demoteOrStop stops the instance if it cannot be demoted. That counts as a failure of the instance.
+// demoteOrStop demotes the instance, and stops its whole tree if the demotion fails. Either way the instance is no
+// longer promoted, so the result is success unless the stop fails too. The stop is reported as a failure of the
+// instance.
 func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	l := seq.instance
 	end := rm.demote(seq)
@@ -170,12 +175,12 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 	}})
 	rm.services.check(Check{Service: l.Name()})
 	if l.Started() && !l.HasReport() {
-		rm.reports.failInstance(l, why, 0)
+		rm.reports.failInstance(l, why, noCode)
 	}
 	if stopped&resource.Failure != 0 {
 		return end
 	}
-	l.FoundRole(false)
+	l.FoundRole(asDemoted)
 	return AgentEnded{}
 }
 
@@ -224,9 +229,9 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 	return rm.awaitDisk(seq, func() bool { return rm.disk.pairOnDisk(l.clone) })
 }
 
-// mayBePrimary reports whether the local instance is promotable according to the newest pair that this node knows. If
-// the others do not know that pair yet, this node has made it: either as a successor whose first promotion has failed,
-// or to give the role back. The pair's primary tells the two cases apart.
+// mayBePrimary reports whether the local instance is promotable according to the newest pair that this node knows. A
+// pair that the others do not know yet was made by this node. If it names this node as the primary, an earlier attempt
+// at this promotion has saved it, and may be repeated. If it names another node, this node has given the role away.
 func (rm *roleManager) mayBePrimary(r *state.Record) bool {
 	if rm.disk.pairUnsent(r) {
 		return rm.disk.pair(rm.st.PolicyOf(r).Synchronous()).Primary == rm.st.NodeName(rm.self.Node)
@@ -258,9 +263,9 @@ func (rm *roleManager) takeInstanceCheck(j *job, n *resource.Node, exit int) int
 		case exit == 0 && role != nil: // It should be promoted, and is not. The check of the <promote> reports that.
 			rm.services.check(Check{Service: role.Name(), Resource: "promote:" + l.clone[len("service:"):]})
 		case exit == resource.ExitFailedPromoted: // Its stop will have to demote it first.
-			l.FoundRole(true)
+			l.FoundRole(asPromoted)
 		case exit == resource.ExitPromoted:
-			l.FoundRole(true)
+			l.FoundRole(asPromoted)
 			if role == nil && j.purpose == forStatus {
 				rm.undoOutsidePromotion(j, n)
 			}

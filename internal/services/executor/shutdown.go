@@ -60,16 +60,16 @@ func (lv *leaver) advance() {
 	if !released || busy {
 		return
 	}
-	sent := lv.sendRelease()
-	if !sent {
+	mayLeave := lv.sendRelease()
+	if !mayLeave {
 		return
 	}
 	lv.log(platform.LevelNotice, "", "Disconnecting from CMAN")
 	lv.shutdown.left = true
 	stoppedAll := lv.join.initialized && !lv.shutdown.keepServices
 	lv.do(Leave{Idle: stoppedAll && !lv.services.anyPossiblyRunning()})
-	if lv.engine.lost {
-		lv.finish(0)
+	if lv.engine.lost { // Otherwise the process ends when a view without it confirms that it has left.
+		lv.finish(exitAsked)
 	}
 }
 
@@ -89,6 +89,7 @@ func (lv *leaver) releaseServices() bool {
 		lv.stopper.stopAll()
 		return false
 	}
+	// This node cannot hand anything over. It is done when no emergency stop is under way, or none is possible.
 	return !lv.emergency.active() || lv.conf.current == nil
 }
 
@@ -116,7 +117,7 @@ func (lv *leaver) leaveRefusedGroup() {
 	if !lv.shutdown.left {
 		lv.shutdown.left = true
 		lv.do(Leave{})
-		lv.finish(1)
+		lv.finish(exitForced)
 	}
 }
 

@@ -70,6 +70,9 @@ func newHeldRequest(id uint64, request state.ServiceRequest) *heldRequest {
 	return q
 }
 
+// automatic reports whether the state wants the move, so that no client waits for a reply.
+func (q *heldRequest) automatic() bool { return q.id == 0 }
+
 // forced reports whether the person wants no validation.
 func (q *heldRequest) forced() bool {
 	switch r := q.request.(type) {
@@ -118,7 +121,7 @@ func (vd *validator) validateAndSend(q *heldRequest) {
 func (vd *validator) sendRequest(q *heldRequest) {
 	if res := vd.requestRefusal(); res != api.ResultOK {
 		vd.reply(q, Reply{Result: res})
-		if q.id == 0 {
+		if q.automatic() {
 			vd.moves = append(vd.moves, q.request) // It is tried again when requests are possible.
 		}
 		return
@@ -137,7 +140,7 @@ func (vd *validator) refuse(q *heldRequest) {
 
 // reply answers a client whose request comes to nothing.
 func (vd *validator) reply(q *heldRequest, a Reply) {
-	if q.id == 0 {
+	if q.automatic() {
 		return
 	}
 	delete(vd.waitingClients, q.id)
@@ -243,7 +246,8 @@ func (vd *validator) advance() {
 		moves, vd.moves = vd.moves, nil
 	}
 	for _, m := range moves {
-		q := newHeldRequest(0, m)
+		const noClient = 0
+		q := newHeldRequest(noClient, m)
 		again := slices.ContainsFunc(vd.held, func(o *heldRequest) bool { return o.request == m })
 		if vd.owns(vd.st.Records[q.service]) && !again {
 			vd.validateAndSend(q)
@@ -277,7 +281,7 @@ func (vd *validator) takeReceived(from cluster.Member, m state.Message) {
 // expire ends the held requests and the runs that are late or no longer needed.
 func (vd *validator) expire() {
 	for _, q := range slices.Clone(vd.held) {
-		if q.id != 0 && !vd.waitingClients[q.id] {
+		if !q.automatic() && !vd.waitingClients[q.id] {
 			vd.held = remove(vd.held, q) // The client has had its reply.
 			continue
 		}
@@ -288,11 +292,11 @@ func (vd *validator) expire() {
 		vd.held = remove(vd.held, q)
 		name := vd.st.NodeName(q.node.Node)
 		switch {
-		case gone && q.target == q.node.Node:
+		case gone && q.target == q.node.Node: // The request names that node, so no other one can be asked.
 			vd.reply(q, Reply{Result: api.ResultAgain})
-		case gone:
+		case gone: // Another node would start the service now.
 			vd.validateAndSend(q)
-		case q.id == 0:
+		case q.automatic():
 			vd.log(platform.LevelWarning, q.service,
 				"Not stopping service %s: %s did not report within %v whether it can run it",
 				q.service, name, phrase.Duration(ValidateLimit))
@@ -306,7 +310,7 @@ func (vd *validator) expire() {
 	for _, t := range slices.Clone(vd.runs) {
 		if !vd.now.Before(t.until) {
 			vd.runs = remove(vd.runs, t)
-			vd.do(KillAgent{ID: t.run})
+			vd.do(KillAgent{ID: t.run}) // The daemon ignores this if no such agent is running.
 		}
 	}
 }

@@ -2,7 +2,6 @@ package executor
 
 import (
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -52,7 +51,7 @@ func (wk *worker) advance() {
 	wk.successors.advance()
 	if wk.agenda.all || !wk.now.Before(wk.agenda.dueAt) {
 		wk.agenda.all, wk.agenda.touched = false, nil
-		wk.agenda.dueAt = wk.now.Add(24 * time.Hour)
+		wk.agenda.dueAt = wk.now.Add(idleInterval) // workOn brings it forward with agenda.dueBy.
 		for _, name := range wk.workList() {
 			wk.workOn(wk.services.get(name))
 		}
@@ -65,6 +64,7 @@ func (wk *worker) advance() {
 			wk.workOn(l)
 		}
 	}
+	// The work above may have started or stopped an instance, so the replication gets another turn.
 	wk.pairs.advance()
 	if wk.services.hasInterlocks() { // A service that a job waits for may just have stopped.
 		wk.jobs.issueHeld()
@@ -144,7 +144,9 @@ func (wk *worker) outdated(j *job, r *state.Record) bool {
 	return j.purpose == forTask && j.op != resource.Stop
 }
 
-// disown stops a service that this node no longer owns.
+// disown stops a service that this node no longer owns. If the state has recorded a failed stop on this node, the
+// service is left to an administrator instead, unless it has moved on from the state "failed" and the stop no longer
+// counts as failed here.
 func (wk *worker) disown(l *localService, r *state.Record) {
 	if r != nil && r.StopFailedOn == wk.self.Node {
 		if r.State == api.ServiceFailed || l.StopFailed() {
@@ -168,7 +170,7 @@ func (wk *worker) stopAgain(l *localService, r *state.Record) {
 		return // No administrator has acted yet.
 	}
 	if r != nil && r.Owner == wk.self.Node {
-		return
+		return // The tasks of the state decide what happens to it.
 	}
 	due := l.RetryStop(wk.join.serial)
 	if !due {
@@ -249,7 +251,7 @@ func (wk *worker) monitor(l *localService, r *state.Record) {
 	if l.CheckDueAt().IsZero() {
 		d, found := l.Tree().Due(wk.now)
 		if !found {
-			d = 24 * time.Hour
+			d = idleInterval
 		}
 		l.ScheduleCheck(wk.now.Add(d))
 	}

@@ -30,6 +30,9 @@ const (
 	pauseLimit = 1500 * time.Millisecond
 )
 
+// maxReached is how many combinations of an address and a port a peer tries in one attempt.
+const maxReached = 2 * MaxPorts
+
 // World is what a Monitor reaches. None of its methods waits. Each calls back once, later, and never at the same time
 // as another one or a method of the Monitor.
 type World interface {
@@ -202,7 +205,7 @@ func (w *watch) count(a attempt, res Result) {
 	}
 	w.failures++
 	w.faults++
-	if res.Outcome == Unknown || res.Outcome == Invalid {
+	if res.Outcome == Unknown || res.Outcome == Invalid { // The check or this node is to blame, not the application.
 		w.faults = 0
 	}
 	w.rejectedFor = max(w.rejectedFor-1, 0)
@@ -288,10 +291,10 @@ func (f *frontPageRequest) combine(res Result, done func(Result)) {
 }
 
 // reach tries the ports at the addresses of a service on another node. One that answers is enough, because the others
-// may be closed on purpose.
+// may be closed on purpose. There is at least one address and one port, or the service would have no peers.
 func (w *watch) reach(done func(Result)) {
 	addresses := w.Trees[0].Addresses()
-	if w.Check.Port() != 0 {
+	if w.Check.Port() != 0 { // A configured check uses only the first address.
 		addresses = addresses[:1]
 	}
 	var all []netip.AddrPort
@@ -300,7 +303,7 @@ func (w *watch) reach(done func(Result)) {
 			all = append(all, netip.AddrPortFrom(a, port))
 		}
 	}
-	all = all[:min(len(all), 2*MaxPorts)]
+	all = all[:min(len(all), maxReached)]
 	// done is called once: for the first pass, or with the result of the first port after all have failed.
 	left, passed := len(all), false
 	var first Result

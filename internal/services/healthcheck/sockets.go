@@ -28,6 +28,9 @@ const settleLimit = 5 * time.Minute
 // must leave the processor to those.
 const scanRest = 9
 
+// earlyScanPause is the time between two scans right after a start or a change.
+const earlyScanPause = longestPause / 5
+
 // webPorts has the ports at which a page is tried without being asked for, with their schemes. Other servers may log
 // or punish a request that they do not understand.
 var webPorts = map[uint16]string{
@@ -70,12 +73,14 @@ func (s *scanner) scanBy(at time.Time) {
 	}
 	s.next = at
 	s.world.After(max(at.Sub(s.now()), shortestPause, s.rest), func() {
-		if s.next.Equal(at) {
+		if s.next.Equal(at) { // Timers cannot be canceled, so one that has been replaced does nothing.
 			s.scan()
 		}
 	})
 }
 
+// scan lists the sockets of all services that run here, hands them to the watches that are due, and plans the next
+// scan.
 func (s *scanner) scan() {
 	a := s.begin()
 	due := map[string]*watch{}
@@ -119,8 +124,8 @@ func (w *watch) planScan(last time.Time) {
 	switch {
 	case awaited, len(w.sockets.seen) == 0 && age < relearnLimit:
 		every = longestPause
-		if age < 2*longestPause {
-			every /= 5
+		if age < 2*longestPause { // Most servers open their ports within a moment.
+			every = earlyScanPause
 		}
 	case !w.Check.Configured():
 		every = max(every, w.Check.Interval)
@@ -267,8 +272,10 @@ func (w *watch) requestPage(a attempt, l Listener) {
 	w.sockets.asking = true
 	w.m.world.Check(page, func(res Result) {
 		w.sockets.asking = false
-		good, refused := res.Outcome == Passed, res.Status/100 == 4
-		// w.PageOK is from before the start, and ends with the first accepted answer.
+		good := res.Outcome == Passed
+		refused := res.Status/100 == 4 // The server works, but rejects the request with a 4xx status.
+		// r.PageOK describes the last accepted answer. w.PageOK says that the page had no error before this start or
+		// change, and is cleared by the first accepted answer.
 		switch {
 		case refused && w.PageOK:
 			res.Text += ", but it had no error before"

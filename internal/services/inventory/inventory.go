@@ -76,6 +76,8 @@ func Applications(set *resource.Set, nodes []string) (all []Application, points 
 		})
 		points = append(points, a.Points...)
 		if a.Units != nil {
+			// One provider may be the application's own resource. A second one, or a service that this one depends on,
+			// may bring files that are missing until the start.
 			a.LateFiles = providers > 1 || set.Relations(top).Depend != nil
 			a.Nodes = slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !set.Allows(top, node) })
 			all = append(all, a)
@@ -174,6 +176,7 @@ func (c *Collector) Take(ctx context.Context, r Request) (Result, error) {
 	s.addFiles(ctx)
 	owners := s.dataOwners(ctx)
 	x := api.Inventory{Service: r.Service, Uses: slices.Sorted(maps.Keys(s.uses)), Running: s.running != nil}
+	// Every node examines the units and accounts that any node has found, so that the inventories can be compared.
 	uses := slices.Compact(slices.Sorted(slices.Values(slices.Concat(x.Uses, r.Uses))))
 	s.addAccounts(ctx, uses)
 	s.checkIDs(ctx)
@@ -183,6 +186,7 @@ func (c *Collector) Take(ctx context.Context, r Request) (Result, error) {
 			x.DataOwners = append(x.DataOwners, api.InventoryItem{Name: name, Value: item.Value})
 		}
 	}
+	// Only inventories with the same scope are compared. It covers the key of the hashes, and what was examined.
 	x.Scope = c.files.hash(fmt.Sprint(uses, r.Points, r.Exclude))
 	return Result{Inventory: inventorydiff.WithItems(x, s.items), Lacks: s.lacks}, cmp.Or(s.err, ctx.Err())
 }

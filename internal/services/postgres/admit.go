@@ -26,6 +26,9 @@ const admitInterval = 10 * time.Second
 // sslModes are libpq's values of sslmode that use TLS if the server has it.
 var sslModes = []string{"prefer", "require", "verify-ca", "verify-full"}
 
+// requiresTLS reports whether an sslmode refuses a connection without TLS.
+func requiresTLS(mode string) bool { return mode != "prefer" && slices.Contains(sslModes, mode) }
+
 // These say whether admitNodes asks the name service about all nodes, or only about those that pg_hba.conf lacks.
 const (
 	resolveAll = true
@@ -77,6 +80,7 @@ func (na nodeAccess) admitInBackground(ctx context.Context) {
 	}
 	a, now := na.admission, na.call.Env.Clock.Now()
 	if a.run != nil {
+		// wait is called only after the end, so it does not block. It passes on a panic of the background work.
 		if !a.run.ended() || !a.run.wait(ctx) {
 			return
 		}
@@ -99,7 +103,7 @@ func (na nodeAccess) inspectAdmission(ctx context.Context, _ bool, found *resour
 }
 
 // admitNodes puts our lines at the top of pg_hba.conf, and has a running server read them. refresh is resolveAll or
-// resolveNew.
+// resolveNew. If a name does not resolve, the other nodes still get their lines before that error is returned.
 func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	hosts := strings.Fields(na.meta("hosts"))
 	if len(hosts) == 0 {
@@ -112,11 +116,11 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 		return fmt.Errorf("cannot give the nodes replication access: %w", err)
 	}
 	_, known := splitHBA(string(text))
-	sources, unknown := na.findSources(ctx, hosts, known, refresh)
-	na.watch.admitted.Store(&sources)
-	tls := isOn(na.dir.configured("ssl")) ||
-		slices.Contains(sslModes[1:], na.call.Param("sslmode"))
+	sources, unresolved := na.findSources(ctx, hosts, known, refresh)
+	na.watch.admitted.Store(&sources) // The check of the replication needs the addresses of the nodes too.
+	tls := isOn(na.dir.configured("ssl")) || requiresTLS(na.call.Param("sslmode"))
 	changed := false
+	// The name service may have taken long, so the file is read again under the lock.
 	hbaLock.Lock()
 	defer hbaLock.Unlock()
 	err := na.asOwner(func() error {
@@ -143,11 +147,12 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	if main := na.procs.postmaster(); changed && main != 0 {
 		_ = na.m.Kill(main, agents.SIGHUP) // A server that has just ended reads them at its start.
 	}
-	return unknown
+	return unresolved
 }
 
 // findSources returns the addresses from which the nodes may connect. A name that does not resolve keeps those that
 // are known. pg_hba.conf gets no names, because the server would then look up the address of every client.
+// The error names a host that has no address at all. The list is valid even then.
 func (na nodeAccess) findSources(ctx context.Context, hosts []string, known []source, refresh bool) ([]source, error) {
 	var all []source
 	var unknown error

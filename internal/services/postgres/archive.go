@@ -64,7 +64,7 @@ type archived struct {
 	// that may not be.
 	history uint64
 	next    lsn
-	// taken is the last timeline that was seen in the archive.
+	// taken is the highest timeline that was seen in the archive. A promotion must choose a higher one.
 	taken uint64
 }
 
@@ -82,7 +82,14 @@ func parseArchived(text string) (a archived) {
 }
 
 // archiveSQL asks a primary for an archiveState. It lists statusFolder last, so that no file is taken for archived
-// that has become ready meanwhile.
+// that has become ready meanwhile. The columns are:
+//
+//	0  archivedFile, in hexadecimal digits
+//	1  gapFile, in hexadecimal digits
+//	2  the present timeline, in hexadecimal digits
+//	3  the end of the flushed WAL
+//	4  the size of a segment
+//	5  "SEGMENT:TIMELINE" of the oldest segment and history file that wait for the archiver; either may be empty
 const archiveSQL = `SELECT encode(a, 'hex'), encode(g, 'hex'), left(pg_walfile_name(f), 8), f,
 	(pg_control_init()).bytes_per_wal_segment,
 	(SELECT concat(min(substr(n, 9, 16)) FILTER (WHERE n ~ '^[0-9A-F]{24}[.]ready$'), ':',
@@ -101,8 +108,10 @@ type archiveState struct {
 	segment    lsn
 }
 
+// parseArchiveState reads a row of archiveSQL. The archive is complete up to the segment that is being written and up
+// to the present timeline, or else up to just before the oldest file that still waits for the archiver.
 func parseArchiveState(row []string) (s archiveState, err error) {
-	row = append(row, make([]string, archiveColumns)...)
+	row = append(row, make([]string, archiveColumns)...) // A short row then fails below instead of panicking.
 	saved, err1 := hex.DecodeString(row[0])
 	gap, err2 := hex.DecodeString(row[1])
 	id, err3 := strconv.ParseUint(row[2], 16, 32)
@@ -290,14 +299,14 @@ func (ar archive) copyArchiveState(ctx context.Context) error {
 	server, node := ar.procs.postmaster(), ar.meta("primary")
 	const streaming = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 	if streams, err := ar.sql.isTrue(ctx, streaming); !streams || node == "" {
-		keepErr := ar.keepWAL(ctx, 0)
+		keepErr := ar.keepWAL(ctx, keepAll)
 		return cmp.Or(err, keepErr)
 	}
 	asking, cancel := platform.WithLimit(ctx, connectLimit)
 	defer cancel()
 	row, err := ar.remote.query(asking, &upstream{node: node, host: cmp.Or(ar.meta("primary_host"), node)}, archiveSQL)
 	if err != nil {
-		keepErr := ar.keepWAL(ctx, 0)
+		keepErr := ar.keepWAL(ctx, keepAll)
 		return cmp.Or(keepErr, err)
 	}
 	s, err := parseArchiveState(row)
@@ -308,7 +317,9 @@ func (ar archive) copyArchiveState(ctx context.Context) error {
 	if ar.procs.postmaster() != server || ar.state() == statePromoted {
 		return nil
 	}
-	if s.saved.primary != s.now.primary { // it does not archive, or has not taken over yet
+	// If the primary has not written its own record, it does not archive, or has yet to take over the old primary's
+	// WAL. The progress of its archiver then proves nothing, and the old record counts.
+	if s.saved.primary != s.now.primary {
 		s.now = s.saved
 	}
 	if s.gap != ar.dir.readData(gapFile) {
@@ -316,9 +327,9 @@ func (ar archive) copyArchiveState(ctx context.Context) error {
 			return err
 		}
 	}
-	if s.now.primary == 0 {
+	if s.now.primary == 0 { // The primary has no record at all.
 		removeErr := ar.dir.writeData(archivedFile, "")
-		releaseErr := ar.keepWAL(ctx, math.MaxUint64) // Nobody will archive this WAL, so it must not fill the disk.
+		releaseErr := ar.keepWAL(ctx, keepNone) // Nobody will archive this WAL, so it must not fill the disk.
 		return cmp.Or(removeErr, releaseErr)
 	}
 	return ar.saveArchived(ctx, s.now)
@@ -334,8 +345,14 @@ func (ar archive) saveArchived(ctx context.Context, a archived) error {
 	return ar.keepWAL(ctx, a.next)
 }
 
+// These are special positions for keepWAL.
+const (
+	keepAll  lsn = 0              // The slot keeps all that it holds.
+	keepNone lsn = math.MaxUint64 // The slot releases all WAL that is replayed.
+)
+
 // keepWAL makes archiveSlot keep the WAL from a position on, as far as max_slot_wal_keep_size allows. The slot only
-// moves forward, so the position 0 keeps all that it holds, and math.MaxUint64 releases all WAL that is replayed.
+// moves forward. One that has lost its WAL is dropped and made again.
 func (ar archive) keepWAL(ctx context.Context, from lsn) error {
 	const ours = " FROM pg_replication_slots WHERE slot_name = '" + archiveSlot + "'"
 	_, err := ar.sql.query(ctx,
@@ -465,6 +482,7 @@ func (ar archive) publishProblems(ctx context.Context, w *archiveWatch, server i
 		failed = row[0]
 	}
 	if waiting != nil {
+		// The process ID is a part of the key, so that a restart of the server begins a new wait.
 		oldest = strconv.Itoa(server) + " " + waiting[0]
 	}
 	if oldest != w.oldest {

@@ -90,8 +90,8 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 // awaitStreaming returns when the server has come to the end of the archive, and gets WAL from the primary. It fails
 // if the server stays at a segment that neither of them has.
 func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, reader string) error {
-	var at lsn
-	var since time.Time
+	var at lsn          // the beginning of the segment that the title of the startup process names
+	var since time.Time // when the server came to that segment, or when it was last looked for
 	return r.await(ctx, func() (bool, error) {
 		if r.procs.isReceiving() {
 			return true, nil
@@ -107,10 +107,12 @@ func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, reader stri
 			return false, nil
 		}
 		name, since = to.history.walFile(at, to.segment), now
+		// The server is stuck at a segment. Ask whether the primary lacks it, and then whether the archive does.
 		row, err := r.remote.query(ctx, to, "SELECT pg_read_binary_file('pg_wal/"+name+"', 0, 1, true) IS NULL")
 		if err != nil || row[0] != "t" {
 			return false, nil //nolint:nilerr // The server waits for the primary too, up to recoveryStall.
 		}
+		// An archive that cannot be read is of no more use here than one without the segment.
 		if archived, _ := r.wal.fetchWith(ctx, reader, name, nil); archived {
 			return false, nil
 		}
@@ -141,16 +143,18 @@ func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err erro
 	if err != nil {
 		return err
 	}
+	const wholeFile = -1 // It is a size for samePrefix.
 	first, added := from-from%to.segment, 0
 	for at := first; at+to.segment <= to.end && at < first+max(catchUpBatch, 2*to.segment); at += to.segment {
 		name := to.history.walFile(at, to.segment)
 		own := sb.call.Env.FS.Path(sb.data + "/pg_wal/" + name)
 		found, err := sb.wal.fetch(ctx, name, func(file string) error {
-			if err := checkSegment(file, name, to); err != nil || samePrefix(file, own, -1) {
-				return err
+			if err := checkSegment(file, name, to); err != nil || samePrefix(file, own, wholeFile) {
+				return err // It is nil if pg_wal has this segment already.
 			}
-			_, missing := os.Stat(own)
-			replacesOwnEnd := at == first && missing == nil
+			// The first segment may replace one that the standby has in part, but must agree with that part.
+			_, statErr := os.Stat(own)
+			replacesOwnEnd := at == first && statErr == nil
 			if replacesOwnEnd && !samePrefix(file, own, int64(from-first)) {
 				return fmt.Errorf("%s in the archive does not continue the WAL in %s", name, sb.data)
 			}
@@ -181,10 +185,10 @@ func checkSegment(file, name string, to *upstream) error {
 	}
 	defer f.Close()
 	var header [longPageHeader]byte
-	_, unread := f.ReadAt(header[:], 0)
+	_, readErr := f.ReadAt(header[:], 0)
 	format, ok := parseFormat(header)
 	info, err := f.Stat()
-	readable := unread == nil && err == nil
+	readable := readErr == nil && err == nil
 	ofDatabase := ok && fmt.Sprint(format.system) == to.system
 	whole := readable && info.Size() == int64(to.segment) && !isSpareSegment(f, name, info.Size())
 	if !ofDatabase || !whole {

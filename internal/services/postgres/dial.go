@@ -126,6 +126,8 @@ func (se session) logInUnlessBlocked(ctx context.Context, socket string, db data
 	looks := time.NewTicker(lockWait)
 	defer looks.Stop()
 	for {
+		// start returns the login that is under way, which may be an earlier caller's, and begins ours only if there
+		// is none. So each round waits for the end of that login, or checks every lockWait whether it is blocked.
 		a := se.watch.logins[db].start(logIn)
 		if a.state.blocked.Load() {
 			return nil, errBlocked
@@ -135,8 +137,8 @@ func (se session) logInUnlessBlocked(ctx context.Context, socket string, db data
 			return conn, err
 		case <-ctx.Done():
 			return nil, fmt.Errorf("log in to the server in %s: %w", se.data, ctx.Err())
-		case <-a.done: // It was another caller's.
-			a.wait(ctx)
+		case <-a.done: // It was another caller's, so the next round begins ours.
+			a.wait(ctx) // This returns at once, but passes on a panic of that login.
 		case <-looks.C:
 			a.state.blocked.Store(a.state.checkBlocked(processes{se.action}, db))
 		}
@@ -173,7 +175,7 @@ func (se session) logIn(ctx context.Context, socket string, db database) (conn *
 		return nil, errNotReady
 	case se.avoidsLocks && isLockTimeout(err):
 		return nil, errBlocked
-	case refused && strings.HasPrefix(refusal.Code, "28"), errors.Is(err, pgsql.ErrPassword):
+	case refused && strings.HasPrefix(refusal.Code, "28"), errors.Is(err, pgsql.ErrPassword): // invalid authorization
 		return nil, platform.NoAnswer(fmt.Errorf(`log in to the server in %s: %w; pg_hba.conf needs "local postgres `+
 			`%s peer"`, se.data, err, se.call.Param("user")))
 	case refused && se.diskIsFull(): // Some versions only say "could not write init file".

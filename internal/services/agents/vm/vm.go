@@ -29,6 +29,13 @@ const (
 // goes on where it was; rgmanager then leaves it there.
 const migrateUncertain = 150
 
+const (
+	// statusProgramDepth is the least depth of a status check that also runs the parameter status_program.
+	statusProgramDepth = 10
+	// noStatusProgram is a value of status_program that means the same as none.
+	noStatusProgram = "0"
+)
+
 // Agent runs a guest of libvirt, through virsh.
 func Agent(m agents.Machine) *agents.Agent {
 	v := vm{m.IsRoot, m.Kill}
@@ -253,7 +260,7 @@ func (v vm) status(ctx context.Context, c *agents.Call) error {
 	if err := g.checkServes(ctx, s, text); err != nil {
 		return err
 	}
-	if c.Depth >= 10 {
+	if c.Depth >= statusProgramDepth {
 		return g.runStatusProgram(ctx)
 	}
 	return nil
@@ -265,7 +272,7 @@ func (g *guest) runStatusProgram(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(words) == 0 || slices.Equal(words, []string{"0"}) {
+	if len(words) == 0 || slices.Equal(words, []string{noStatusProgram}) {
 		return nil
 	}
 	o, err := g.c.Run(ctx, platform.Cmd{Path: words[0], Args: words, Limit: agents.QueryLimit, Env: g.c.Environ()})
@@ -296,8 +303,8 @@ func (v vm) start(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	words, err := agents.OptionWords(c, "status_program")
-	hasProgram := len(words) > 0 && words[0] != "0"
-	// A status_program that cannot be parsed does not fail the start. The next check at depth 10 reports it.
+	hasProgram := len(words) > 0 && words[0] != noStatusProgram
+	// A status_program that cannot be parsed does not fail the start. The next deep check reports it.
 	if err != nil || !hasProgram {
 		return nil
 	}
@@ -339,6 +346,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 	g, err := v.connect(ctx, c)
 	cannotUseVirsh := agents.Code(err) == agents.BadArguments || agents.Code(err) == agents.NotInstalled
 	switch {
+	// A wrong parameter or a missing virsh need not fail the stop, as long as QEMU has no process of the guest.
 	case cannotUseVirsh && (&guest{c: c}).qemuPID() == 0:
 		c.Warnf("%v; virtual machine %s has no process here", err, c.Name)
 		return nil
@@ -469,7 +477,8 @@ func (v vm) migrate(ctx context.Context, c *agents.Call) error {
 		return g.migrateError(ctx, target, o.Summary())
 	}
 	// virsh can report success and leave the guest running here, as it does with --offline. The target node would then
-	// boot a second instance of the guest.
+	// boot a second instance of the guest. The state is vmUnknown only if there is no local QEMU process to look for,
+	// and the success of virsh is then all that is known.
 	left := func() bool {
 		s, _ := g.state(ctx)
 		return slices.Contains([]vmState{vmOff, vmGone, vmUnknown}, s)
@@ -514,7 +523,9 @@ func (g *guest) migrateArgs(target string) ([]string, error) {
 	return args, nil
 }
 
-// migrateError turns a failed migration into a status that says where the guest is.
+// migrateError turns a failed migration into a status that says where the guest is: NotConfigured if libvirt does not
+// know it here, migrateUncertain if it is still up here (only rgmanager knows that status), and Generic if it may be
+// on either node.
 func (g *guest) migrateError(ctx context.Context, target, why string) error {
 	c := g.c
 	code := agents.Generic

@@ -42,7 +42,8 @@ const (
 var deliberatePauses = []string{"", "user", "migrating", "saving", "dumping", "from snapshot", "creating snapshot",
 	"starting up", "shutting down", "post-copy"}
 
-// state compares what libvirt says with the processes of this node.
+// state returns the state of the guest, and a text for messages. If libvirt calls a local QEMU guest off, or does not
+// answer, the processes of this node decide.
 func (g *guest) state(ctx context.Context) (vmState, string) {
 	s, text := g.askLibvirt(ctx)
 	needsProof := s == vmOff || s == vmUnknown
@@ -72,6 +73,8 @@ func (g *guest) askLibvirt(ctx context.Context) (vmState, string) {
 	case noLibvirt(o):
 		return vmUnknown, o.LastLine()
 	}
+	// domstate has failed, perhaps because libvirt does not know the guest. That counts as off only if libvirt can
+	// also list its active guests, and this one is not among them.
 	for _, column := range []string{"--name", "--uuid"} { // virsh takes both for a guest
 		active, err := g.virsh(ctx, agents.QueryLimit, "list", column)
 		if err != nil || !active.OK() {
@@ -145,6 +148,7 @@ func commandLine(c *agents.Call, pid int) []string {
 	line := c.ReadText(agents.ProcFile(pid, "cmdline"))
 	if line == "" {
 		for _, thread := range c.ListFolder(agents.ProcFile(pid, "task")) {
+			// The threads share one command line, so this keeps any text that is not empty.
 			line = max(line, c.ReadText(agents.ProcFile(pid, "task/"+thread+"/cmdline")))
 		}
 	}
@@ -156,6 +160,7 @@ func namesGuest(args []string, name string) bool {
 	if name == "" {
 		return false
 	}
+	// args[i] is the option in front of value, as in "-name guest=web,debug-threads=on".
 	for i, value := range args[1:] {
 		first, _, _ := strings.Cut(strings.ReplaceAll(value, ",,", "\x00"), ",")
 		first = strings.TrimPrefix(strings.ReplaceAll(first, "\x00", ","), "guest=")

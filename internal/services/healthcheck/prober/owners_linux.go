@@ -121,7 +121,8 @@ func (o *owners) marksOf(ctx context.Context, r Resource) (marks []mark, err err
 	return marks, nil
 }
 
-// find brings byInode up to date with the listening sockets.
+// find brings byInode up to date with the listening sockets. If the search for any socket without an owner is due, it
+// searches the processes of all resources. Otherwise it searches only those of the resources that are new.
 func (o *owners) find(ctx context.Context, sockets []socket) error {
 	now, due := o.env.Clock.Now(), false
 	byInode := make(map[uint32]*ownership, len(sockets))
@@ -167,6 +168,7 @@ func (o *owners) find(ctx context.Context, sockets []socket) error {
 func (o *owners) search(ctx context.Context, sockets []socket, candidates map[mark]*watched) error {
 	wanted := map[string]*ownership{}
 	for _, s := range sockets {
+		// systemd opens the socket of a socket unit as root. Another user's socket at that address is not the unit's.
 		if w := candidates[mark{address: s.local.String()}]; w != nil && s.uid == 0 {
 			o.byInode[s.inode].owner = w
 		} else {
@@ -295,7 +297,8 @@ func (r *procReader) pids() []string {
 	})
 }
 
-// Work returns what the processes of a resource have done so far. It leaves out those that it cannot find.
+// Work returns what the processes of a resource have done so far. It leaves out those that it cannot find. It
+// needs no lock, because marksOf reads only fields that never change.
 func (p *Prober) Work(ctx context.Context, r Resource) platform.Work {
 	marks, _ := p.owners.marksOf(ctx, r) // While systemd does not answer, its units show no progress.
 	var proc procReader
