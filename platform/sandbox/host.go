@@ -119,7 +119,14 @@ func (h *Host) DialContext(ctx context.Context, network, address string) (net.Co
 	// needs no thread.
 	left := false
 	leave := func() error { left = true; return h.leave(nil) }
-	d := net.Dialer{Control: func(string, string, syscall.RawConn) error { return leave() }}
+	d := net.Dialer{Control: func(string, string, syscall.RawConn) error {
+		// Package net tries again with a new socket after EADDRNOTAVAIL, or if a socket has connected to itself. The
+		// thread has left the host by then, so the new socket is in the wrong namespace.
+		if left {
+			return syscall.EADDRNOTAVAIL
+		}
+		return leave()
+	}}
 	if err := h.enter(); err != nil {
 		return nil, err
 	}

@@ -190,6 +190,10 @@ func stagePart(ctx context.Context, dir string) error {
 	if err := Unplug("v1"); err == nil {
 		return errors.New("a cable could be unplugged twice")
 	}
+	// The host's loopback interface is down, so package net gets EADDRNOTAVAIL and makes a second socket.
+	if _, err := host.DialContext(ctx, "tcp", "[::1]:80"); err == nil {
+		return errors.New("the host connects to an address that it does not have")
+	}
 	host.Close()
 	if _, err := host.DialContext(ctx, "tcp", address.String()+":80"); !errors.Is(err, net.ErrClosed) {
 		return fmt.Errorf("a connection from a host that is closed: %v", err)
