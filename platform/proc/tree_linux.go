@@ -23,16 +23,26 @@ func Tree(leader int) []int { return append([]int{leader}, descendants(leader)..
 // StopTree stops a process and all its descendants (SIGSTOP), so that none can
 // fork, and returns them.
 func StopTree(leader int) []int {
+	return stopTree(leader, Tree, func(pid int) {
+		_ = syscall.Kill(pid, syscall.SIGSTOP) // it may have ended meanwhile
+	})
+}
+
+// stopTree stops the known processes and lists the tree again, until the list has no new one. Counting them would not
+// do: one process may end while another one forks.
+func stopTree(leader int, list func(leader int) []int, stop func(pid int)) []int {
 	found := []int{leader}
 	for range treeRounds {
+		stopped := map[int]bool{}
 		for _, pid := range found {
-			_ = syscall.Kill(pid, syscall.SIGSTOP) // it may have ended meanwhile
+			stop(pid)
+			stopped[pid] = true
 		}
-		more := descendants(leader)
-		if len(more)+1 <= len(found) {
+		now := list(leader)
+		if !slices.ContainsFunc(now, func(pid int) bool { return !stopped[pid] }) {
 			break
 		}
-		found = append([]int{leader}, more...)
+		found = now
 	}
 	return found
 }
