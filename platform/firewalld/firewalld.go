@@ -68,7 +68,9 @@ func newConn(bus func(at, method string, out any, args ...any) error) (*Conn, er
 // Err returns the first error.
 func (c *Conn) Err() error { return c.err }
 
-// harmless are the errors for a change that was made before, and for a subject that only the other scope has.
+// harmless are the errors for a change that was made before, and for a subject that only the other scope has. The
+// call then has no effect: such a subject has empty settings, and a change to it is skipped. So a caller that must
+// know that a port is open asks Admits after Add.
 var harmless = []string{"ALREADY_ENABLED", "NOT_ENABLED", "INVALID_SERVICE", "INVALID_ZONE", "INVALID_POLICY"}
 
 // call calls a method of the object at, and records the first error in c.err. It does nothing if at is "", which saved
@@ -118,6 +120,7 @@ func (c *Conn) settings(scope Scope, kind, name string) *settings {
 	c.cache[key] = s // A cycle of includes ends here.
 	s.target, _ = raw["target"].(string)
 	pairs, _ := raw["ports"].([][]any)
+	// Each pair is a port and a protocol. Without a port, it stands for the whole protocol.
 	for _, pair := range pairs {
 		s.ports = append(s.ports, strings.TrimPrefix(fmt.Sprintf("%v/%v", pair...), "/"))
 	}
@@ -203,6 +206,7 @@ func (c *Conn) Prune(priority int, keep []Rule) (removed []Rule) {
 			for _, x := range c.settings(scope, "Zone", zone).rules {
 				to, _ := netip.ParseAddr(x.values["destination address"])
 				r := Rule{Zone: zone, Priority: priority, To: to, Port: x.port()}
+				// A rule is one of ours only if Rule.String gives the same text, with this priority.
 				if x.text != r.String() || slices.Contains(keep, r) {
 					continue
 				}

@@ -88,6 +88,9 @@ func Addresses(ctx context.Context, runner platform.Runner, name string) ([]neti
 	if err == nil || limited.Err() != nil {
 		return all, platform.NoAnswer(err)
 	}
+	// Go's resolver has failed, so the C library decides. If that finds nothing either, the name is unknown only if Go
+	// was told so, because getent says the same for an unknown name and for a silent server. If getent cannot be
+	// started, the result is no address and no error.
 	all, ran := getent(ctx, runner, name)
 	var dnsErr *net.DNSError
 	noSuchHost := errors.As(err, &dnsErr) && dnsErr.IsNotFound

@@ -169,7 +169,7 @@ func prefix(n *net.IPNet) netip.Prefix {
 	}
 	a, _ := netip.AddrFromSlice(n.IP)
 	bits, _ := n.Mask.Size()
-	if a.Is4In6() && bits > 32 {
+	if a.Is4In6() && bits > 32 { // The mask has the form of IPv6 too, with 96 bits before the IPv4 address.
 		bits -= 96
 	}
 	return netip.PrefixFrom(a.Unmap(), bits)
@@ -251,9 +251,11 @@ func (n *Net) restoreAddrs(index int, before []netlink.Addr) []error {
 		if present[q] {
 			continue
 		}
+		// The kernel sets these two flags itself. With zero lifetimes, the library sends none, so the address comes
+		// back as a permanent one.
 		a.Flags &^= unix.IFA_F_SECONDARY | unix.IFA_F_PERMANENT
 		a.ValidLft, a.PreferedLft = 0, 0
-		if a.Broadcast == nil {
+		if a.Broadcast == nil { // For nil, the library would compute a broadcast address.
 			a.Broadcast = net.IPv4zero
 		}
 		if err := n.h.AddrAdd(nil, &a); err != nil && !errors.Is(err, unix.EEXIST) {

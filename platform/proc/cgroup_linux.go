@@ -143,7 +143,8 @@ func ownCgroup() (string, bool) {
 // join makes the program start in the group.
 func (g *cgroup) join(a *syscall.SysProcAttr) { a.UseCgroupFD, a.CgroupFD = true, int(g.fd.Fd()) }
 
-// kill ends everything in the group. Kernels before 5.14 have no cgroup.kill.
+// kill ends everything in a temporary group. It spares a shared one, which may hold the processes of other programs.
+// Kernels before 5.14 have no cgroup.kill. In both cases, only the caller's signals reach the program.
 func (g *cgroup) kill() error {
 	if g.shared {
 		return nil

@@ -57,17 +57,21 @@ func (o outputPipe) copyRest(to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	rest, size, n := make([]byte, pipeCapacity+1), 0, 1
+	// The extra byte leaves room for the read that finds the end of a full pipe.
+	rest, size, atEnd := make([]byte, pipeCapacity+1), 0, false
 	err = raw.Control(func(fd uintptr) {
-		for n > 0 && size < len(rest) {
-			n, _ = syscall.Read(int(fd), rest[size:]) // -1 if it is empty and open: it does not block
-			size += max(n, 0)
+		for size < len(rest) && !atEnd {
+			n, err := syscall.Read(int(fd), rest[size:])
+			if err != nil { // The pipe is empty, but has a writer. The read does not block.
+				return
+			}
+			size, atEnd = size+n, n == 0
 		}
 	})
 	if err == nil && size > 0 {
 		_, err = to.Write(rest[:size])
 	}
-	if err == nil && n != 0 {
+	if err == nil && !atEnd {
 		return errStillOpen
 	}
 	return err
@@ -116,7 +120,9 @@ func (list outputPipes) close(later func() platform.File) (err error) {
 		if result := <-o.done; !errors.Is(result, errStillOpen) {
 			err = errors.Join(err, result)
 		} else if later != nil {
-			_ = spare.start(func() error { return handOver(o.r, later()) }) // The program's result stands.
+			// spare frees descriptors if there are none. After an error, the remaining writer gets SIGPIPE, but the
+			// result of the program itself is still valid.
+			_ = spare.start(func() error { return handOver(o.r, later()) })
 		}
 		o.r.Close()
 	}

@@ -1,4 +1,8 @@
 // Package proc starts and ends programs: the real platform.Runner.
+//
+// A program gets a process group of its own, and on request a control group, so that a timeout can kill all that it
+// has started. A daemon starts its programs through a "launcher", a small process that then executes the program (see
+// UseLauncher). A failure to load the program is then known only after the start, from the methods of launch.
 package proc
 
 import (
@@ -38,6 +42,7 @@ func (Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, er
 		ctx, cancel = platform.WithLimit(ctx, cmd.Limit)
 	}
 	p := &process{cancel: cancel, grace: cmd.Grace}
+	// If this process has run out of descriptors, spare frees some and calls begin again.
 	err := spare.start(func() error { return p.begin(ctx, cmd) })
 	if err != nil {
 		cancel()
@@ -60,7 +65,7 @@ func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 		const killed = false
 		p.group.release(killed)
 		p.group = nil
-		if platform.Unknown(err) {
+		if platform.Unknown(err) { // The machine lacks resources, which is not the fault of the group.
 			return err
 		}
 		// Kernels before 5.7 and emulators cannot start it there.
@@ -121,6 +126,7 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	return nil
 }
 
+// process is a program that Runner has started.
 type process struct {
 	cmd     *exec.Cmd
 	path    string // of the program, while that of cmd may be the launcher's
@@ -128,10 +134,10 @@ type process struct {
 	grace   time.Duration
 	started time.Time
 	group   *cgroup // or nil
-	launch  *launch // or nil
+	launch  *launch // nil without a launcher; its methods then return nil
 	outputs outputPipes
-	later   func() platform.File
-	killed  atomic.Bool
+	later   func() platform.File // platform.Cmd.LateOutput
+	killed  atomic.Bool          // It was sent SIGKILL.
 	// ended says that the context or the limit has ended the program. os/exec calls end, which sets it, before
 	// cmd.Wait returns.
 	ended bool
@@ -168,6 +174,7 @@ func (p *process) end() error {
 	if p.grace <= 0 {
 		return p.Signal(syscall.SIGKILL)
 	}
+	// os/exec kills the program after WaitDelay, which it reads only when end has returned.
 	p.cmd.WaitDelay = p.grace + outputGrace
 	err := p.Signal(syscall.SIGTERM)
 	// SIGKILL follows even if the program itself exits at once, because its children may ignore SIGTERM.
@@ -190,7 +197,7 @@ func (p *process) Wait() (platform.Result, error) {
 	if lost := p.outputs.close(p.later); err == nil {
 		err = lost
 	}
-	endReleasesGroup := p.ended && p.grace > 0
+	endReleasesGroup := p.ended && p.grace > 0 // The timer of end still needs the group for its SIGKILL.
 	if p.group != nil && !endReleasesGroup {
 		p.group.release(p.killed.Load())
 	}
@@ -205,6 +212,7 @@ func (p *process) Wait() (platform.Result, error) {
 	if err := p.launch.finish(); err != nil && !endedByUs {
 		return platform.Result{ExitCode: -1}, fmt.Errorf("start %s: %w", p.path, err)
 	}
+	// How the program has ended is in res, and is no error. What remains is a failure to copy its input or output.
 	var exit *exec.ExitError
 	switch {
 	case err == nil, errors.As(err, &exit), errors.Is(err, exec.ErrWaitDelay), p.ended:

@@ -89,7 +89,9 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 	return nil
 }
 
-// watchdogOf returns the timeout of the watchdog that a process has open. It is 0 if the kernel does not tell.
+// watchdogOf returns the timeout of the watchdog that a process has open. It is 0 if the kernel does not tell,
+// as one without CONFIG_WATCHDOG_SYSFS does. Guards then cannot compare the timeout, and accepts it: by default, sbd
+// sets the watchdog to the timeout in the disk's header, and Disk.Delivery is at least twice that.
 func watchdogOf(files platform.FS, pid string) (time.Duration, error) {
 	folder := path.Join("/proc", pid, "fd")
 	open, err := files.ReadDir(folder)

@@ -59,7 +59,7 @@ func unsafef(format string, args ...any) error {
 }
 
 // Dir is an open state folder. Safe for concurrent use, except that record
-// locks belong to the process and not to the Dir.
+// locks belong to the process and not to the Dir, and except as Replace says.
 type Dir struct {
 	f    *os.File
 	path string
@@ -189,7 +189,8 @@ func (d *Dir) Create(name string, data []byte) error {
 	return nil
 }
 
-// Replace gives a file new content by one rename, whatever was there.
+// Replace gives a file new content by one rename, whatever was there. Several processes may replace a file at once.
+// Two goroutines of one process must not, because they would choose the same temporary name.
 func (d *Dir) Replace(name string, data []byte) error {
 	var f *os.File
 	var err error

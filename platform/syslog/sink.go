@@ -151,7 +151,8 @@ func (s *sink) send(r record) {
 	}
 }
 
-// write is the queue's: it tries until the log takes the record.
+// write is the queue's: it tries until the log takes the record. Once the sink is closed, it also tries the journal's
+// stream. If neither takes the record, write goes on until the process ends, but close waits only for endLimit.
 func (s *sink) write(r record) {
 	for pause := firstRetry; !s.try(r); pause = min(2*pause, lastRetry) {
 		t := time.NewTimer(pause)
@@ -229,7 +230,8 @@ func (s *sink) writeToStream(r record) bool {
 		}
 		s.tag = r.tag
 		// Identifier, unit, priority, whether lines have a level in front, and
-		// three times whether to pass them on.
+		// three times whether to pass them on. A new socket has room for this header, so the write fails only if the
+		// journal has hung up. The later writes to this socket then fail too.
 		if s.last.write(fmt.Appendf(nil, "%s\n\n%d\n1\n0\n0\n0", r.tag, r.priority())) != nil {
 			return false
 		}
@@ -248,8 +250,8 @@ func (s *sink) close() {
 type socket struct {
 	net.Conn
 	raw    syscall.RawConn
-	stream bool
-	native bool
+	stream bool   // It is a stream of lines, and not one datagram for each record.
+	native bool   // It takes the journal's own protocol, and not that of syslog.
 	rest   []byte // of a line that a stream took in part
 }
 

@@ -1,3 +1,8 @@
+// This file tells a daemon at once that a resource may have failed, so that it need not wait for the next periodic
+// check. The caller lists "targets" (addresses, processes, mounts and units) under a "key" of its choice. When the
+// kernel or systemd reports a change of a target, Watcher.add puts the key into the set of changed keys, which the
+// caller takes. A key is only a hint to check now: a needless one costs a check, and a missed one costs time.
+
 package watch
 
 import (
@@ -52,7 +57,7 @@ type Watcher struct {
 
 	cancel context.CancelFunc
 	ctx    context.Context
-	units  bool
+	units  bool // watchUnits has been started
 	wg     sync.WaitGroup
 }
 
@@ -248,6 +253,8 @@ func hasExited(fd int32) bool {
 	return n > 0 || err != nil
 }
 
+// run handles the kernel's events until Close. Apart from EINTR, epoll_wait(2) fails only for invalid arguments, so
+// another attempt would not help. The caller's periodic checks would then be all that is left.
 func (w *Watcher) run() {
 	events := make([]unix.EpollEvent, 64)
 	buf := make([]byte, 1<<16)
@@ -310,8 +317,8 @@ func (w *Watcher) message(typ uint16, b []byte) {
 	switch typ {
 	case unix.RTM_DELADDR, unix.RTM_NEWADDR:
 		a, flags, ok := decodeAddr(b)
-		// An IPv4 address that becomes the first of its network is the source of
-		// what this machine sends.
+		// The loss of an address matters. So does an IPv4 address that becomes the first of its network, because it
+		// is then the source of what this machine sends.
 		first := a.Is4() && flags&unix.IFA_F_SECONDARY == 0
 		lost := typ == unix.RTM_DELADDR || flags&unix.IFA_F_DADFAILED != 0
 		matters := lost || first

@@ -85,6 +85,7 @@ func measure(args []string) {
 	}
 	var status syscall.WaitStatus
 	var usage syscall.Rusage
+	// Nothing else in this process waits for the child, so only a signal can make the call fail.
 	for {
 		_, err = syscall.Wait4(pid, &status, 0, &usage)
 		if !errors.Is(err, syscall.EINTR) {
@@ -238,7 +239,7 @@ type bench struct {
 func (b bench) run(rounds int) (ours, other []sample, err error) {
 	one := func(args []string) (sample, error) {
 		if b.before != nil {
-			// Not the address command of ours: the folder is not in PATH.
+			// A bare "ip" here is that of iproute2. Our agent of that name is in a folder that is not in PATH.
 			if text, err := exec.Command(b.before[0], b.before[1:]...).CombinedOutput(); err != nil {
 				return sample{}, fmt.Errorf("%s: %w: %s", strings.Join(b.before, " "), err, text)
 			}

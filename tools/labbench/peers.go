@@ -39,8 +39,8 @@ var peers = map[string]func(*lab, context.Context) error{
 	keepalived: (*lab).keepalived,
 }
 
-// story reports whether any case was chosen that needs the cluster with the web service.
-func (l *lab) story() bool {
+// needsWebCluster reports whether any of the cases was chosen that share one cluster with the web service.
+func (l *lab) needsWebCluster() bool {
 	return l.has("kill") || l.has("move") || l.has("address") || l.has("crash")
 }
 
@@ -130,11 +130,11 @@ func manyServices(count int) string {
 	return b.String()
 }
 
-// startHaobox boots two nodes and waits until everything is started. Pacemaker
-// has no fence race: where outages are compared there is none, where processor
-// time is, ours pays for what it does by default.
+// startHaobox boots two nodes and waits until count services are started. race is the value of fence_race, which keeps
+// two nodes from fencing each other at once, or "" for the default. Pacemaker has no such feature, so the cases kill,
+// move, address and crash use "none". The others measure what haobox does by default.
 func (l *lab) startHaobox(ctx context.Context, services, race string, count int) error {
-	if err := l.prepare(true); err != nil {
+	if err := l.prepare(corosyncNodes); err != nil {
 		return err
 	}
 	for _, n := range l.nodes {
@@ -196,7 +196,7 @@ func (l *lab) haobox(ctx context.Context) error {
 			return err
 		}
 	}
-	if l.story() {
+	if l.needsWebCluster() {
 		if err := l.startHaobox(ctx, storyServices, "none", 2); err != nil {
 			return err
 		}
@@ -229,16 +229,17 @@ func (l *lab) haobox(ctx context.Context) error {
 		if err := l.startHaobox(ctx, manyServices(100), "", 100); err != nil {
 			return err
 		}
-		if err := l.cpu(ctx, "cpu100", false); err != nil {
+		if err := l.cpu(ctx, "cpu100"); err != nil {
 			return err
 		}
+		l.memory()
 		l.end()
 	}
 	if l.has("cpu") {
 		if err := l.startHaobox(ctx, manyServices(1000), "", 1000); err != nil {
 			return err
 		}
-		if err := l.cpu(ctx, "cpu1000", true); err != nil {
+		if err := l.cpu(ctx, "cpu1000"); err != nil {
 			return err
 		}
 	}
@@ -323,29 +324,32 @@ func agentTime(ctx context.Context, l *lab, n *node) (time.Duration, error) {
 }
 
 // cpu takes the processor time of the peer's processes, those of both nodes
-// together, in percent of one core; and rgmanager's memory, the larger one.
-func (l *lab) cpu(ctx context.Context, name string, cpuOnly bool) error {
-	var rss int64
+// together, in percent of one core, if that case was chosen.
+func (l *lab) cpu(ctx context.Context, name string) error {
 	if l.has("cpu") {
 		pause(ctx, 2*settle)
 		before, start := l.used(), time.Now()
 		pause(ctx, cpuWindow)
 		l.add(name, 100*(l.used()-before).Seconds()/time.Since(start).Seconds())
 	}
+	return ctx.Err()
+}
+
+// memory takes the resident memory of the larger of the two rgmanagers, in MiB, if that case was chosen.
+func (l *lab) memory() {
+	var rss int64
 	for _, n := range l.nodes {
 		for _, pid := range proc.Tree(n.p.PID()) {
-			if words, _ := os.ReadFile(
-				fmt.Sprintf("/proc/%d/cmdline", pid)); strings.Contains(string(words), "\x00rgmanager\x00") {
+			words, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // It may have ended.
+			if strings.Contains(string(words), "\x00rgmanager\x00") {
 				text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 				rss = max(rss, kib(string(text), "VmRSS:"))
 			}
 		}
 	}
-	wantsMemory := l.has("memory") && !cpuOnly
-	if wantsMemory && rss > 0 {
+	if l.has("memory") && rss > 0 {
 		l.add("memory", float64(rss)/1024)
 	}
-	return ctx.Err()
 }
 
 // kib is a line of /proc/PID/status (proc(5)).
@@ -464,7 +468,7 @@ const nginxPrimitive = `<primitive id="nginx" class="ocf" provider="heartbeat" t
 
 // startPacemaker boots two nodes and waits until count resources are started.
 func (l *lab) startPacemaker(ctx context.Context, resources string, count int) error {
-	if err := l.prepare(true); err != nil {
+	if err := l.prepare(corosyncNodes); err != nil {
 		return err
 	}
 	for _, n := range l.nodes {
@@ -490,6 +494,7 @@ func (l *lab) startPacemaker(ctx context.Context, resources string, count int) e
 		if err != nil {
 			return err
 		}
+		// The fence device is one more resource.
 		if got := strings.Count(out, "Started"); got < count+1 || !strings.Contains(out, "Online: [ n1 n2 ]") {
 			return fmt.Errorf("%d of %d are: %s", got, count+1, out)
 		}
@@ -504,7 +509,7 @@ func (l *lab) pacemaker(ctx context.Context) error {
 	if err := l.losses(ctx, func(string) error { return l.startPacemaker(ctx, resources, 3) }); err != nil {
 		return err
 	}
-	if l.story() {
+	if l.needsWebCluster() {
 		if err := l.startPacemaker(ctx, resources, 3); err != nil {
 			return err
 		}
@@ -528,6 +533,7 @@ func (l *lab) pacemaker(ctx context.Context) error {
 			return err
 		}
 		if l.has("crash") {
+			// crash-ring is the part of the outage until corosync has reported the loss.
 			from, ring, _, err := l.crash(ctx, "crash", webURL)
 			if err != nil {
 				return err
@@ -544,7 +550,7 @@ func (l *lab) pacemaker(ctx context.Context) error {
 		if err := l.startPacemaker(ctx, b.String(), 100); err != nil {
 			return err
 		}
-		return l.cpu(ctx, "cpu100", false)
+		return l.cpu(ctx, "cpu100")
 	}
 	return nil
 }
@@ -573,7 +579,7 @@ func (l *lab) keepalived(ctx context.Context) error {
 	if !l.has("address") && !l.has("crash") {
 		return nil
 	}
-	if err := l.prepare(false); err != nil {
+	if err := l.prepare(plainNodes); err != nil {
 		return err
 	}
 	for i, n := range l.nodes {
@@ -594,7 +600,8 @@ func (l *lab) keepalived(ctx context.Context) error {
 		}); err != nil {
 			return err
 		}
-		// The crash is that of its peer's master, with both alive.
+		// The move has stopped one keepalived, but the crash needs both. So boot new nodes for that case alone, and
+		// keep them in l for the final cleanup.
 		if l.has("crash") {
 			l.end()
 			again := *l

@@ -262,7 +262,10 @@ var environ = []string{
 	"HAOBOX_HARD_DOWN=/bin/true",
 }
 
-// prepare makes two nodes with corosync, for a peer's programs to be added.
+// These are the values of the parameter withCorosync of prepare.
+const corosyncNodes, plainNodes = true, false
+
+// prepare makes two nodes, for a peer's programs to be added.
 func (l *lab) prepare(withCorosync bool) error {
 	for i := range l.nodes {
 		n, err := l.newNode(i + 1)
@@ -392,7 +395,7 @@ func (n *node) command(ctx context.Context, words ...string) (string, error) {
 	return string(out), err
 }
 
-// node of a name, and the other one.
+// node returns the node with a name, and the other one.
 func (l *lab) node(name string) (n, other *node, err error) {
 	for i, n := range l.nodes {
 		if n != nil && n.Name == name {
@@ -450,7 +453,7 @@ func (l *lab) report(c *client, name string, from time.Time) error {
 	return nil
 }
 
-// move measures a move to the other node by move.
+// move measures the outage while the function move relocates a service to the other node.
 func (l *lab) move(ctx context.Context, name, url string, move func(from, to *node) error) error {
 	c := newClient(ctx, url)
 	defer c.close()
@@ -473,8 +476,9 @@ func (l *lab) move(ctx context.Context, name, url string, move func(from, to *no
 	return l.report(c, name, from)
 }
 
-// crash measures the loss of the service's node. It reports when corosync on
-// the other one told of it; zero if there is no corosync.
+// crash measures the loss of the service's node, and prints the figure name. The case that name begins with chooses
+// the fault. from is the time of the fault. ring is when corosync on the survivor reported the new membership, or
+// zero if there is no corosync.
 func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time, survivor *node, err error) {
 	c := newClient(ctx, url)
 	defer c.close()
@@ -491,14 +495,17 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 		return from, ring, nil, err
 	}
 	from = time.Now()
-	how := strings.NewReplacer("disk", "logoff", "zvm", "logoff").Replace(caseOf(name))
-	if how != "logoff" { // there z/VM takes the power
+	switch caseOf(name) {
+	case "crash": // z/VM notices nothing.
 		n.off()
+	case "panic": // z/VM reports the failure.
+		n.off()
+		err = l.zvm(ctx, "panic", n.Name)
+	default: // In the cases logoff, zvm and disk, z/VM takes the power.
+		err = l.zvm(ctx, "logoff", n.Name)
 	}
-	if how != "crash" {
-		if err := l.zvm(ctx, how, n.Name); err != nil {
-			return from, ring, to, err
-		}
+	if err != nil {
+		return from, ring, to, err
 	}
 	if _, err := c.served(ctx, from, to.Name, afterOutage); err != nil {
 		return from, ring, to, err

@@ -272,7 +272,9 @@ func (t *campaign) command(ctx context.Context, tests []*test, env ...string) *e
 	return cmd
 }
 
-// try finds the fate of a mutant with the tests that reach it, and keeps its killer under key.
+// try finds the fate of a mutant with the tests that reach it, and keeps its killer under key. The killer of an
+// earlier run goes first; with -resume, it is trusted without a run. ranks orders the other tests, and learns from
+// each kill.
 func (t *campaign) try(ctx context.Context, key string, m *mutant, tests []*test, ranks ranking) (err error) {
 	t.mu.Lock()
 	killer := named(tests, t.killers[key])
@@ -283,7 +285,10 @@ func (t *campaign) try(ctx context.Context, key string, m *mutant, tests []*test
 	}
 	if killer != nil && t.resume {
 		m.fate = fateKilled
-	} else if m.fate, killer, err = t.findKiller(ctx, m, tests); err != nil {
+	} else {
+		m.fate, killer, err = t.findKiller(ctx, m, tests)
+	}
+	if err != nil {
 		return err
 	}
 	t.mu.Lock()
@@ -291,6 +296,7 @@ func (t *campaign) try(ctx context.Context, key string, m *mutant, tests []*test
 	delete(t.killers, key)
 	if killer != nil {
 		t.killers[key] = killer.name
+		// The weight is the number of tests that it took to find the killer.
 		ranks.add(killer, m, float64(1+slices.Index(tests, killer)))
 	}
 	return nil
@@ -358,7 +364,7 @@ func (t *campaign) run(ctx context.Context, m *mutant, tests []*test) (fate, str
 	if all := failed.FindAllSubmatch(out, -1); all != nil {
 		return fateKilled, string(all[len(all)-1][1]), nil
 	}
-	if !exit.Exited() {
+	if !exit.Exited() { // A signal has ended the tests, and none had failed before.
 		return fateHung, "", nil
 	}
 	return fateKilled, "", nil

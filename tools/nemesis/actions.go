@@ -4,7 +4,10 @@
 // the traits, and the function that injects the action. The "repair" is the moment at which the round ends all its
 // faults. To "doom" a node is to accept that it loses its power in this round; any other node that does so fails the
 // round. The "ring" is corosync's membership, and the "watcher" is "labtool watch", which reports services that run
-// twice.
+// twice. A "promise" is the statement of "haobox status" that the cluster would survive the loss of a certain node.
+//
+// The functions ignore most errors of the lab's commands: an earlier fault may have taken their node away, and the
+// round is judged by what the clients and the watcher have seen.
 
 package main
 
@@ -226,9 +229,11 @@ var machineActions = []*action{
 	}},
 	{"refused", "", 2, delaysFencing, func(r *round, _ step) {
 		r.zvm("fault", "do=auth")
-		r.busy.Go(func() { // or nobody would log in for half a minute
-			if out, _ := r.lab.exec(r.console(), commandLimit,
-				"fence_check -f"); !strings.Contains(out, "BAD_USER_PW") {
+		// z/VM now refuses the password. fence_check shows that to the cluster, which otherwise would not log in for
+		// half a minute. If the check does not get that far, r.unseen keeps the round from testing a promise.
+		r.busy.Go(func() {
+			out, _ := r.lab.exec(r.console(), commandLimit, "fence_check -f") // It is meant to fail.
+			if !strings.Contains(out, "BAD_USER_PW") {
 				r.unseen.Store(true)
 			}
 		})
@@ -283,7 +288,8 @@ var operatorActions = []*action{
 	{"disable", "S", 1, lasts, typed("clusvcadm -d $1", "clusvcadm -e $1 -F")},
 	{"rerun", "S", 1, 0, typed("clusvcadm -R $1", "")},
 	{"freeze", "S", 1, lasts | harmless, typed("clusvcadm -Z $1", "clusvcadm -U $1")},
-	// The planner adds these, see oracle.go and advice.go.
+	// The planner adds these, see oracle.go and advice.go. "lose" has no function, because the round calls
+	// round.lose for it, which can return an error.
 	{"lose", "RH", 0, 0, nil},
 	{"advice", "", 0, needsScripts, (*round).followTakeoverAdvice},
 }
@@ -326,7 +332,7 @@ var serviceActions = []*action{
 func failingStop(inject func(*round, step)) func(*round, step) {
 	return func(r *round, s step) {
 		owner := r.owner(s)
-		if owner == r.keep {
+		if owner == r.keep { // The option -k protects this node from all faults.
 			return
 		}
 		// A node that cannot stop a service is fenced for hardrecovery. It reboots if it loses quorum or has to leave.
@@ -351,7 +357,8 @@ func holdFileSystem(r *round, s step) {
 	r.sleep(unmountTime)
 }
 
-// misbehave gives an order to the script of a service (tools/lab/server), and moves the service.
+// misbehave gives an order to the script of a service (tools/lab/server), and moves the service. when names the action
+// and perhaps the node, as in ".start.n2". order is a shell command, and where has further options of the move.
 func (r *round) misbehave(s step, when, order, where string) {
 	r.lab.write("shared/ctl/"+s.service()+when, order)
 	r.operator("clusvcadm -r " + s.service() + where)

@@ -138,8 +138,8 @@ func (s step) restartsNothing() bool {
 
 // needlessStarts judges the starts of a round.
 func (p plan) needlessStarts(starts []string) error {
-	var moved []string
-	gentle := true
+	var moved []string // The action warm-up moves its service, which is one start.
+	gentle := true     // No step is a reason for a recovery.
 	for _, s := range p.steps {
 		gentle = gentle && s.restartsNothing()
 		if s.name == "warm-up" {
@@ -165,6 +165,7 @@ func (r *round) endApplicationFaults() (err error) {
 		return final{err}
 	}
 	r.spoiled = slices.DeleteFunc(r.spoiled, func(f *applicationFault) bool {
+		f.noteStarts(r.starts())
 		why := r.mustLast(f)
 		if why == nil {
 			f.end()
@@ -175,25 +176,31 @@ func (r *round) endApplicationFaults() (err error) {
 	return err
 }
 
-// mustLast returns why a fault has to stay in place, or nil if the cluster has shown its reaction. It also updates
-// f.starts and f.changed. It demands a recovery only in a round with a single action, because other faults may prevent
-// one.
-func (r *round) mustLast(f *applicationFault) error {
-	service, alone := f.service(), len(r.steps) == 1
-	if n := occurrences(r.starts(), service); n != f.starts {
+// noteStarts updates f.starts and f.changed from the starts of all services.
+func (f *applicationFault) noteStarts(starts []string) {
+	if n := occurrences(starts, f.service()); n != f.starts {
 		f.starts, f.changed = n, time.Now()
 	}
+}
+
+// mustLast returns why a fault has to stay in place, or nil if the cluster has shown its reaction. It demands a
+// recovery only in a round with a single action, because other faults may prevent one.
+func (r *round) mustLast(f *applicationFault) error {
+	service, alone := f.service(), len(r.steps) == 1
 	age, node := time.Since(f.changed), r.lab.clients()[service]
-	restarted := f.starts > 0 && age > again
+	restarted := f.starts > 0 && age > again // The pause "again" gives a new server the time to fail.
+	// An outage must last this long for watchStatus to get two answers after the time in which status may be good.
+	judgedAfter := r.allowance(service).good + 2*statusInterval + again
 	escaped := node != "" && node != f.where
 	curable := !f.restartsNothing() && !f.is(everywhere)
 	switch {
-	case restarted && escaped:
+	case restarted && escaped: // A new server answers, and not on a node that alone has the fault.
 		return nil
 	case alone && curable:
 		return fmt.Errorf("%s is not recovered from %s", service, f.name)
-	case age < r.allowance(service).good+2*statusInterval+again, f.is(everywhere) && age < calm:
+	case age < judgedAfter, f.is(everywhere) && age < calm:
 		return fmt.Errorf("%s does not come to rest during %s", service, f.name)
+	// No restart helps here, but the cluster must not leave the server stopped.
 	case alone && readParts(r.lab.read("watch.log"))[service] == "":
 		return fmt.Errorf("%s is not kept running during %s", service, f.name)
 	}

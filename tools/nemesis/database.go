@@ -21,6 +21,7 @@ import (
 const (
 	database     = "db"
 	databaseHost = ".120" // its address in the lab's network
+	clientHost   = ".200" // that of the machine on which the writers run
 	// databasePackages are those of the cases with PostgreSQL, so the machines' root is made only once.
 	databasePackages = "postgresql"
 	// writePace is slower than in the benchmark, because the history of a whole run is read after each round.
@@ -67,8 +68,8 @@ var databaseActions = []*action{
 	{"smart-shutdown", "N", 2, needsDatabase, func(r *round, s step) { r.ail(s.node(), "TERM") }},
 	{"stall-replication", "N", 8, needsDatabase, func(r *round, s step) {
 		r.on(s.node(), "nft 'add table ip stall; add chain ip stall out { type filter hook output priority 0; }; "+
-			"add rule ip stall out oifname eth0 ip daddr != "+r.lab.network+".200 tcp sport 5432 drop; "+
-			"add rule ip stall out oifname eth0 tcp dport 5432 drop'")
+			"add rule ip stall out oifname eth0 ip daddr != "+r.lab.network+clientHost+
+			" tcp sport 5432 drop; add rule ip stall out oifname eth0 tcp dport 5432 drop'")
 		r.mend = append(r.mend, func() { r.on(s.node(), "nft delete table ip stall") })
 	}},
 	{"blackout", "", 6, needsDatabase | stalls, func(r *round, _ step) { r.cutPower(r.shape.nodes()...) }},
@@ -126,6 +127,7 @@ func (c *cluster) addDatabase(kind shape) error {
 		return fmt.Errorf("cannot make the database: %w", err)
 	}
 	c.conf = conf(l.read("n1/upper/etc/cluster/cluster.conf"))
+	// The commands above have changed cluster.conf. From now on, that file counts as the first one, and as active.
 	c.first, c.version = c.conf.set("config_version", 1), c.conf.number("config_version")
 	c.activated.Store(c.version, true)
 	if kind.hasSites() {
@@ -149,7 +151,7 @@ func (l *lab) startWriters(nodes []string, pace string) error {
 	return nil
 }
 
-// pair gives the node of the database and its successor, which is the synchronous standby.
+// pair gives the node of the database and its successor or "heir", which is the synchronous standby.
 func (s status) pair() (primary, standby string) {
 	for _, g := range s.Services {
 		if g.Name == "service:"+database {
@@ -202,6 +204,7 @@ func (r *round) playDatabase() error {
 		err = cmp.Or(r.broken, err)
 	}
 	logoffs := r.lab.read("power.log")[power:]
+	// The first error wins: harm to a node or a service, a fence race without a winner, no recovery, and wrong rows.
 	harm := blameless(r.lab.read("watch.log")[watch:], logoffs, r.doomed, nil)
 	race := r.oneWinner(logoffs)
 	rows := r.checkRows(began)
@@ -239,7 +242,8 @@ func (r *round) replicates() error {
 	for _, n := range r.shape.nodes() {
 		s, err := r.lab.status(n)
 		if err == nil {
-			err = s.settled(r.conf, false)
+			const needsSuccessors = false // s.replicates checks the successor.
+			err = s.settled(r.conf, needsSuccessors)
 			if err == nil {
 				err = s.replicates(holder, n == holder, r.shape.count)
 			}
@@ -263,6 +267,8 @@ func (r *round) writable(since time.Time) error {
 	return nil
 }
 
+// replicates checks one node's status in a cluster of count nodes. holder is the node with the database's address.
+// local says that this is the status of that node, for which the standbys are counted too.
 func (s status) replicates(holder string, local bool, count int) error {
 	if primary, standby := s.pair(); primary != holder || standby == "" {
 		return fmt.Errorf("the primary is %q, its heir %q, and the address is on %q", primary, standby, holder)

@@ -1,3 +1,6 @@
+// This file takes snapshots of the machines' disks, puts them back, copies them and damages them. A "machine" is one
+// of the lab's containers, n1 to n9. The first ones are the cluster's nodes, and the others can boot copies of those.
+
 package main
 
 import (
@@ -10,9 +13,8 @@ import (
 	"strings"
 )
 
-// This file takes snapshots of the machines' disks, puts them back, copies them and damages them.
-
-// sysinfo stands in for /proc/sysinfo, which a container cannot have. Both names have the same length.
+// sysinfo stands in for /proc/sysinfo, which a container cannot have. Both names have the same length, so that
+// withSysinfo can replace one by the other in the binary.
 const sysinfo = "/etc/_sysinfo"
 
 // withSysinfo returns a copy of the lab's build that reads sysinfo. The caller removes it.
@@ -76,7 +78,7 @@ func (c *cluster) putBack(node string, age int, machine string) error {
 	return err
 }
 
-// copiesOf returns the machines in which the copies of nodes boot.
+// copiesOf returns the machines in which the copies of nodes boot: n5 for n1, n6 for n2, and so on.
 func copiesOf(nodes []string) (machines []string) {
 	for _, n := range nodes {
 		machines = append(machines, fmt.Sprintf("n%c", n[1]+maxCopied))
@@ -88,6 +90,8 @@ func copiesOf(nodes []string) (machines []string) {
 // those names lead to them.
 func (r *round) withCopies(s step, nodes []string, do func(copies []string) error) error {
 	copies, renames := copiesOf(nodes), ""
+	// renames is a script of sed for /etc/hosts. It deletes the line of each original, and gives that name to the line
+	// of its copy.
 	for i, n := range nodes {
 		renames += fmt.Sprintf("/ %s /d;s/ %s / %[1]s /;", n, copies[i])
 	}
@@ -99,6 +103,7 @@ func (r *round) withCopies(s step, nodes []string, do func(copies []string) erro
 		}
 	}()
 	for i, machine := range copies {
+		// A copy is either another guest on the same mainframe, or a guest with the original's name on a second one.
 		name, mainframe := guest(machine), 1
 		if s.arg(aPlace) == "other-zvm" {
 			name, mainframe = guest(nodes[i]), 2

@@ -26,12 +26,19 @@ type allowance struct {
 	good time.Duration
 	// total limits the sum of all times with the exit status 0, which a service that moves or starts has too.
 	total time.Duration
-	// onlyTotal says that good does not apply: a peer may begin its attempts late, as after its boot.
+	// onlyTotal says that good does not apply. Another fault may delay the node that would find a blocked port.
 	onlyTotal bool
 }
 
 // allowanceOf computes that of a service from its check. ring is the time in which corosync misses a node, and margin
-// the time in which a node learns what another one knows.
+// the time in which a node learns what another one knows. Status may be good for the sum of:
+//   - the margin;
+//   - ring, if the round has any step that is not a fault of an application, because a node may then be lost;
+//   - the time in which a check detects a fault, if the application of this service has one. Only another node can
+//     detect a blocked port, with the built-in check.
+//
+// Beyond that, status may exit 0 during one slow move for each step of the former kind, and for the grace period of
+// the service's check.
 func (p plan) allowanceOf(service string, ring, margin time.Duration) allowance {
 	own := configured
 	if service == uncheckedService || !slices.Contains(p.shape.services(), service) {
@@ -41,9 +48,11 @@ func (p plan) allowanceOf(service string, ring, margin time.Duration) allowance 
 	blocked := false
 	for _, s := range p.steps {
 		if !s.is(spoils) {
-			membership, moves = ring, moves+slowScript
+			membership = ring
+			moves += slowScript
 		} else if s.service() == service {
-			detection, blocked = own.detection(), blocked || s.is(blocks)
+			detection = own.detection()
+			blocked = blocked || s.is(blocks)
 		}
 	}
 	if blocked {

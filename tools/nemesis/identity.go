@@ -63,6 +63,7 @@ func (p planner) identityRound(random *rand.Rand) plan {
 	return plan{shape: p.shape, steps: steps[random.IntN(2):]}
 }
 
+// checked makes an action of a function that can fail. Actions return nothing, so playIdentity reads r.failure.
 func checked(inject func(*round, step) error) func(*round, step) {
 	return func(r *round, s step) { r.failure = inject(r, s) }
 }
@@ -147,6 +148,7 @@ func (r *round) united() error {
 	return nil
 }
 
+// healthy wants a united cluster for which "haobox status" is good on every node.
 func (r *round) healthy() error {
 	err := r.united()
 	if err == nil {
@@ -195,6 +197,8 @@ func (r *round) suspectsFirst() []string {
 
 // followUntilHealthy types one tip after the other, whenever the cluster does not get on by itself.
 func (r *round) followUntilHealthy() error {
+	// standing is the advice of status, which has not changed since the time since. further is the advice that the
+	// typed commands have given when they failed. typed counts how often each tip was followed.
 	var standing, further []tip
 	typed, since := map[tip]int{}, time.Now()
 	return r.until(r.limit, func() error {
@@ -210,7 +214,8 @@ func (r *round) followUntilHealthy() error {
 			standing, since = tips, time.Now()
 		}
 		tips = slices.DeleteFunc(slices.Concat(tips, further), func(t tip) bool {
-			return takeover.MatchString(t.command) // It is about a guest that is being fenced.
+			// tryTakeover has accepted such advice, so it is about a guest that is being fenced and will come back.
+			return takeover.MatchString(t.command)
 		})
 		if len(tips) > 0 && time.Since(since) > thinking {
 			next := nextTip(tips, typed)
@@ -241,13 +246,14 @@ func (r *round) restore(s step) error {
 	return r.whileOff(s.node(), func() error { return r.putBack(s.node(), s.number(aMoment), s.node()) })
 }
 
-// damage spoils one file. The round's line gets its name, because the rank of a file changes from run to run.
+// damage spoils one file. The step names it by its path, or by a rank for pickFile. A rank is replaced by the path, so
+// that the printed round can be played again: the rank of a file changes from run to run.
 func (r *round) damage(s step) error {
 	node := s.node()
 	file := s.arg(aFile)
 	if !strings.HasPrefix(file, "/") {
 		file = pickFile(r.lab.clusterFiles(node), s.number(aFile))
-		s.args[strings.IndexByte(s.takes, aFile)] = file
+		s.args[strings.IndexByte(s.takes, aFile)] = file // s shares this slice with the round's plan.
 	}
 	r.doom(node)
 	if err := spoilFile(r.lab.root(node)+file, s.arg(aDamage), r.checksum()); err != nil {
@@ -281,7 +287,7 @@ func retire(verb string) func(*round, step) error {
 		if err != nil || !lostDisk {
 			return err
 		}
-		// The last node but one has taken the quorum disk with it.
+		// When only one node was left, haobox removed the quorum disk from the configuration. Put it back.
 		return r.must(r.console(), edited(`s|<cman[^>]*/>|<cman expected_votes="3"/><quorumd device="/dev/quorum"/>|`))
 	}
 }

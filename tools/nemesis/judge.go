@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/config/whatif"
 )
 
-// readClients reads the log of "labtool client", and gives the node that answers for each service that does.
+// readClients reads the log of "labtool client", and gives the node that answers for each service that does. The
+// lines are "TIME up SERVICE OLD-NODE NEW-NODE SECONDS" and "TIME down SERVICE NODE".
 func readClients(log string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(log) {
@@ -29,7 +30,8 @@ func readClients(log string) map[string]string {
 	return all
 }
 
-// readParts reads the watcher's log, and gives the node that has it for each address and each server of a service.
+// readParts reads the watcher's log, and gives the node that has it for each address and each server of a service. The
+// lines that count are "TIME ip ADDRESS: OLD-NODE -> NEW-NODE" and "TIME server SERVICE: ...". "-" is no node.
 func readParts(log string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(log) {
@@ -45,8 +47,8 @@ func readParts(log string) map[string]string {
 	return all
 }
 
-// served wants an answer from each service of the file, its server and its addresses on that node, and no others
-// anywhere.
+// served checks that each service of the configuration answers, that its server and its addresses are on the node that
+// answers, and that no other server or address is active. owners is from readClients, and parts from readParts.
 func served(c conf, owners, parts map[string]string) error {
 	want := map[string]string{}
 	for s, all := range c.addresses() {
@@ -107,6 +109,7 @@ func (r *replication) newest(damaged string) (node string) {
 	return node
 }
 
+// misses reports whether a node is in the configuration, but not a member.
 func (s status) misses(node string) bool {
 	for _, n := range s.Nodes {
 		if n.Name == node {
@@ -126,7 +129,8 @@ func (s status) sees(node string) bool {
 	return false
 }
 
-// settled wants the configuration in force, and each service started; with successors, it must have one.
+// settled checks that rgmanager uses this configuration, and that each service is started. If successors is set, each
+// service must also have a successor (its "heir"): a node that would take it over.
 func (s status) settled(c conf, successors bool) error {
 	if want := c.number("config_version"); s.ConfigVersion != want {
 		return fmt.Errorf("rgmanager has the configuration %d, not %d", s.ConfigVersion, want)
@@ -184,7 +188,8 @@ type page struct {
 
 var errNoOracle = errors.New(`"haobox status --json" has no field promises; for such a build, say -oracle=false`)
 
-// readPage decodes a page. For the oracle it must have the promises behind can_lose.
+// readPage decodes a page. oracle says that the run tests the claim of status that the cluster can lose certain
+// nodes. The page must then have a promise, which says what would happen, for each node in can_lose.
 func readPage(text string, oracle bool) (p page, err error) {
 	if json.Unmarshal([]byte(text), &p) != nil {
 		return p, fmt.Errorf(`"haobox status --json" printed %.100q`, text)
@@ -225,7 +230,7 @@ func (p page) conceals(service string) bool {
 	})
 }
 
-// victim is the node of that rank among those that can be lost, or empty.
+// victim returns one of the nodes that can be lost, except keep, or "". rank counts them from 1, and wraps around.
 func (p page) victim(rank int, keep string) string {
 	all := slices.DeleteFunc(slices.Clone(p.CanLose), func(n string) bool { return n == keep })
 	if len(all) == 0 {
@@ -252,7 +257,7 @@ func blameless(watch, power string, doomed map[string]bool, bystanders []string)
 	}
 	for line := range strings.Lines(power) {
 		f := strings.Fields(strings.ToLower(line))
-		isLogoff := len(f) == 3 && f[2] == "logoff"
+		isLogoff := len(f) == 3 && f[2] == "logoff" // The line is "TIME GUEST logoff".
 		if isLogoff && !doomed[f[1]] {
 			return fmt.Errorf("%s lost its power without a reason", f[1])
 		}
