@@ -99,7 +99,8 @@ func owners(services []api.Service) (ids []cluster.NodeID) {
 	return ids
 }
 
-// ActiveServices returns the services that may be active on some node, and the version that rgmanager goes by.
+// ActiveServices returns the services that may be active on some node, and the version that rgmanager goes by. While
+// rgmanager is starting, or does not manage the services, it returns the version 0 and no services.
 func (c localDaemons) ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error) {
 	st, err := c.client.Status(ctx)
 	switch {
@@ -120,6 +121,7 @@ func isWorking(st *api.Status) bool { return st.Quorate && st.Error == "" }
 // activeServices returns the services that have an owner, or may be running without one. Hold says why a change could
 // not take effect on a service now.
 func activeServices(st *api.Status, staleDisks []string) (active []confchange.Service) {
+	// While a service waits for one of these, rgmanager cannot tell whether it is running somewhere.
 	unseen := []api.Obstacle{
 		api.WaitForOwner, api.WaitForNode, api.WaitForLease, api.WaitForRefresh, api.WaitForCleanup,
 	}
@@ -159,8 +161,11 @@ func (c localDaemons) Victims(ctx context.Context) (victims []cluster.NodeID, jo
 	return domain.Victims, domain.Established, translateNotRunning(err)
 }
 
-// SetMaintenance suspends fencing and recovery, unless a person has done that. end ends the maintenance mode, unless a
-// person has taken it over.
+// SetMaintenance suspends fencing and recovery for a length of time, and returns the function that ends this early.
+//
+// It does nothing if fenced is not running or is not an established member, or if somebody else has turned maintenance
+// mode on. end does nothing if somebody else has taken the mode over meanwhile. Both tell that by the text
+// MaintenanceBy.
 func (c localDaemons) SetMaintenance(
 	ctx context.Context, length time.Duration, reason string,
 ) (end func() error, err error) {
@@ -178,6 +183,8 @@ func (c localDaemons) SetMaintenance(
 		return nothingToEnd, nil
 	}
 	st, err := client.Status(ctx)
+	// client.SetMaintenance tells both rgmanager and fenced. If rgmanager gives no status or manages no services, only
+	// fenced is told, so this error is not a failure.
 	withServices := err == nil && isWorking(st)
 	set := func(d api.Maintenance) (err error) {
 		if withServices {
@@ -190,7 +197,7 @@ func (c localDaemons) SetMaintenance(
 	end = func() error {
 		domain, err := client.FenceDomain(ctx)
 		if err == nil && domain.MaintenanceBy == by {
-			err = set(api.Maintenance{By: by})
+			err = set(api.Maintenance{By: by}) // 0 seconds end the mode.
 		}
 		if err != nil {
 			return fmt.Errorf("the cluster stays in maintenance mode for up to %v, "+
@@ -227,6 +234,7 @@ func translateNotRunning(err error) error {
 // the leader names this node, and nothing else is lost.
 func (d *Daemon) serveOrders(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
+	// Obey has ricci's worker carry out each order. It calls its last argument before it does that itself instead.
 	stop, err := configapply.ServeOrders(e, func(order configapply.Order) configapply.Answer {
 		defer d.superviseChange()
 		return d.cfg.ConfigApply.Obey(ctx, e.Local().Name, order, func() {

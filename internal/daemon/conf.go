@@ -51,8 +51,8 @@ func Lock(env platform.Env, name string) (release func(), holder int, err error)
 	return release, holder, err
 }
 
-// LockHolder returns the process that has called Lock for a command, 0 if there is
-// none.
+// LockHolder returns the process that has called Lock for a command. It returns 0 if there is none, and also if the
+// lock file cannot be read, as without root. So only Lock itself can keep a second process out.
 func LockHolder(env platform.Env, name string) int {
 	pid, _ := proc.LockHolder(env.FS.Path(lockPath(name)))
 	return pid
@@ -131,6 +131,7 @@ const (
 // useConfig makes c this daemon's configuration. With write, it also stores c for the other daemons. Only that can
 // fail.
 func (d *Daemon) useConfig(c *config.Config, write bool) error {
+	// unkept says that c is in use although its copy for the other daemons could not be written.
 	unkept := false
 	if write {
 		if err := revision.Record(d.Env.FS, d.Env.Clock.Now(), d.Conf(), c); err != nil {

@@ -219,7 +219,8 @@ func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 	} else if err != nil {
 		s.NoStatusReason = "is starting, or does not answer"
 	}
-	return s.Check(in.node.Name, in.conf.Quorumd, !localnode.StackOf(in.env).OwnsMachine())
+	sharedMachine := !localnode.StackOf(in.env).OwnsMachine()
+	return s.Check(in.node.Name, in.conf.Quorumd, sharedMachine)
 }
 
 func (in *inspector) checkAlerts() []api.Problem {
@@ -250,6 +251,8 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 		_ = files.Remove(file)
 		return
 	}
+	// Without RunDir no daemon has run since the boot, so there is no report. MkdirAll would also create RunDir with
+	// the mode 0700, which would keep other users from the sockets.
 	if _, err := files.Stat(RunDir); err != nil {
 		return
 	}
@@ -281,13 +284,14 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	}
 	found := selfcheck.Corosync(in.node.Name, differences)
 	if !running.Secret() {
-		key, _ := corosyncconf.KeyFile(in.conf, corosyncconf.Options{})
+		key, _ := corosyncconf.KeyFile(in.conf, corosyncconf.Options{}) // The default path serves as well.
 		found = append(found, selfcheck.NoKey(in.conf, key)...)
 	}
 	return found, nil
 }
 
-// loopWatch finds out whether the main loop of a daemon answers, and never waits for it.
+// loopWatch finds out whether the main loop of a daemon answers, and never waits for it. asking says that a question
+// is under way, and silent that the last one has run out of time.
 type loopWatch struct{ asking, silent atomic.Bool }
 
 // hangs begins a question unless one is under way. It reports whether the last one has run out of time.

@@ -69,6 +69,7 @@ func (w *linkWatch) faults(ctx context.Context, now time.Time, conf *config.Conf
 			next[id] = l
 			reached = reached || state.Connected
 			fault.LossPercent = l.loss.Observe(state.Pings, state.Pongs)
+			// A fault with neither a loss nor an MTU means that the link is down.
 			if !state.Connected {
 				faults = append(faults, api.LinkFault{Link: link, Peer: peer.Name})
 				continue

@@ -85,6 +85,7 @@ func (l *Log) Configure(c *config.Config) {
 	if c != nil {
 		how = c.Logging(l.logName)
 	}
+	// Package config derives the default file from logName, but the file is named after the command.
 	if how.Logfile == "" || how.Logfile == "/var/log/cluster/"+strings.ToLower(l.logName)+".log" {
 		how.Logfile = "/var/log/cluster/" + l.name + ".log"
 	}
@@ -92,6 +93,7 @@ func (l *Log) Configure(c *config.Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.settings = how
+	// The grammar of cluster.conf allows only known priorities. ParseLevel takes anything else as info.
 	l.syslogLevel, _ = platform.ParseLevel(how.SyslogPriority)
 	l.fileLevel, _ = platform.ParseLevel(how.LogfilePriority)
 	if l.debug {
@@ -204,7 +206,7 @@ func dropped(n int) string {
 
 // serve takes a line from a program that has no log of its own: clulog(8).
 func (l *Log) serve(_ context.Context, in *api.LogLine) (any, error) {
-	level, _ := platform.ParseLevel(strconv.Itoa(in.Severity))
+	level, _ := platform.ParseLevel(strconv.Itoa(in.Severity)) // An unknown severity counts as info.
 	l.Line(level, in.Text)
 	return nil, nil
 }

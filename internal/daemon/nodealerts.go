@@ -44,10 +44,11 @@ type NodeAlerts struct {
 	begun map[string]*resend
 }
 
-// resend says when a delivery may begin again.
+// resend says when the delivery of one cause to one receiver may begin again.
 type resend struct {
-	// due is nil unless the last one was given up.
-	due   atomic.Pointer[time.Time]
+	// due is nil while the last delivery is under way, and after its success. Its goroutine sets due when it gives up.
+	due atomic.Pointer[time.Time]
+	// pause is the time from giving up until due.
 	pause time.Duration
 }
 
@@ -74,7 +75,8 @@ func (a *NodeAlerts) Close() {
 }
 
 // Raise sends a problem of a node to the receivers that have not got that cause yet, and does not wait. It calls
-// describe only if there is one. A problem without a text is not sent. Call it for as long as the problem lasts.
+// describe at most once, and only if there is such a receiver. A problem without a text is not sent. Call Raise again
+// and again while the problem lasts: only a later call repeats a delivery that was given up.
 func (a *NodeAlerts) Raise(conf *config.Config, node, cause string, describe func() api.Problem) {
 	problem, boot := sync.OnceValue(describe), uptime.Now(a.env.FS).Boot
 	for _, to := range conf.Alerts() {
@@ -135,6 +137,9 @@ func startNotifications(node string, p api.Problem) (began, ended alert.Notifica
 }
 
 // Resolve tells each receiver that the problems which it has got are over, and waits for that.
+//
+// If deliver gives up on a receiver, it logs that, and the file is removed all the same. The files stay only if a.ctx
+// has ended, so that the next start tells the end.
 func (a *NodeAlerts) Resolve(conf *config.Config) {
 	a.Close()
 	files, _ := a.env.FS.ReadDir(startAlertsDir) // Mostly there is none.

@@ -70,6 +70,7 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	}
 	r.loop.Post(r.report)
 	d.OnReload(func(*config.Config) { r.loop.Post(r.report) })
+	// The connections to corosync are closed in the background, so that a silent corosync cannot delay the end.
 	d.OnStop(func() { cancel(); go r.inspector.links.stats.Close(); go r.inspector.cmap.Close() })
 	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
 		r.mu.Lock()
@@ -118,6 +119,8 @@ func (r *reporter) join() {
 	r.group = g
 }
 
+// step takes an event of the group, in a goroutine of the engine. It updates the board, and then saves on disk which
+// nodes report that sbd does not guard them. fence_sbd reads that when such a node can no longer be asked.
 func (r *reporter) step(ev cluster.Event) {
 	r.mu.Lock()
 	now := r.d.Env.Clock.Now()
@@ -130,6 +133,7 @@ func (r *reporter) step(ev cluster.Event) {
 	if v, is := ev.(cluster.View); is {
 		r.loop.Post(func() { r.inspector.links.forgetLosses(slices.Concat(v.Joined, v.Left)) })
 	}
+	// A message changes only its sender's report, so the files of the other nodes need no check.
 	if m, is := ev.(cluster.Message); is {
 		news = slices.DeleteFunc(news, func(x api.NodeReport) bool { return x.ID != m.From.Node })
 	}

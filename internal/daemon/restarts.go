@@ -71,7 +71,8 @@ func startedBySystemd(env platform.Env) bool {
 	return env.Getenv("INVOCATION_ID") != "" && systemd.Running() && localnode.StackOf(env).OwnsMachine()
 }
 
-// answerAboutRestarts joins the group. lost is called when the engine is gone.
+// answerAboutRestarts joins the group, and handles one question about this node at a time. describe asks systemd about
+// units. lost is called when the engine is gone.
 func answerAboutRestarts(
 	ctx context.Context, e cluster.Engine, describe func(context.Context, ...string) ([]platform.Unit, error),
 	lost func(),
@@ -83,6 +84,8 @@ func answerAboutRestarts(
 		ctx, cancel := context.WithTimeout(ctx, unitLimit)
 		defer cancel()
 		units, err := describe(ctx, FencedUnit, fenceDomainUnit)
+		// fenced was stopped for good, but this node is still in the fence domain, and would be fenced. Stopping
+		// fenceDomainUnit makes the node leave the domain in order. The next question finds that stop under way.
 		if err == nil && isLeftOver(units[0], units[1]) {
 			// The job outlasts ctx. If there is none, the next question brings another attempt.
 			_ = systemd.Manager{}.Stop(ctx, fenceDomainUnit)

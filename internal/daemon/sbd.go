@@ -58,6 +58,7 @@ type SBDWatch struct {
 
 // Look checks this node, writes or removes the file for the node's report, and returns the fault or nil.
 func (w *SBDWatch) Look(ctx context.Context, env platform.Env, conf *config.Config, node string) (fault error) {
+	// seen names what this call would check. It is never "", which in w.good means that nothing has passed.
 	seen := "no sbd"
 	if slots := conf.SBDSlots(conf.Node(node)); slots != nil {
 		seen = fmt.Sprint(sbd.Daemon(env.FS), slots)
@@ -71,6 +72,7 @@ func (w *SBDWatch) Look(ctx context.Context, env platform.Env, conf *config.Conf
 		return ctx.Err()
 	case fault != nil:
 		w.good = ""
+		// The file is written only if it does not have this fault yet. If both writes fail, the next Look tries again.
 		if notedSBDFault(env.FS) == fault.Error() {
 			return fault
 		}
@@ -80,6 +82,7 @@ func (w *SBDWatch) Look(ctx context.Context, env platform.Env, conf *config.Conf
 		}
 		return fault
 	}
+	// If the file stays, the node is still reported as unguarded, which is safe, and the next Look tries again.
 	err := env.FS.Remove(sbdFaultFile)
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		w.good = seen
@@ -87,7 +90,7 @@ func (w *SBDWatch) Look(ctx context.Context, env platform.Env, conf *config.Conf
 	return nil
 }
 
-// notedSBDFault returns what SBDWatch has found, or "".
+// notedSBDFault returns what SBDWatch has found, or "". A file that is empty or cannot be read counts as a fault.
 func notedSBDFault(files platform.FS) string {
 	_, err := files.Stat(sbdFaultFile)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -15,6 +15,13 @@ import (
 //
 // All members choose the master from the same state, so they choose the same one. A newer change begins the phases
 // again, and a node that is not the master then drops its jobs.
+//
+// A change is a join, a leave or a failure of a member. Its phases on this node are:
+//  1. PhaseQuorum: this node waits for quorum, and then sends kindStart.
+//  2. PhaseMessages: it waits for the kindStart of all members, and then chooses the master.
+//  3. PhaseFencing: the master fences the victims, and then sends kindComplete. The others go to PhaseIdle at once.
+//
+// The debug lines, with their flags and counts, imitate those of RHEL 6's fenced. They decide nothing.
 type changeProgress struct {
 	*link
 	fencer *fencer
@@ -123,10 +130,11 @@ func (ch *changeProgress) awaitQuorum(mine *member) {
 		for _, x := range ch.state.Victims {
 			failed += phrase.Bit(x.FailureID == ch.seq)
 		}
+		// m, j, r and f count the members, and the joined, removed and failed nodes. Only failures count as r here.
 		ch.counts = fmt.Sprintf("started %d m %d j %d r %d f %d",
 			mine.StartedSeq, len(ch.state.Members), phrase.Bit(ch.state.JoinPending), failed, failed)
-		ch.log(slog.LevelDebug, "send_start %d:%d flags %d %s",
-			ch.self.Node, ch.seq, phrase.Bit(!mine.Established)|phrase.Bit(mine.Established)<<1, ch.counts)
+		flags := 1 + phrase.Bit(mine.Established) // 1 is a new member, and 2 an established one.
+		ch.log(slog.LevelDebug, "send_start %d:%d flags %d %s", ch.self.Node, ch.seq, flags, ch.counts)
 		ch.send(command{Kind: kindStart, ChangeSeq: ch.seq, Ordered: ch.orderedVictims()})
 	}
 	ch.phase = api.PhaseMessages

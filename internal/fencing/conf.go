@@ -45,9 +45,9 @@ type Config struct {
 	Tolerance time.Duration
 	// OffTime is the time from the decision to fence until the victim is off. 0 means 5 s.
 	OffTime time.Duration
-	// PauseLimit is the shortest pause of this node after which quorum may be lost
-	// although nothing that the node did or heard says so; 0 means Token, which
-	// is right where only the others can take it away.
+	// PauseLimit is the shortest pause of this node (a time in which it did not run) after which it may have lost
+	// quorum without knowing. Fencing waits after such a pause. 0 means Token, which is right without a quorum disk:
+	// only the other nodes can then take quorum away, and they need a token timeout for that.
 	PauseLimit time.Duration
 	// Unfence says that this node has unfence devices, to be run before it
 	// joins.
@@ -132,12 +132,11 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 		Tolerance: c.PauseTolerance(),
 	}
 	if c.Quorumd != nil {
-		// What a qdiskd says of the disk's votes lasts for a cycle or
-		// quorum_dev_poll; but a pause may come at the end of that, when the
-		// daemon has been dead or its disk silent for long.
+		// The votes of a quorum disk expire unless qdiskd renews them. A pause may begin just before they do, because
+		// qdiskd has long been dead or its disk silent. So even a pause of one cycle of qdiskd can cost quorum.
 		out.PauseLimit = min(c.Quorumd.Interval, c.Totem.Token)
 	}
-	out.Race, _ = ParseRace(fd.Race)
+	out.Race, _ = ParseRace(fd.Race) // The grammar of cluster.conf allows only the known words.
 	for _, n := range c.Nodes {
 		node := Node{ID: cluster.NodeID(n.ID), Name: n.Name, Delay: n.FenceDelay, HasMethods: len(n.Methods) > 0,
 			Votes: n.Votes, Fingerprint: Fingerprint(c, &n), Postponed: n.FencingPostponed()}

@@ -106,10 +106,15 @@ func (fc *fencer) beginDelay(held int) {
 		d.setting, seconds(d.length), phrase.Bit(fc.engine.justGainedQuorum))
 }
 
-// release sets the times of a job whose delay ends at end. In a fence race whose input not all members had confirmed
-// (it is not settled), this side waits for the longer of the two configured delays. The other side may have chosen
-// that one, and the turns of both sides must count from the same time.
+// release sets the times of a job whose post_fail_delay or post_join_delay ends at end. The job's victim is in the
+// state, because updateJobs has just run.
+//
+// In a fence race, both sides of a split take turns to fence, and the turns of both must count from the same time. If
+// not all members had confirmed the input to the race (it is not settled), the other side may have chosen the other
+// one of the two delays. So this side then waits for the longer one. A side that is settled does not wait, and keeps
+// the difference in j.lead for its later turns.
 func (fc *fencer) release(j *job, end time.Time) {
+	// Forever is negative, so max ignores it.
 	longer := later(end, fc.delay.startedAt.Add(max(fc.cfg.PostJoinDelay, fc.cfg.PostFailDelay)))
 	if fc.cfg.Race != RaceNone && !fc.state.victim(j.node).RaceSettled {
 		end = longer
@@ -125,8 +130,10 @@ func (fc *fencer) release(j *job, end time.Time) {
 }
 
 // awaitRelease reports whether a victim's waits are over, and asks for a Tick if they are not. It waits for the
-// victim's delays, for the current membership after this node was paused, and for the end of maintenance mode. base
-// is the end of the delays.
+// victim's delays, for the current membership after this node was paused, and for the end of maintenance mode.
+//
+// base is the end of the delays, from which the turns of a fence race count. A victim that a probe has found off has
+// no delay left. One whose fence daemon may be restarting gets the time for that.
 func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 	base = j.releasedAt
 	if j.victimIsOff() {

@@ -16,12 +16,14 @@ import (
 // stateMachine lets cluster.Replica drive a Core, without adding the methods for that to those of Core.
 type stateMachine Core
 
-// Apply changes the state by a command of a member.
+// Apply changes the state by a command of a member. The parts that compare the command with the old state see it
+// before state.apply, and those that act on its effect see it afterwards.
 func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	c := (*Core)(m)
 	cmd, err := decodeCommand(b)
 	switch {
 	case bytes.Equal(b, greeting(c.group.agreed.Version)):
+		// A daemon of a release without a common version cannot encode kindNewDaemon, and sends this in its place.
 		cmd = command{Kind: kindNewDaemon}
 	case errors.Is(err, ErrVersion):
 		if !slices.Contains(c.group.otherVersion, from) { // The log says it once.
@@ -39,7 +41,7 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		c.clock.Follow(cmd.stamp())
 	}
 	if cmd.Kind == kindClock {
-		return
+		return // It has only the stamp.
 	}
 	if from == c.self && cmd.isEcho() {
 		c.early.echoReturned()
@@ -123,7 +125,7 @@ func (m *stateMachine) Agreed(a cluster.Agreement) {
 	was := c.group.agreed
 	c.group.agreed = a
 	if a.Outside {
-		return
+		return // This daemon does not know that version: see Refused.
 	}
 	for _, daemon := range a.Outsiders {
 		c.state.refuseDaemon(daemon)
@@ -137,11 +139,15 @@ func (m *stateMachine) Agreed(a cluster.Agreement) {
 	if !older {
 		return
 	}
-	// All members forget what the older version cannot encode.
+	// The group has gone back to an older version. All members must forget what that version cannot encode, so each
+	// encodes its state and decodes it again. Clearing these marks makes this daemon offer again what it has on its
+	// disk, and stop waiting for its commands about these matters.
 	c.sent.savedMaintenance, c.sent.logins = false, 0
 	c.sent.savedProofs, c.sent.proofs = false, 0
 	c.sent.savedIdentities, c.sent.identity = false, false
 	c.sent.savedRefusals, c.sent.verdicts = false, 0
+	// This daemon knows the version, so it can decode what it has encoded itself. If not, the old state stays, and the
+	// next comparison of the states repairs any difference.
 	st, err := decodeState(c.state.encode())
 	if err == nil {
 		st.transitions, c.state = c.state.transitions, st
@@ -181,7 +187,7 @@ func (m *stateMachine) Dropped(b []byte) {
 	c.fencer.sendAgain()
 	cmd, err := decodeCommand(b)
 	if err != nil {
-		return
+		return // The command is decoded only for the warning.
 	}
 	if cmd.Kind == kindOverride || cmd.Kind == kindExternal {
 		c.log(slog.LevelWarn, "the report about %s was lost during a membership change: repeat the command",

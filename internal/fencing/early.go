@@ -228,6 +228,7 @@ func (ef *earlyFencer) advance() {
 	quorate := ef.quorateWithoutSuspects()
 	for _, s := range ef.suspects {
 		ef.awaitStall(s)
+		// A host may call a guest off that has only moved to another host, so no answer counts during a relocation.
 		if ef.relocations.moving.has(s.node) && !s.proven {
 			ef.forgetAnswers(s)
 			continue
@@ -336,7 +337,8 @@ func (ef *earlyFencer) switchOnAgain() {
 func (ef *earlyFencer) switchOnEnded(ev FenceEnded) {
 	var remaining []*switchOn
 	for _, s := range ef.switchOns {
-		done := ev.Result.OK || len(ev.Result.Entries) == 0 // Without entries, its methods leave it off.
+		// Without entries no agent has run: the node's fence methods only switch off, and so the node is to stay off.
+		done := ev.Result.OK || len(ev.Result.Entries) == 0
 		switch {
 		case s.run != ev.Run:
 			remaining = append(remaining, s)
@@ -451,7 +453,8 @@ func (ef *earlyFencer) startEarlyRun(s *suspect, statusOnly bool) (run int) {
 	return run
 }
 
-// earlyRunEnded takes the end of a run. Only a status check proves that a node is off.
+// earlyRunEnded takes the end of a run, and ignores one that is not about a suspect. Runs count from 1, so ev.Run
+// never matches a field that holds no run.
 func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
 	for _, s := range ef.suspects {
 		answered := s.probes.takeResult(ef.now, ev)

@@ -77,7 +77,7 @@ type job struct {
 	startedAt time.Time
 	// permitAt is when that attempt may get the permit that it has asked for. It is zero otherwise.
 	permitAt time.Time
-	// reached is OrderDue.Reached of its last request.
+	// reached says that the fence device had just answered when the attempt last asked for a permit.
 	reached bool
 	// raceOver says that the attempt need not wait for a turn of a fence race: a probe has found the victim off, or
 	// the victim is in this ring again and its engine was told to end.
@@ -202,6 +202,8 @@ func (fc *fencer) sendAgain() {
 }
 
 // advanceJob reports a success to the group, or goes through the reasons to wait, and then advances the attempt.
+//
+// Each job has a victim in the state, because updateJobs has just dropped the others.
 func (fc *fencer) advanceJob(j *job) {
 	v := fc.state.victim(j.node)
 	if j.success != nil {
@@ -277,6 +279,7 @@ func (fc *fencer) advanceAttempt(j *job, v *victim, delaysEndAt time.Time) {
 // beginAttempt asks the daemon to fence a victim.
 func (fc *fencer) beginAttempt(j *job) {
 	name := fc.nodeName(j.node)
+	// A probe has begun, and none has ended yet.
 	unanswered := j.probes.count > 0 && j.probes.last == 0
 	if unanswered || j.probes.last == api.CodeStatusError {
 		j.deviceWasSilent = true
@@ -368,6 +371,7 @@ func (fc *fencer) logResult(j *job, r Result) {
 	if r.OK {
 		outcome = "success"
 	}
+	// A success has the level of an error too, so that no setting of the log hides a fencing.
 	fc.log(slog.LevelError, "fence %s %s", name, outcome)
 }
 
@@ -404,6 +408,7 @@ func (fc *fencer) sendFenceIssued(j *job, issued bool) {
 // or because it came back without a restart. That makes its other daemons stop. It does not replace fencing.
 // It reports whether it has done so just now.
 func (fc *fencer) killEngine(v *victim) bool {
+	// stale says that the very daemon which has failed is in the group again.
 	stale := fc.replica.View().Has(cluster.Member{Node: v.Node, Instance: v.Instance})
 	k := killedEngine{v.Node, fc.engine.members.Ring.Seq}
 	lostOnlyDaemon := v.Reason == api.ReasonProcess && !fc.hasReturned(v)

@@ -149,8 +149,8 @@ func (lk *link) nodeName(id cluster.NodeID) string {
 	return fmt.Sprintf("node%d", id)
 }
 
-// findRecord returns the record of a node, or nil. Unlike state.record, it does not create one, which would make this
-// node's state differ from the others.
+// findRecord returns the record of a node, or nil. Unlike state.ensureRecord, it does not create one, which would make
+// this node's state differ from the others.
 func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
 	for i := range lk.state.Records {
 		if lk.state.Records[i].Node == id {

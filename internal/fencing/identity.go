@@ -70,7 +70,7 @@ func (all *Identities) put(x Identity) {
 func (s *state) applyIdentities(cmd command) {
 	for _, x := range cmd.Identities {
 		if old := s.Identities.Of(x.Node); !cmd.FromDisk && !old.Time.IsZero() {
-			x.Time = later(x.Time, old.Time.Add(1))
+			x.Time = later(x.Time, old.Time.Add(time.Nanosecond)) // A new one wins, whatever the clocks say.
 		}
 		s.Identities.put(x)
 	}
@@ -154,6 +154,7 @@ func (id *identifier) advance() {
 		}
 		id.do(slices.Clone(id.saved))
 	}
+	// sent.identity holds back the correction below until the offer is in the state.
 	if !id.sent.savedIdentities && slices.ContainsFunc(id.saved, id.state.Identities.lacks) {
 		id.sent.identity = true
 		id.send(command{Kind: kindIdentity, FromDisk: true, Identities: id.saved})
@@ -162,6 +163,9 @@ func (id *identifier) advance() {
 	if id.sent.identity || id.localMember() == nil {
 		return
 	}
+	// A target is a machine as a fence device names it. For each target, the newest proof that has an answer decides
+	// whether it counts as called off. id.heard is kept until the state has the result, because the command may be
+	// lost.
 	old := id.IdentityOf(id.nodeName(id.self.Node))
 	calledOff := slices.Clone(old.CalledOff)
 	for _, p := range id.heard {

@@ -38,6 +38,8 @@ const (
 	saveEvery  = time.Hour
 	// The pause after a proof that failed doubles from reproveFirst to proveEvery. Ours.
 	reproveFirst = 10 * time.Second
+	// maxDoublings only keeps that pause from overflowing.
+	maxDoublings = 16
 	// failureGrace is how long a device that has worked may fail before the group is told, and alerts go out. Ours:
 	// a restart of SMAPI passes unseen, and an outage shows within two minutes.
 	failureGrace = 20 * time.Second
@@ -75,7 +77,9 @@ func Fingerprint(c *config.Config, n *config.Node) uint64 {
 				text, args = fmt.Appendf(text, " %q", fd.Agent), slices.Concat(args, fd.Args)
 			}
 			for _, a := range args {
-				if a.Secret() || a.Name == "all_systems" { // The proofs on disk have this option hashed too.
+				// all_systems is no secret. But the proofs on the nodes' disks were made with its hash, and would
+				// count as outdated without it.
+				if a.Secret() || a.Name == "all_systems" {
 					sum := sha256.Sum256([]byte(a.Value))
 					a.Value = string(sum[:2])
 				}
@@ -250,7 +254,7 @@ func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 		case t.inputs != pv.proofInputsOf(n) || t.at.After(pv.now):
 			return n.ID, time.Time{}
 		case t.failures > 0:
-			pause = reproveFirst << min(t.failures-1, 16)
+			pause = reproveFirst << min(t.failures-1, maxDoublings)
 		case pv.standsForDevice(n):
 			pause = max(monitorEvery, restFactor*t.took)
 			// The login begins with a message to the group. The daemons send their routine messages together, every
@@ -397,7 +401,9 @@ func sameResult(a, b api.Proof) bool {
 	return a.Sum == b.Sum && a.By == b.By && a.Authoritative == b.Authoritative && slices.Equal(a.Answers, b.Answers)
 }
 
-// endAttempt takes the result of this node's attempt.
+// endAttempt takes the result of this node's attempt, and starts the pause before the next one. The attempt still
+// counts as failed if the configuration has changed meanwhile, or the node has become a victim. Otherwise its inputs
+// are read again, so that a refusal which the attempt itself has caused does not make it due at once.
 func (pv *prover) endAttempt(p api.Proof) {
 	n, t := pv.configuredNode(p.Node), pv.attempts[p.Node]
 	t.at, t.failures = pv.now, max(t.failures, 1)

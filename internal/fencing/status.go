@@ -131,7 +131,7 @@ func (rr *reporter) Inputs() Inputs {
 // this one does not know the domain it returns nil. A refused daemon returns only its own node, if that was a member.
 func (rr *reporter) Domain() []cluster.NodeID {
 	if rr.group.refused {
-		return rr.joiner.previousDomain
+		return rr.joiner.previousDomain // stateMachine.Refused has removed all other nodes from it.
 	}
 	if !rr.ready() || rr.localMember() == nil {
 		return nil

@@ -100,7 +100,8 @@ type Outbox struct {
 
 	members []cluster.Member
 	entries []*entry
-	// unconfirmed counts the notifications that this member has sent and not got back yet.
+	// unconfirmed counts the notifications that this member has sent and not got back yet. If the caller of Add cannot
+	// send one, it stays counted. That only keeps Settled false, so the wait for Settled needs a time limit.
 	unconfirmed int
 }
 
@@ -151,6 +152,7 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 	case m.Step == stepFailed && o.entries[i].turnOf(from):
 		x := o.entries[i]
 		x.notBefore = now.Add(Pause(x.Failures + 1))
+		// The sender goes to the end of the list, so the next attempt is another member's.
 		x.holders, x.attempting = append(x.holders[1:], from), false
 		x.Failures++
 	}
@@ -158,9 +160,9 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 
 func (x *entry) turnOf(m cluster.Member) bool { return len(x.holders) > 0 && x.holders[0] == m }
 
-// Due returns the deliveries that this member must attempt now, each of them once. The
-// caller sends their Result to the group. next is when to ask again; zero means after the
-// next Step.
+// Due returns the deliveries that this member must attempt now, and marks them as under way, so that a second call
+// does not return them. The caller must attempt each one, and send its Result to the group. next is when to call Due
+// again; zero means after the next Step.
 func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
 	busy := map[string]bool{}
 	for _, x := range o.entries {

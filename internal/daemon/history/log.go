@@ -34,7 +34,8 @@ type Log struct {
 	size int
 	// unsaved holds the lines to append to the file.
 	unsaved []byte
-	// stored is the length of the file in bytes, or 0 if it has to be replaced.
+	// stored is the length of the file in bytes. 0 means that the next write must replace the whole file: it is new,
+	// damaged or full, or a write has failed. unsaved is then empty.
 	stored int
 	// dirty is true if the file lacks something.
 	dirty bool
@@ -67,7 +68,7 @@ func (l *Log) Add(events ...api.Event) {
 		l.dirty = true
 		l.unsaved = append(l.unsaved, line...)
 		if l.stored == 0 || l.stored+len(l.unsaved) > MaxFile {
-			l.stored, l.unsaved = 0, nil
+			l.stored, l.unsaved = 0, nil // The next write replaces the file, with all events that are kept.
 		}
 	}
 	l.trim()
@@ -77,6 +78,7 @@ func (l *Log) Add(events ...api.Event) {
 func (l *Log) Load(text []byte) (damaged int) {
 	damaged = decode(text, func(e api.Event, size int) { l.insert(e, size) })
 	appendable := damaged == 0 && len(text) < MaxFile
+	// Events that were added before Load are not in unsaved, so the file must be replaced to get them.
 	if appendable && !l.dirty {
 		l.stored = len(text)
 	}
@@ -84,8 +86,8 @@ func (l *Log) Load(text []byte) (damaged int) {
 	return damaged
 }
 
-// Unsaved returns what to write to the file, nil for nothing. whole says that it replaces
-// the file; otherwise it is appended. It counts as written unless WriteFailed follows.
+// Unsaved returns what to write to the file, nil for nothing, and marks that as written. So the caller must write it,
+// or call WriteFailed. whole says that text replaces the file; otherwise it is appended.
 func (l *Log) Unsaved() (text []byte, whole bool) {
 	if !l.dirty {
 		return nil, false
@@ -101,7 +103,9 @@ func (l *Log) Unsaved() (text []byte, whole bool) {
 // WriteFailed says that the file is in an unknown state.
 func (l *Log) WriteFailed() { l.unsaved, l.stored, l.dirty = nil, 0, true }
 
-// insert reports whether the log has changed.
+// insert adds an event whose line has size bytes, and reports whether the log has changed. Several nodes may record
+// the same event, and the record with the higher precedence stays. A subject that is full loses its oldest event,
+// which may be the new one.
 func (l *Log) insert(e api.Event, size int) bool {
 	s := subject{e.Kind, cmp.Or(e.Service, e.Node)}
 	list := l.subjects[s]
@@ -185,8 +189,11 @@ func (l *Log) LastErrors() (all api.LastErrors) {
 	return all
 }
 
-// FailuresBegan returns api.Failures.Began for a service. A service has run well if it was started, and nothing had to
-// be decided about it for the time hold.
+// FailuresBegan returns when a service last stopped working after it had run well, or zero: see api.Failures.Began.
+//
+// It goes back through rgmanager's decisions between the last and the first failure of f. It returns the time of the
+// newest one before which the service was disabled, or had run well. A service has run well if it was started, and
+// nothing had to be decided about it for the time hold.
 func (l *Log) FailuresBegan(service string, f api.Failures, hold time.Duration) time.Time {
 	list := l.subjects[subject{api.EventDecided, service}]
 	for i := len(list) - 1; i > 0 && list[i].Time.After(f.Since); i-- {

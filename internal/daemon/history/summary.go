@@ -68,11 +68,14 @@ func (s *Story) lastStays() (present, previous stay) {
 
 // end returns the first line that shows the node to be gone, or else the last line. because is a clause with the first
 // sign of that end, or "" if there is none.
+//
+// Two kinds of signs do not count: those more than api.RequestReach before the end, and those before a refutation,
+// which shows that the node was still running.
 func (s stay) end() (last Line, because string) {
 	for i, l := range s {
 		last = l
 		if slices.Contains([]api.EventKind{api.EventLeft, api.EventFenced, api.EventFenceFailed}, l.Kind) {
-			s = s[:i]
+			s = s[:i] // Only the lines before the end can explain it.
 			break
 		}
 	}

@@ -120,7 +120,8 @@ func (b *Board) period() time.Duration {
 	return RepeatPause
 }
 
-// NotSent says that the last message was lost, so that the next Offer returns one.
+// NotSent says that the last message was lost, so that the next Offer returns one. Until that message has come back,
+// inFlight stays set, and nothing is repeated.
 func (b *Board) NotSent() { b.sent = nil }
 
 // Step takes an event of the group. It returns this node's message if a member has come that needs it, or if another
@@ -141,10 +142,13 @@ func (b *Board) Step(now time.Time, ev cluster.Event) (send []byte) {
 	return nil
 }
 
+// post keeps the report of a message. If the message is this node's own, the ring works, and the message is a call to
+// the other nodes.
 func (b *Board) post(now time.Time, m cluster.Message) {
 	if m.From.Node == b.Node {
 		b.inFlight = false
 		for _, p := range b.reports {
+			// A node that has sent in the last half of a pause belongs to this round already, and owes no answer.
 			if p.calledAt.IsZero() && now.Sub(p.at) >= RepeatPause/2 {
 				p.calledAt = now
 			}

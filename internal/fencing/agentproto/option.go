@@ -128,7 +128,7 @@ func (v *Values) Bool(name string) bool {
 	return b
 }
 
-// Int returns an Integer's value; Check has seen that it is one.
+// Int returns an Integer's value. Text that is not a number was refused when it was read.
 func (v *Values) Int(name string) int {
 	n, _ := strconv.Atoi(v.Text(name))
 	return n

@@ -121,6 +121,8 @@ func (d *Daemon) engineEvent(ev cluster.Event) {
 		d.pollCheck()
 	}
 	d.Step(fencing.Cluster{Event: ev})
+	// In each new ring, the core hears whether this node's rgmanager has ended with all services stopped. Without an
+	// answer it hears nothing, and so assumes that services may be running.
 	if m, is := ev.(cluster.Membership); is {
 		d.world.Ask(Idle{}, func(n uint32, err error) {
 			if err == nil && n > 0 {
@@ -295,6 +297,7 @@ func (d *Daemon) carryOut(a fencing.Action) {
 	case fencing.Permit:
 		d.grantPermit(a)
 	case fencing.FindDLM:
+		// If the question fails, DLM counts as in use, which keeps this node from rejoining without a fencing.
 		d.world.Ask(UsesDLM{}, func(n uint32, err error) { d.Step(fencing.DLMFound{InUse: n > 0 || err != nil}) })
 	case fencing.Unfence:
 		d.unfence()
@@ -318,6 +321,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	}
 	at := &attempt{Fence: a, conf: conf}
 	d.attempts = append(d.attempts, at)
+	// program starts each agent of the attempt, and first looks at what the agents before it have achieved.
 	program := func(agent method.Start, ended func(method.Ended)) func() {
 		if r, off := run.Off(); off {
 			d.endAttempt(at, r, hasResult) // Services need not wait until the node is on again.
@@ -327,6 +331,8 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 		}
 		return d.runAgent(at, agent, ended)
 	}
+	// Go may call back before it returns. Nobody needs at.kill that early: the core's next step, which could cancel
+	// the attempt, is queued until this one has ended.
 	at.kill = run.Go(d.world.Now, actions, d.patience.Watch(d.world.Now, program), func(done method.Done) {
 		r, level := done.Answer(a), slog.LevelDebug
 		if !slices.Contains(d.attempts, at) {
@@ -344,6 +350,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 			d.endAttempt(at, r, hasResult)
 			return
 		}
+		// The devices have not called the unseen node off. The core also needs to know if corosync can reach it.
 		d.world.Ask(Linked{a.Node}, func(n uint32, err error) {
 			r.Linked = err == nil && n > 0
 			d.endAttempt(at, r, hasResult)
@@ -379,7 +386,7 @@ func (d *Daemon) endAttempt(at *attempt, r fencing.Result, canceled bool) {
 func (d *Daemon) unfence() {
 	run, actions, err := method.New(d.world.Now(), method.ModeUnfence, d.world.Conf(), d.self.Name, method.Options{})
 	if err != nil {
-		d.Step(fencing.Unfenced{})
+		d.Step(fencing.Unfenced{}) // It counts as a failure. But method.New has errors only with ModeFence.
 		return
 	}
 	run.Go(d.world.Now, actions, d.world.Run, func(done method.Done) {

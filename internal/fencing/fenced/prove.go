@@ -76,6 +76,8 @@ func (d *Daemon) advanceProof() {
 	}
 }
 
+// beginProof asks the devices of a member for its status. d.proving.kill is set first, because Step calls
+// advanceProof, which must not begin a second proof. That call may also stop this one, and then no agent starts.
 func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 	stopped, kill := false, func() {}
 	d.proving.kill = func() { stopped = true; kill() }
@@ -95,10 +97,11 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 	kill = run.Go(d.world.Now, actions, d.patience.Watch(d.world.Now, world.AskStatus), func(done method.Done) {
 		d.proving.kill = nil
 		if d.core.IdentityOf(n.Name).Machine != identity.Machine {
-			d.Step(fencing.Tick{}) // The next proof is due already.
+			d.Step(fencing.Tick{}) // The answers are about another machine. The next proof is due already.
 			return
 		}
-		proof := method.ProofOfStatus(conf, n, done.Result.Entries, true)
+		const nodeIsRunning = true // Only members are proven, and the core drops the proof of one that has gone.
+		proof := method.ProofOfStatus(conf, n, done.Result.Entries, nodeIsRunning)
 		proof.Routine = true
 		d.Step(fencing.Proved{Proof: proof})
 	})

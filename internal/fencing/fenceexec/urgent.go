@@ -63,6 +63,10 @@ func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
 }
 
 // run runs an agent unless the budget withholds its password, and reports what the device has said of that.
+//
+// Finding out which password the agent sends may be slow. Without AnyRefused, run does so only after the device has
+// refused it. Until then the login names no password, which the budget never withholds. A probe or the check of a
+// report asks the budget even so, because the other logins must wait for its verdict.
 func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended {
 	l := login{LoginRequest: api.LoginRequest{Urge: s.Urge}}
 	if u.AnyRefused {
@@ -101,6 +105,7 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 	if l.Password != "" {
 		end.Password, end.Servers, end.Verdict = l.Password, l.Servers, verdict
 	}
+	// With neither a turn to end nor a verdict on a known password, there is nothing to report.
 	if end != (api.LoginResult{}) {
 		_ = u.Budget.EndLogin(ctx, end) // Without fenced there is nobody to tell.
 	}

@@ -2,7 +2,7 @@
 // of a cluster.conf(5) into runs of fence agents, one after the other, and their
 // exit statuses into a result (fenced(8); the manual 5.5).
 //
-//	run, actions := method.Fence(now, conf, "CNODE1", method.Options{Local: "CNODE2"})
+//	run, actions, err := method.Fence(now, conf, "CNODE1", method.Options{Local: "CNODE2"})
 //	for {
 //		switch a := actions[0].(type) {
 //		case method.Start: // run a.Agent with a.Stdin for at most a.Limit
@@ -390,6 +390,7 @@ func (r *Run) plan(n *config.Node) {
 		if r.opt.Method > 0 && m != r.opt.Method-1 {
 			continue
 		}
+		// As in RHEL 6, a method that repeats the name of an earlier one runs the devices of that one.
 		devices := methodNamed(methods, methods[m].Name).Devices
 		devices = devices[:min(len(devices), MaxDevices)]
 		switch refusal := r.refusal(m, devices); {
@@ -585,7 +586,8 @@ func agentInput(d config.Device, fd config.FenceDevice, victim, action string) [
 	if action == "" {
 		return out
 	}
-	// After the nodename, or what stands for it.
+	// The action goes after the line with "nodename=". FenceArgs adds such a line unless there is one, and ends each
+	// line with a newline, so both searches succeed.
 	i := bytes.Index(out, []byte("nodename="))
 	end := i + bytes.IndexByte(out[i:], '\n') + 1
 	return append(append(bytes.Clone(out[:end]), "action="+action+"\n"...), out[end:]...)
@@ -662,6 +664,7 @@ func (r *Run) recordResult(now time.Time, st step, code api.FenceCode, detail st
 		e.Agent = fd.Agent
 	}
 	steps := r.methods[r.current]
+	// verified says that the next step asks the same device whether the node is off.
 	verified := r.next+1 < len(steps) && steps[r.next+1].expect == mustBeOff && steps[r.next+1].device == st.device
 	switch st.expect {
 	case mustSucceed:

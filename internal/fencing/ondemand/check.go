@@ -152,13 +152,15 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 	// The answer "off" is a fault only if the node has run all the time. It may have failed while the agents ran.
 	ranThroughout := wasRunning && c.isKnownToRun(ctx, n)
 	proof := method.ProofOfStatus(c.conf, n, entries, ranThroughout)
+	// Failed says that the method is not shown to work. Refused adds that a device has failed, and is not merely one
+	// that cannot be asked.
 	result := MethodResult{Node: n.Name, Method: number, Failed: !proof.Works(), Refused: proof.Failure() != nil}
-	for i, e := range entries {
+	for i, e := range entries { // The proof has one answer for each entry, in the same order.
 		if proof.Answers[i].Outcome == api.OutcomeWorks {
 			continue
 		}
 		if e.Code == api.CodeStatusOff {
-			e.Detail = proof.Answers[i].Detail
+			e.Detail = proof.Answers[i].Detail // It explains that the device controls the wrong machine.
 		}
 		result.Faults = append(result.Faults, DeviceFault{DeviceResult: e, Args: run.ArgsOf(e)})
 	}

@@ -109,6 +109,8 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	if own.Err() != nil {
 		return NodeResult{}, own.Err()
 	}
+	// An Early run leaves the node off. It would skip third-party agents, whose "off" is no proof before the token
+	// timeout. TrustAll lets them run here, as they do in any other fencing by hand.
 	opt := method.Options{
 		Local: local, Method: req.Method, Early: req.HoldOff || req.SwitchOn, SwitchOn: req.SwitchOn, TrustAll: true,
 	}
@@ -131,6 +133,8 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		api.NewClient(env.FS).NoteRequest(ctx, api.RequestNote{Action: api.ActionFence, Node: victim.Name})
 	}
 	tellFenced := fences && !req.SkipFenced
+	// A ring is one membership of corosync. It is read before the agents run, so that fenced can tell which boot of
+	// the node they have hit. It stays 0 if fenced is not to be told, or does not answer.
 	var ring uint64
 	if tellFenced {
 		ring = ringOf(ctx, env, cluster.NodeID(victim.ID))
@@ -146,12 +150,13 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	}
 	worthLogging := !r.Undefined || req.Mode == method.ModeFence
 	if worthLogging && !req.SwitchOn {
+		// A success has the level of an error too, so that no setting of the log hides a fencing.
 		env.Log.With(platform.AppletKey, "fence_node").Error(r.Summary())
 	}
 	return r, nil
 }
 
-// localName asks the engine which node this is. The error is ErrNoEngine.
+// localName asks the engine which node this is. Any failure is ErrNoEngine, whose text is that of RHEL 6's fence_node.
 func localName(ctx context.Context, env platform.Env, conf *config.Config) (string, error) {
 	e, err := localnode.Observe(ctx, env, conf, corosync.Config{Limit: CallLimit})
 	for try := 1; try < connectTries && errors.Is(err, cluster.ErrNotRunning); try++ {

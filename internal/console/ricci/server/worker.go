@@ -49,6 +49,10 @@ const (
 	staleAfter = time.Hour
 	// rebootLimit is how long the machine may take to go down.
 	rebootLimit = 30 * time.Minute
+	// maxPasswordChecks is how many checks of a password may run at a time.
+	maxPasswordChecks = 2
+	// maxStoredBatch bounds the file of a batch, in bytes. The file has responses as well as the client's requests.
+	maxStoredBatch = 2 * ricci.MaxMessage
 )
 
 // Log is where a daemon writes.
@@ -99,7 +103,7 @@ type job struct {
 
 // Load takes up the batches of the queue, and runs them until ctx ends.
 func (w *Worker) Load(ctx context.Context) error {
-	w.jobs, w.passwords = map[int]*job{}, make(chan struct{}, 2)
+	w.jobs, w.passwords = map[int]*job{}, make(chan struct{}, maxPasswordChecks)
 	err := w.Env.FS.MkdirAll(path.Dir(w.Dir), 0o755)
 	if err == nil {
 		err = w.Env.FS.MkdirAll(w.Dir, 0o700)
@@ -114,7 +118,7 @@ func (w *Worker) Load(ctx context.Context) error {
 	for _, f := range files {
 		id, err := strconv.ParseInt(f.Name(), 10, 32)
 		if err != nil || len(w.jobs) >= maxBatches {
-			continue
+			continue // The worker has not written this file: add names each by its ID, and keeps to maxBatches.
 		}
 		name := path.Join(w.Dir, f.Name())
 		b, err := w.read(name)
@@ -154,7 +158,7 @@ func (w *Worker) read(name string) (*ricci.Batch, error) {
 		return nil, err
 	}
 	defer f.Close()
-	e, err := ricci.NewConn(f).Receive(2 * ricci.MaxMessage)
+	e, err := ricci.NewConn(f).Receive(maxStoredBatch)
 	if err != nil {
 		return nil, err
 	}
@@ -360,6 +364,7 @@ func (w *Worker) run(ctx context.Context, j *job) {
 				return
 			}
 			failed = status != ricci.Done
+			// The protocol has its own status for calls to a module that does not exist.
 			if !isModule(m.Name) && len(m.Requests) > 0 {
 				status = ricci.Broken
 			}

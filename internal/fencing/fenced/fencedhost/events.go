@@ -170,7 +170,7 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 		f.publishOps(ops, nil)
 		return
 	}
-	toReport := f.opsToReport(domain, ops)
+	toReport := f.takeNewOps(domain, ops)
 	if !f.sawDomain { // all of it happened before this daemon started
 		f.sawDomain = true
 		f.maintenanceUntil = maintenanceEnd(domain)
@@ -178,6 +178,8 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 	}
 	f.publishOps(ops, toReport)
 	f.publishMaintenance(domain)
+	// nodeEvent clears admitted when it reports this node's leave. If the node is outside without such an event, its
+	// departure is reported here, so that each one gets one alert.
 	wasFullMember := f.joined && f.admitted
 	isOutside := !domain.Joined && !domain.Stale
 	if wasFullMember && isOutside {
@@ -191,7 +193,7 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 	}
 }
 
-// publishOps publishes the operations that are new.
+// publishOps publishes the operations that are new. This node is the reporter of those in toReport.
 func (f *eventFinder) publishOps(ops, toReport []api.FenceOp) {
 	published := make(map[api.FenceOp]bool, len(ops))
 	var events []api.Event
@@ -208,9 +210,10 @@ func (f *eventFinder) publishOps(ops, toReport []api.FenceOp) {
 	f.publish(events...)
 }
 
-// opsToReport looks at the newest operation on each node, and returns those that this node reports. fenced tries
-// forever, so only the first failure in a row is reported.
-func (f *eventFinder) opsToReport(domain api.FenceDomain, ops []api.FenceOp) (toReport []api.FenceOp) {
+// takeNewOps records the newest operation on each node in f.newest, and the victims that cannot be fenced in
+// f.failing. It returns the operations that are new since the last call, and for which this node sends the alert.
+// fenced tries forever, so only the first failure in a row gets one.
+func (f *eventFinder) takeNewOps(domain api.FenceDomain, ops []api.FenceOp) (toReport []api.FenceOp) {
 	before := f.newest
 	f.newest = map[cluster.NodeID]api.FenceOp{}
 	for _, op := range slices.Backward(ops) {

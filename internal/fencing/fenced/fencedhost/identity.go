@@ -35,6 +35,11 @@ const (
 // identityWatch keeps checking that this machine is the node that fenced runs as, and records its location. A cloned
 // guest could otherwise join as its original, and fencing that node would switch the wrong machine off. Any goroutine
 // may call checkAgent, request and problems.
+//
+// The "location" is where the guest runs, and the "record" is a file with the locations that were confirmed. A
+// "verdict" compares this machine with cluster.conf and with the record. It is Recorded if the node has run at this
+// location before, and Pending if the guest has booted at a new one. Its Ask lists the hypervisors whose replies would
+// tell more.
 type identityWatch struct {
 	host    guestwatch.Host
 	drivers guestwatch.Set
@@ -47,11 +52,13 @@ type identityWatch struct {
 	unsaved bool
 }
 
-// watchIdentity tells the core what this machine is, now and after each change.
+// watchIdentity tells the core what this machine is, now and after each change. The core does not join while this is
+// the wrong machine. At a location that is not recorded, it also waits a short time for the hypervisors' replies.
 func (h *daemonHost) watchIdentity() {
 	w := h.identity
 	first := w.check()
 	w.verdict.Store(&first)
+	// waiting ends when no question is left, or with the timer below. Only the loop uses it.
 	waiting := !first.Recorded && canAsk(first)
 	tellCore := func() {
 		v := w.verdict.Load()
@@ -192,7 +199,7 @@ func (w *identityWatch) ask(ctx context.Context, device config.FenceOptions) (re
 	if account == nil {
 		return w.drivers.Identify(ctx, env, device)
 	}
-	fault = account.Withheld
+	fault = account.Withheld // It stays if Login does not call the function, because the password was refused before.
 	_, err := w.host.Login(ctx, account.PasswordID, api.UrgeRoutine, func() api.LoginVerdict {
 		reply, fault = w.drivers.Identify(ctx, env, device)
 		switch {

@@ -55,7 +55,10 @@ func (e powerEntry) due(now time.Time) bool {
 	return e.done == nil && now.Sub(e.answeredAt) >= pause
 }
 
-// result is the answer to a request that waits no longer.
+// result is the answer to a request that waits no longer. While a question is running, askedAt is its start, and
+// answer and answeredAt are still those of the question before. That answer stands in unless it was powerMemory old at
+// that start, or there is none. A failure stands in however old it is. After a question has ended, askedAt is before
+// answeredAt, so its answer is returned.
 func (e powerEntry) result() api.Power {
 	if e.askedAt.Sub(e.answeredAt) >= powerMemory && e.answer != api.PowerUnknown {
 		return api.PowerPending

@@ -32,7 +32,7 @@ func (h *daemonHost) serve() {
 	h.d.HandleFunc("POST /v1/leave", h.leave)
 	h.d.HandleFunc("POST /v1/vote", unixhttp.Take(h.vote))
 	h.d.HandleFunc("POST /v1/external", unixhttp.Take(h.external))
-	h.d.HandleFunc("POST /v1/disarm", unixhttp.Take(h.setMaintenance))
+	h.d.HandleFunc("POST /v1/disarm", unixhttp.Take(h.setMaintenance)) // The path keeps the mode's former name.
 	h.d.HandleFunc("POST /v1/login", unixhttp.Take(h.wantLogin))
 	h.d.HandleFunc("POST /v1/login-ended", unixhttp.Take(h.loginEnded))
 	h.d.HandleFunc("POST /v1/permit", unixhttp.Take(h.permit))
@@ -100,12 +100,14 @@ func (h *daemonHost) setMaintenance(ctx context.Context, in *api.Maintenance) (a
 		if in.Seconds > 0 {
 			ev.Until = h.Now().Add(time.Duration(in.Seconds) * time.Second)
 		}
+		// The decision goes through the group, and is saved when it comes back. That is the next write of the file.
 		saved = h.decisionWrites.next
 		h.Step(ev)
 	})
 	if err != nil {
 		return nil, err
 	}
+	// After a refusal, saved is nil, and nothing is awaited. Without one, Refuse returns nil.
 	unsaved := api.Unsaved(decisionFile, h.awaitSaved(saved, api.SaveLimit))
 	return api.Answer{Unsaved: unsaved}, unixhttp.Refuse(http.StatusConflict, refused)
 }
@@ -130,13 +132,14 @@ func (h *daemonHost) serveHistory(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var all []api.FenceOp
+	// Do fails only if the client is gone or fenced is ending. The answer then has no body.
 	if h.d.Loop.Do(r.Context(), func() { all = h.Core().History() }) == nil {
 		unixhttp.Reply(w, append([]api.FenceOp{}, all...))
 	}
 }
 
-// runsServices asks rgmanager whether it runs services here: leaving the fence domain
-// would let others start them.
+// runsServices asks rgmanager whether it runs services here: leaving the fence domain would let others start them. If
+// rgmanager does not answer, the list of services that it has saved decides.
 func (h *daemonHost) runsServices(ctx context.Context) bool {
 	weight, err := h.ask(ctx, fenced.Weight{})
 	if err != nil {

@@ -172,6 +172,8 @@ func (h *daemonHost) shareOnce(exchanged func()) error {
 	h.noticeSecrets()
 	exchanged()
 	inventory := survey.Inventory(conf)
+	// The faults name each member that could not be asked. They may replace err, which only leads to a retry and to a
+	// warning.
 	if faults := inventory.Faults(); faults != nil {
 		err = errors.New(strings.Join(faults, "; "))
 	}
@@ -251,6 +253,7 @@ func (h *daemonHost) checkSecrets() []api.Problem {
 		restored = append(restored, selfcheck.Restored{File: c.Of, Copy: c.Path(), Undone: c.Undone})
 	}
 	var generated []selfcheck.Edit
+	// The second result is the text that haobox has generated.
 	if edited, _ := localnode.CorosyncEdit(h.d.Env); edited != nil {
 		generated = []selfcheck.Edit{{ID: secrets.ID{Kind: secrets.File, Name: corosyncconf.Path}}}
 	}
@@ -305,7 +308,8 @@ func (h *daemonHost) noticeSecrets() {
 	before, mustRetry := s.values, false
 	s.values = map[secrets.ID][sha256.Size]byte{}
 	for _, e := range own.Entries() {
-		// Setting the same password again also counts: the hypervisor may accept it now.
+		// Generation counts the changes, so setting the same password again counts too: the hypervisor may accept it
+		// now. The step from 0 to 1 does not count, because it only records a value that was in use already.
 		value := fmt.Append(nil, max(e.Generation, 1), e.Value)
 		if e.Kind == secrets.File { // Agents read the file itself.
 			value = append(value, e.Edit(h.d.Env.FS)...)
