@@ -147,20 +147,32 @@ func (d *Daemon) useConfig(c *config.Config, write bool) error {
 			unkept = true // keepRunningLate writes the file when there is space.
 		}
 	}
-	var id fileID
-	if info, err := d.Env.FS.Stat(config.RunningPath); err == nil {
-		id = fileID{info.Size(), info.ModTime()}
-	}
 	d.mu.Lock()
-	d.conf, d.seen, d.unkept = c, id, unkept
+	d.conf, d.unkept = c, unkept
 	all := d.onReload
 	d.mu.Unlock()
+	// Without write, d.seen stays as it is: the file may have been replaced since c was read, and Refresh must then
+	// read it again.
+	if write {
+		d.markRunningSeen()
+	}
 	d.Log.Configure(c)
 	d.superviseChange()
 	for _, f := range all {
 		d.Loop.Post(func() { f(c) })
 	}
 	return nil
+}
+
+// markRunningSeen keeps Refresh from reading the present file of the running configuration.
+func (d *Daemon) markRunningSeen() {
+	var id fileID
+	if info, err := d.Env.FS.Stat(config.RunningPath); err == nil {
+		id = fileID{info.Size(), info.ModTime()}
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.seen = id
 }
 
 // Reload reads the configuration file. A file that is bad, or that one node

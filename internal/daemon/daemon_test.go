@@ -375,6 +375,34 @@ func TestDaemon_RefreshTakesWhatAnotherDaemonWrote(t *testing.T) {
 	}
 }
 
+// TestRefresh_FileReplacedAfterReading: version 10 is written while the daemon is taking version 2.
+func TestRefresh_FileReplacedAfterReading(t *testing.T) {
+	t.Parallel()
+	env := newEnv(t, 1, "")
+	_, ended := launch(t, env, Config{}, func(_ context.Context, d *Daemon) error {
+		write(t, env, 2, "")
+		read, err := localnode.ReadConfig(env.Env, config.Path, localnode.Valid)
+		if err != nil {
+			return err
+		}
+		if err := env.FS.WriteFile(config.RunningPath, fmt.Appendf(nil, sample, 10, ""), 0o600); err != nil {
+			return err
+		}
+		if err := d.useConfig(read, forThisDaemon); err != nil {
+			return err
+		}
+		d.Refresh()
+		if got := d.Conf().Version; got != 10 {
+			t.Errorf("the daemon uses version %d, want 10", got)
+		}
+		d.Stop(nil)
+		return nil
+	})
+	if err := <-ended; err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestLoop_OrderAndTimers(t *testing.T) {
 	t.Parallel()
 	clock := platformtest.NewClock()
