@@ -35,7 +35,8 @@ const (
 	SignalProbe
 )
 
-// These kinds belong to ackState.
+// These kinds are for a node that feeds its watchdog without the disk. It must first tell its observers, the nodes
+// that might fence it, and wait for their acknowledgments. ack.go has that protocol.
 const (
 	// SignalObservers has in Witnesses the nodes whose SignalAck the sender waits for in Ring.
 	SignalObservers SignalKind = iota + 16
@@ -103,7 +104,7 @@ func (c *Core) heartbeatFeeds() bool {
 	}
 	d := &c.fenceDisk
 	began := d.renewedAt
-	if d.renewed == 0 {
+	if d.renewed == 0 { // No renewal has been read back yet.
 		began = d.readAt // There is no guarantee yet, and the first renewal may take longer than a short timeout.
 	}
 	return d.blocks != nil && c.proofIsTimely(began)
@@ -158,7 +159,8 @@ func (c *Core) release() {
 	if p.releasing {
 		return
 	}
-	c.listAbsent(&c.fenceDisk.want)
+	c.listAbsent(&c.fenceDisk.want) // This saves the guarantees of absent nodes for the next daemon.
+	// The extra nanosecond keeps releaseBy from being 0, which means that the daemon does not wait.
 	p.releasing, p.releaseBy = true, c.now.Mono+c.cfg.Watchdog+1
 	c.fenceDisk.want.Released = true
 	c.fenceDisk.scheduleWrite()
@@ -178,10 +180,13 @@ func (c *Core) handleSignal(ev Heard) {
 	case !c.cfg.Fencing || !hasSlot(ev.From):
 		return
 	case ev.From == c.cfg.Node:
+		// Of this node's own signals, only the probe of a fencing matters. Its return shows that the ring works, and
+		// the engine must then confirm the quorum.
 		if ev.Kind == SignalProbe && ev.Run == c.cfg.Run {
 			c.emit(QueryQuorum{ev.Time})
 		}
 	case ev.Kind == SignalGuarantee || ev.Kind == SignalAsk:
+		// A sender that has asked, or is not a witness yet, becomes a witness and gets this node's guarantee.
 		c.handleGuarantee(ev.From, ev.Signal)
 		needsAnswer := ev.Kind == SignalAsk || !p.witnesses.Has(ev.From)
 		if needsAnswer && !p.releasing {
@@ -189,6 +194,8 @@ func (c *Core) handleSignal(ev Heard) {
 			c.announceWatchdog(SignalGuarantee)
 		}
 	case ev.Kind == SignalRelease:
+		// The sender is stopping. It fences nobody, so it is neither a witness nor an observer. It may also disarm its
+		// watchdog, so this node must not rely on its guarantee.
 		p.witnesses = p.witnesses.Without(ev.From)
 		c.acks.observers, c.acks.earlier = c.acks.observers.Without(ev.From), c.acks.earlier.Without(ev.From)
 		c.victims[ev.From].guarantee = Signal{}

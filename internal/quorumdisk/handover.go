@@ -52,11 +52,14 @@ func (c *Core) handoverIsUnderWay() bool {
 // mayStepDown reports whether this node is the master, and has current news from the disk.
 func (c *Core) mayStepDown() bool { return c.own.State == StateMaster && !c.cycle.failed }
 
-// advanceHandover runs once in each cycle.
+// advanceHandover runs once in each cycle. An ordinary handover has three steps:
+//  1. The master counts the cycles in a row in which it has a successor.
+//  2. From handoverAfter cycles on, it sends a roll call in each cycle, and forgets the earlier answers.
+//  3. It steps down in the first cycle that finds the answers and the heartbeats of all members.
 func (c *Core) advanceHandover() {
 	h := &c.handover
 	if c.handoverIsUnderWay() {
-		c.expectHandover()
+		c.expectHandover() // The election is not over, so a stop must wait longer.
 	}
 	if c.mayStepDown() && c.mustYield() {
 		c.stepDown("Giving the master role up to node %d, because clients cannot reach this node",
@@ -101,7 +104,8 @@ func (c *Core) expectHandover() { c.handover.busyUntil = c.now.Mono + (lingerCyc
 // handoverCycles limits the wait of a daemon that is stopping for a new master.
 func (c Config) handoverCycles() int { return 2*c.TKO + c.UpgradeWait + c.MasterWait }
 
-// postponeStop reports whether a stop has to wait for a handover. resumeStop then repeats it.
+// postponeStop puts a stop off while a handover may be under way, and reports whether it has done so. The first call
+// sets the deadline stopBy, and the call that lets the stop go ahead clears it.
 func (c *Core) postponeStop() bool {
 	h := &c.handover
 	if h.stopBy == 0 {
@@ -113,7 +117,7 @@ func (c *Core) postponeStop() bool {
 	return h.stopBy != 0
 }
 
-// resumeStop runs with each timer.
+// resumeStop runs with each timer, and repeats a stop that postponeStop has put off.
 func (c *Core) resumeStop() {
 	if c.handover.stopBy != 0 {
 		c.stop()

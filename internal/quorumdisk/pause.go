@@ -52,7 +52,10 @@ func (c *Core) outlastPause() {
 	}
 	c.pause.announcedAt = c.now.Mono
 	_, call := c.io.pending()
-	c.emit(Announce{max(call, CallRead)})
+	if call == 0 { // No call hangs, as when the calls fail at once. The message must name one all the same.
+		call = CallRead
+	}
+	c.emit(Announce{call})
 	if c.leaseHolds() {
 		c.poll(withVotes)
 	}
@@ -86,7 +89,7 @@ func (c *Core) offerLease() {
 // vote, so the heartbeat that offers the lease is on the disk, where the others can read it.
 func (c *Core) takeLease() {
 	if c.own.Lease.Members != c.members {
-		return
+		return // That heartbeat has offered no lease, or one for an earlier membership.
 	}
 	if c.now.Mono >= c.pause.steadyAt && c.heartbeatFeeds() {
 		c.pause.leaseEnd = min(c.io.lastGoodReadAt, c.io.lastGoodWriteAt) + c.own.Lease.duration()
@@ -94,7 +97,8 @@ func (c *Core) takeLease() {
 }
 
 // leaseHolds reports whether this node may renew its vote without the disk. A daemon that has not voted for a while
-// may not: it may have been paused itself, and may not know yet that its membership has ended.
+// may not: it may have been paused itself, and may not know yet that its membership has ended. The only effect
+// of a call is the log line of leasedElsewhere.
 func (c *Core) leaseHolds() bool {
 	cast, _ := c.entitled()
 	if !cast || c.now.Mono >= c.pause.leaseEnd {
@@ -130,7 +134,7 @@ func (c *Core) noteLease(id int, b Status) {
 		until = c.now.Mono + b.Lease.duration() + c.cfg.leaseMargin()
 	}
 	switch {
-	case p.everRead && b == p.block:
+	case p.everRead && b == p.block: // Only a new heartbeat extends a lease.
 		return
 	case p.everRead && int(b.Updater) != id: // An eviction notice may hide heartbeats.
 		p.leasedUntil = max(p.leasedUntil, until)

@@ -5,6 +5,16 @@ import (
 	"time"
 )
 
+// This file follows the other nodes through their blocks on the disk. Each cycle first counts a heartbeat or a miss
+// for each node (observeBlocks), and then draws the conclusions (updatePeers):
+//   - A node is up after more than TKOUp heartbeats, and down after more than TKO misses in a row.
+//   - The master evicts a node that is down: it writes an eviction notice into that node's block.
+//   - An incarnation is one run of a node's daemon. One that still writes after its eviction is undead, and is evicted
+//     again.
+//   - A silent node is spared, which means not evicted, while its silence may have another cause (rollcall.go).
+//
+// The states are ordered: StateNone and StateEvicted are below StateInitializing, and all others are above it.
+
 // peer is what is known of another node.
 type peer struct {
 	// state is what this node has concluded about it.
@@ -38,7 +48,8 @@ type peer struct {
 	// standing is that of the last heartbeat with which it took part. standingAge counts the reads since.
 	standing    Standing
 	standingAge int
-	// heartbeatsOwed counts down the heartbeats until this node votes on its word again: see doubtAfterSilence.
+	// heartbeatsOwed is how many new heartbeats it must write before this node renews a vote with it as the master:
+	// see doubtAfterSilence.
 	heartbeatsOwed int
 	// leasedUntil is until when a lease may give it votes in a membership without this node.
 	leasedUntil time.Duration
@@ -81,8 +92,8 @@ func (p *peer) countsInElection(tko int) bool {
 // isCredible reports whether the node's block says that it is there, and is not from a daemon that was evicted.
 func (p *peer) isCredible() bool { return p.claimsPresence() && !p.isEvictedIncarnation() }
 
-// miss counts a cycle without a heartbeat, and reports whether that is worth a
-// line.
+// miss counts a cycle without a heartbeat, and reports whether that is worth a line in the log. A node that
+// is stopped, and says so, misses nothing.
 func (p *peer) miss() bool {
 	if p.state == StateNone && p.block.State < StateInitializing {
 		return false
@@ -94,6 +105,7 @@ func (p *peer) miss() bool {
 // observe takes the node's block, and reports whether it has a new heartbeat or needs none.
 func (p *peer) observe(now time.Duration, id int, b Status) bool {
 	// A snapshot of the disk can bring back the block of a former master, whose successor is in another ring.
+	// The heartbeat has then gone backwards, and the node must write a new one before this node votes with it.
 	revived := b.State == StateMaster && p.block.State != StateMaster && b.Timestamp < p.lastHeartbeat
 	p.block = b
 	switch {
@@ -104,13 +116,14 @@ func (p *peer) observe(now time.Duration, id int, b Status) bool {
 		}
 	case b.Updater != uint32(id):
 		p.spared = false // An eviction notice is not its heartbeat.
-	case b.State < StateInitializing:
+	case b.State < StateInitializing: // The node has stopped, and writes no heartbeats.
 		p.lastHeartbeat, p.spared = b.Timestamp, false
 	case b.Timestamp == p.lastHeartbeat:
 		return false
 	default:
 		p.misses, p.lastHeartbeat, p.paused = 0, b.Timestamp, false
-		// The write in which a former master has hung must not depose its successor.
+		// A spared master may have hung in this write while the others elected a successor. If the write counted in
+		// heartbeatChanges, the election would see two masters.
 		if !p.spared || b.State != StateMaster {
 			p.heartbeatChanges++
 		}
@@ -137,7 +150,7 @@ const (
 	peerEvicted     // the notice is on its block
 	peerDown        // it fell silent
 	peerStillSilent // it is down, and no notice is on its block yet
-	peerUndead      // it writes on after that
+	peerUndead      // it was evicted, but still writes heartbeats
 	peerUp
 	peerBecameMaster
 )

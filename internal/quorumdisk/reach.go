@@ -62,9 +62,9 @@ type Network struct {
 func (Network) qdiskEvent() {}
 
 const (
-	// routerMisses is how many checks in a row without an answer make the routers count as silent. Our choice: a
+	// silentAfter is how many checks in a row without an answer make the routers count as silent. Our choice: a
 	// router may drop the pings of one check, and three would leave too little of the default token timeout.
-	routerMisses = 2
+	silentAfter = 2
 	// yieldAfter is for how many cycles a master must be behind. Our choice: if two nodes lose their links at once,
 	// each needs up to three to read that of the other.
 	yieldAfter = 4
@@ -82,7 +82,8 @@ type reachState struct {
 	unheardCalls int
 }
 
-// handleNetwork sets this node's Reach.
+// handleNetwork sets this node's Reach. A lost link makes the routers count as silent at once, so that the node has
+// ReachRouter again only after a new answer.
 func (c *Core) handleNetwork(ev Network) {
 	r, was := &c.reach, c.own.Reach
 	r.routerMisses++
@@ -91,14 +92,14 @@ func (c *Core) handleNetwork(ev Network) {
 	}
 	switch {
 	case ev.Lost && ev.Link:
-		c.own.Reach, r.routerMisses = ReachSomeLinks, routerMisses
+		c.own.Reach, r.routerMisses = ReachSomeLinks, silentAfter
 	case ev.Lost:
-		c.own.Reach, r.routerMisses = ReachNoLink, routerMisses
+		c.own.Reach, r.routerMisses = ReachNoLink, silentAfter
 	case !ev.Link:
 		c.own.Reach = ReachUnknown
 	case !r.routerKnown:
 		c.own.Reach = ReachLink
-	case r.routerMisses < routerMisses:
+	case r.routerMisses < silentAfter:
 		c.own.Reach = ReachRouter
 	default:
 		c.own.Reach = ReachNoRouter
@@ -139,7 +140,7 @@ func (c *Core) nodesAhead() (ahead Mask) {
 	return ahead
 }
 
-// tokenCycles returns the token timeout in cycles.
+// tokenCycles returns the token timeout, which Config has as RebootDelay, in cycles.
 func (c Config) tokenCycles() int { return int(c.RebootDelay / c.Interval) }
 
 // isLeftBehind reports whether this node has been behind for the token timeout, and only behind nodes of other rings.

@@ -213,26 +213,18 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 	next.MaxErrorCycles = q.MaxErrorCycles
 	next.setPauseLimits(conf)
 	next.setSites(conf)
-	next.Reboot = s.Reboot && q.Reboot
+	next.Reboot = s.Reboot && q.Reboot // At run time it can only be switched off; see qdisk(5).
+	// The timeout never shrinks, because corosync may still count a vote for the old, longer time.
 	next.VoteTimeout = max(s.VoteTimeout, conf.Cman.QuorumDevPoll)
-	known := true
-	if q.VotesAuto {
-		for _, n := range conf.Nodes {
-			if n.Votes != 1 && known {
-				known = false
-				logf(Error, "%s's vote count is %d", n.Name, n.Votes)
-			}
-		}
-		known = known && q.Votes > 0
-	}
 	switch {
-	case !known:
+	case q.VotesAuto && !autoVotesAreKnown(conf, logf):
 		logf(Error, "Unable to determine new vote value; retaining old value of %d", s.Votes)
 	case q.Votes != s.Votes:
 		logf(Notice, "The quorum disk now has %d votes instead of %d", q.Votes, s.Votes)
 		next.Votes = q.Votes
 		if s.RunFlags&flagAutoWins != 0 {
-			next.MasterWins = false // which the core says
+			// master_wins was only the default of a two-node cluster, and other votes end that. The core logs it.
+			next.MasterWins = false
 			next.RunFlags &^= flagAutoWins | flagMasterWins
 		}
 	}
@@ -241,6 +233,17 @@ func (s Setup) Reloaded(conf *config.Config) (next Setup, logs []Log, removed bo
 			strings.Join(late, ", "))
 	}
 	return next, logs, false
+}
+
+// autoVotesAreKnown is checkAutoVotes for a running daemon, which keeps its old votes and so logs less.
+func autoVotesAreKnown(conf *config.Config, logf logFunc) bool {
+	for _, n := range conf.Nodes {
+		if n.Votes != 1 {
+			logf(Error, "%s's vote count is %d", n.Name, n.Votes)
+			return false
+		}
+	}
+	return conf.Quorumd.Votes > 0
 }
 
 // Pending returns the attributes of conf that count only after a restart of qdiskd.

@@ -124,7 +124,9 @@ func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 		}
 	case cluster.View:
 		for _, c := range ev.Left {
-			if c.Reason == cluster.Left { // It may have given up on its disk.
+			// A daemon that has left the group by its own decision does not hang, and may have given up on its disk.
+			// So its end counts as an answer to a roll call, which allows the eviction of its node.
+			if c.Reason == cluster.Left {
 				d.Step(quorumdisk.Answered{Node: int(c.Node)})
 			}
 		}
@@ -278,7 +280,8 @@ func (d *Daemon) send(payload []byte) {
 	}
 }
 
-// count asks the engine for its votes. Without an answer nothing is proven.
+// count asks the engine whether the nodes have quorum without the disk. After an error the core gets no answer, and so
+// does not feed the watchdog.
 func (d *Daemon) count(sent time.Duration) {
 	d.world.NodeQuorum(d.setup.ProofLimit(), func(quorate bool, err error) {
 		if err != nil {
@@ -289,7 +292,8 @@ func (d *Daemon) count(sent time.Duration) {
 	})
 }
 
-// register has the engine count the device. until is when it has to have done so.
+// register asks the engine to count the votes of the quorum device. It tries again up to the time until, unless the
+// engine has refused or is gone. A failure ends the daemon.
 func (d *Daemon) register(until time.Duration) {
 	d.world.Register(until-d.world.Now().Mono, func(err error) {
 		if d.ended {

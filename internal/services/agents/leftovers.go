@@ -120,7 +120,9 @@ func (c *Call) ResourceProcesses() []int {
 func (c *Call) StopProgram(
 	ctx context.Context, kill Kill, cannotRun error, run func(context.Context, *Call, string) error,
 ) error {
-	defer c.Scanner.announceStop()()
+	// Stops that run at the same time share one scan of /proc, so the scanner must know of this one.
+	stopDone := c.Scanner.announceStop()
+	defer stopDone()
 	wait := ExitWait
 	c.Resume(kill, c.CgroupMembers()...)
 	if cannotRun == nil {
@@ -228,7 +230,7 @@ func (c *Call) ReadPIDFile(file string) (pid int, written time.Time) {
 	text, written := c.ReadUntrusted(file, maxPIDFile)
 	first, _, _ := strings.Cut(text, "\n")
 	n, err := strconv.ParseUint(strings.TrimSpace(first), 10, 31)
-	if err != nil || n < 2 {
+	if err != nil || n < 2 { // A signal to 0 would hit this process group, and process 1 is init.
 		return 0, written
 	}
 	return int(n), written
@@ -236,6 +238,9 @@ func (c *Call) ReadPIDFile(file string) (pid int, written time.Time) {
 
 // ReadUntrusted reads a file of at most limit bytes that a server's own user may write. No
 // link is followed out of its folder. written is zero for one that is missing or empty.
+//
+// The user can make the file unreadable, so that must not fail the action: the text is then "", and the caller goes on
+// as without the file. An error for lack of memory or descriptors is recorded, and keeps a stop from succeeding.
 func (c *Call) ReadUntrusted(file string, limit int64) (text string, written time.Time) {
 	type answer struct {
 		text string

@@ -13,6 +13,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file logs the messages of an agent, in the form that its manager expects.
+//
+// A logged error is one that the agent goes on without. If its cause is a shortage on this machine, or a daemon that
+// did not answer (platform.Unknown), the action may have overlooked something. A failure of the action, and the
+// success of a stop, then become the result "unknown" (runAction). So that no agent can forget this, all functions
+// here pass their arguments of the type error to RecordUnknown, even if the line is not written. To log such an error
+// without that effect, because the result does not depend on the step that failed, pass err.Error().
+
 // LogVariable is "parent" in the environment of an agent whose output its
 // manager puts into the log itself.
 const LogVariable = "HAOBOX_AGENT_LOG"
@@ -20,12 +28,14 @@ const LogVariable = "HAOBOX_AGENT_LOG"
 // Debugf logs details for troubleshooting.
 func (c *Call) Debugf(format string, args ...any) { c.Logf(slog.LevelDebug, format, args...) }
 
-// Tracef is Debugf for the steps of a check that goes well. Without a reader it writes nothing: the lines would cost
-// more than the check, and push all others out of the daemon's ring buffer.
+// Tracef is Debugf for the steps of a check that goes well. If c.Terse is set, it writes nothing: the lines would
+// cost more than the check, and push all others out of the daemon's ring buffer.
 func (c *Call) Tracef(format string, args ...any) {
-	if !c.Terse {
-		c.Debugf(format, args...)
+	if c.Terse {
+		c.recordUnknownAmong(args)
+		return
 	}
+	c.Debugf(format, args...)
 }
 
 // Infof logs a step of an action.
@@ -82,14 +92,19 @@ func (c *Call) logFailure(err error) {
 	}
 }
 
-// Logf logs one line at a level, in the way that the dialect of the call expects.
-func (c *Call) Logf(level slog.Level, format string, args ...any) {
-	// An error that is logged and not returned may make the result uncertain, too.
+// recordUnknownAmong calls RecordUnknown for each error among the arguments of a message.
+func (c *Call) recordUnknownAmong(args []any) {
 	for _, a := range args {
 		if err, ok := a.(error); ok {
-			_ = c.uncertainty.record(err)
+			_ = c.RecordUnknown(err) // It returns its argument.
 		}
 	}
+}
+
+// Logf logs one line at a level, in the way that the dialect of the call expects. An error among args can make the
+// result of the action unknown, as the top of this file explains.
+func (c *Call) Logf(level slog.Level, format string, args ...any) {
+	c.recordUnknownAmong(args)
 	// Each message is one line, whatever a program has printed, and passwords in options are hidden.
 	text := config.WithoutPasswords(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
 	if c.Log != nil {

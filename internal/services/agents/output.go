@@ -55,12 +55,19 @@ type failureLine struct {
 	rank int
 }
 
+// These are the ranks of a failureLine, from the worst to the best.
+const (
+	rankAnyLine = iota
+	rankError
+	rankExitReason
+)
+
 func (w *failureLine) consider(line string) {
-	next := failureLine{line, 0}
+	next := failureLine{line, rankAnyLine}
 	if text, ok := strings.CutPrefix(line, ExitReason); ok {
-		next = failureLine{strings.TrimSpace(text), 2}
+		next = failureLine{strings.TrimSpace(text), rankExitReason}
 	} else if level, text, ok := ParseOCFLogLine(line); ok && level >= platform.LevelErr {
-		next = failureLine{text, 1}
+		next = failureLine{text, rankError}
 	}
 	if next.text != "" && next.rank >= w.rank {
 		*w = next
@@ -115,8 +122,9 @@ func (c *Call) InGroup(cmd platform.Cmd) platform.Cmd {
 
 // LastLogged is the last line of a file that is not blank, for messages.
 func LastLogged(c *Call, name string) string {
+	const tailSize = 4096 // Only this many bytes at the end are split into lines.
 	text := c.ReadText(name)
-	lines := Output{Text: text[max(0, len(text)-4096):]}.Lines()
+	lines := Output{Text: text[max(0, len(text)-tailSize):]}.Lines()
 	if len(lines) == 0 {
 		return ""
 	}

@@ -37,7 +37,13 @@ const (
 // underPacemaker reports whether Pacemaker's cluster runs the agent.
 func (c *Call) underPacemaker() bool { return c.Dialect == OCF && c.Env.Getenv(OnNodeVariable) != "" }
 
-// LocalNodeName returns the name of this node in the cluster. That need not be its host name.
+// LocalNodeName returns the name of this node in the cluster. That need not be its host name. The first of these
+// sources that knows the name counts:
+//  1. Pacemaker's variable.
+//  2. rgmanager. If it is there but gives no answer, the result is an error, because it may know another name.
+//  3. crm_node, for an OCF agent that is run by hand.
+//  4. The node of cluster.conf that has the host name or an address of this machine.
+//  5. The host name, also if there is no readable cluster.conf, as under Pacemaker.
 func (m Machine) LocalNodeName(ctx context.Context, c *Call) (string, error) {
 	if c.underPacemaker() {
 		return c.Env.Getenv(OnNodeVariable), nil
@@ -72,7 +78,7 @@ func (m Machine) LocalNodeName(ctx context.Context, c *Call) (string, error) {
 }
 
 // ProveInactive returns the proof that the resource is not active on another node, or an error that says why there is
-// none. A name that is not that of a node never counts as a proof.
+// none. A name that is not that of a node never counts as a proof. node must not be empty.
 func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof string, err error) {
 	switch {
 	case c.underPacemaker():

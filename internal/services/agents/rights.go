@@ -21,7 +21,7 @@ import (
 // the answer, it still holds when the caller acts on it.
 func RootsAlone(files platform.FS, name string) bool {
 	if strings.HasPrefix(name, "/proc/") || strings.HasPrefix(name, "/sys/") {
-		return true
+		return true // The kernel makes these names, and root must see all processes to prove a stop.
 	}
 	done, rest := "/", name
 	for _, own := range []string{RunRoot, ConfRoot, logRoot} { // Some systems let a group write in /var/log.
@@ -173,6 +173,8 @@ func ConfineTo(m Machine, param string, a *Agent) *Agent {
 			if err != nil {
 				return err
 			}
+			// Only this action is confined, so it gets a copy of the call. The agents of servers set nothing in
+			// Report, so nothing is copied back.
 			own := *c
 			own.Env.FS = Confine(c.Env.FS, func(f func() error) error { return m.AsUser(rights, f) })
 			return do(ctx, &own)

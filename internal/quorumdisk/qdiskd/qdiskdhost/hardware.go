@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -42,7 +43,8 @@ const highestPriority = 99
 // gcPercent lets the heap grow by a quarter between two collections. Our choice.
 const gcPercent = 25
 
-// hardware returns the real machine.
+// hardware returns the operations on the real machine. sharedMachine says that all nodes run on this one machine,
+// which must then be neither rebooted nor given real-time processes.
 func (b *boot) hardware(sharedMachine bool, e cluster.Engine) hardware {
 	env := daemon.Unconfined(b.d)
 	m := hardware{reboot: host.Reboot, leave: leaveCorosync, run: func(ctx context.Context, program string) error {
@@ -57,35 +59,41 @@ func (b *boot) hardware(sharedMachine bool, e cluster.Engine) hardware {
 	case b.NoReboot:
 		m.reboot = func() error { return errNoReboot }
 	}
-	locked := false
+	lockOnce := sync.OnceFunc(b.lockMemory)
 	m.harden = func(scheduler string, priority int) error {
-		if !locked {
-			locked = true
-			// The heap stays small at some more processor time: it is locked.
-			debug.SetGCPercent(gcPercent)
-			if err := errors.Join(proc.TrimMemory(), proc.LockMemory()); err != nil {
-				b.d.Warnf("%v", err)
-			}
-			b.d.StayResident()
-		}
-		policy := proc.SchedRR
-		switch scheduler {
-		case "fifo":
-			policy = proc.SchedFIFO
-		case "other":
-			policy = proc.SchedOther
-		}
-		if policy == proc.SchedOther {
-			return proc.Schedule(policy, priority)
-		}
-		if err := proc.Schedule(policy, highestPriority); err != nil || b.corosyncPID <= 0 {
-			return err
-		}
-		return proc.Demote(b.corosyncPID, highestPriority-1)
+		lockOnce()
+		return b.schedule(scheduler, priority)
 	}
 	return m
 }
 
+// lockMemory keeps the daemon in memory, so that a heartbeat never waits for paging. The daemon also works without
+// that, so a failure is only logged.
+func (b *boot) lockMemory() {
+	debug.SetGCPercent(gcPercent) // Locked memory is dear, so a small heap is worth some processor time.
+	if err := errors.Join(proc.TrimMemory(), proc.LockMemory()); err != nil {
+		b.d.Warnf("%v", err)
+	}
+	b.d.StayResident()
+}
+
+// schedule applies the attributes scheduler and priority of quorumd. priority counts only for the scheduler "other",
+// as a nice value. The real-time schedulers always use highestPriority.
+func (b *boot) schedule(scheduler string, priority int) error {
+	policy := proc.SchedRR
+	switch scheduler {
+	case "fifo":
+		policy = proc.SchedFIFO
+	case "other":
+		return proc.Schedule(proc.SchedOther, priority)
+	}
+	if err := proc.Schedule(policy, highestPriority); err != nil || b.corosyncPID <= 0 {
+		return err
+	}
+	return proc.Demote(b.corosyncPID, highestPriority-1)
+}
+
+// killNode ends the engine of this node, if the engine can do that.
 func killNode(e cluster.Engine) error {
 	admin, is := e.(cluster.Admin)
 	if !is {

@@ -2,7 +2,7 @@
 
 // This file keeps the mark on the disk: a summary of the configuration with which the cluster last had quorum.
 // A node that boots with an old configuration learns from it that the cluster has gone on, even if it reaches no other
-// node.
+// node. The mark also sums up the node's record (lineage.Record), a file with the history of the cluster.
 
 package qdiskdhost
 
@@ -25,8 +25,17 @@ import (
 // markPause is the pause between two checks of the mark. It is shorter than any election of a master.
 const markPause = time.Second
 
-// marker writes the mark while this node has quorum, and reads it while the node waits for its first quorum. It has
-// its own goroutine and its own descriptor, so the heartbeat never waits for it.
+// These are the values of the last argument of configapply.MarkOf.
+const (
+	// asOfCluster counts the configuration as one with which the cluster has had quorum.
+	asOfCluster = true
+	// asRecorded claims no more than the node's record shows.
+	asRecorded = false
+)
+
+// marker reads the mark while this node waits for its first quorum. It then writes the mark while the node has quorum,
+// and once more when the daemon ends. It has its own goroutine and its own descriptor, so the heartbeat never waits
+// for it.
 type marker struct {
 	d    *daemon.Daemon
 	node *configapply.Node
@@ -74,7 +83,10 @@ func (b *boot) keepMark(ctx context.Context, e cluster.Engine) {
 		}
 		err = b.d.Env.Clock.Sleep(ctx, markPause)
 	}
-	if m.conf != nil { // The last change may be the one that has removed the disk.
+	// A change that removes the disk ends the daemon before the next update, and may cost quorum, so it is written
+	// here. A node that has merely lost quorum still has the mark that it wrote last, and write skips that one. So it
+	// does not overwrite the newer mark of a cluster that has gone on, unless its own files have changed since.
+	if m.conf != nil {
 		m.write(b.d.Conf())
 	}
 }
@@ -97,7 +109,7 @@ func (m *marker) update() {
 // write puts the mark of conf on the disk, and reports whether it is there. A node that is staying out of the cluster
 // writes none. An error of the disk is not logged here, because the heartbeat reports the faults of the disk.
 func (m *marker) write(conf *config.Config) bool {
-	mark := configapply.MarkOf(m.d.Env, conf, true).Encode()
+	mark := configapply.MarkOf(m.d.Env, conf, asOfCluster).Encode()
 	if bytes.Equal(mark, m.last) {
 		return true
 	}
@@ -117,7 +129,7 @@ func (m *marker) check(ctx context.Context) {
 		return
 	}
 	m.last = text
-	own := configapply.MarkOf(m.d.Env, m.d.Conf(), false)
+	own := configapply.MarkOf(m.d.Env, m.d.Conf(), asRecorded)
 	if !configapply.DiskSupersedes(m.d.Conf(), mark, own) {
 		return
 	}

@@ -34,7 +34,8 @@ const (
 
 // followNetwork tells the core whether clients can reach this node, until ctx ends. A look that fails tells nothing.
 func (s *shell) followNetwork(ctx context.Context, askRouters bool) {
-	net, err := netif.Open(true)
+	const followEvents = true // Each look then need not ask the kernel for all interfaces.
+	net, err := netif.Open(followEvents)
 	if err != nil {
 		s.d.Warnf("watch the links of this node: %v; restart qdiskd", err)
 		return
@@ -109,7 +110,7 @@ func serviceAddresses(conf *config.Config) (all []platform.ServiceAddr) {
 			}
 			text := strings.TrimSpace(e.Get("address"))
 			a := platform.ServiceAddr{Bits: -1, Prefer: e.Get("prefer_interface")}
-			a.Addr, _ = netip.ParseAddr(text)
+			a.Addr, _ = netip.ParseAddr(text) // After an error it is not valid, and is replaced or left out below.
 			if p, err := netip.ParsePrefix(text); err == nil {
 				a.Addr, a.Bits = p.Addr(), p.Bits()
 			}

@@ -185,10 +185,11 @@ func writeFile(files platform.FS, name string, text []byte) error {
 // isSteady reports whether a unit works, and is not about to stop.
 func isSteady(u *platform.Unit) bool { return u.Up() && !u.Job }
 
-// noteWorking updates the records of the units that work, and reports a new run to rgmanager.
-func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, f *UnitGroup) {
+// noteWorking updates the records of the units that work, and reports a new run to rgmanager. It returns
+// whether a unit has been restarted on request since its last record.
+func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, f *UnitGroup) (restarted bool) {
 	if c.Dialect != agents.InProcess {
-		return
+		return false
 	}
 	for _, u := range f.needed() {
 		if !isSteady(u) {
@@ -198,7 +199,8 @@ func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, f *UnitGr
 		r := unitRecord{Invocation: u.Invocation, Marker: u.Marker, Restarts: u.Restarts, Transaction: old.Transaction}
 		r.HadServer = old.HadServer || hasServer(u)
 		if old.Marker != "" && old.Invocation != u.Invocation {
-			r.Transaction = reportNewRun(c, &old, u)
+			transaction, requested := reportNewRun(c, &old, u)
+			r.Transaction, restarted = transaction, restarted || requested
 		}
 		if r == old && r.Marker != "" {
 			continue
@@ -209,18 +211,20 @@ func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, f *UnitGr
 		}
 		saveRecord(c, u.Name, r)
 	}
+	return restarted
 }
 
 // reportNewRun tells rgmanager that a unit has been restarted. It returns the transaction that has done that, or "".
-func reportNewRun(c *agents.Call, old *unitRecord, u *platform.Unit) (transaction string) {
+// requested is false if the restart has followed a crash.
+func reportNewRun(c *agents.Call, old *unitRecord, u *platform.Unit) (transaction string, requested bool) {
 	transaction = pkglock.Transaction(c.Env.FS)
 	byPackage := old.affectedBy(transaction, u) || old.owedStart()
 	if old.crashed(u) && !byPackage {
 		c.Report.Crash = u.Name + " has ended, and systemd has started it again"
-		return ""
+		return "", false
 	}
 	c.Report.Restarted = true
-	return transaction
+	return transaction, true
 }
 
 // missedMarker stands for a marker that has been started or read too late to show a job. It equals no real one.

@@ -47,7 +47,8 @@ func (s scriptAgent) group(ctx context.Context, c *agents.Call) *UnitGroup {
 	return f
 }
 
-// recordedUnit returns the unit that the script has started, or "".
+// recordedUnit returns the unit that the script has started, or "". Only such a unit has a record with a marker:
+// noteWorking writes one if the unit works after the start.
 func recordedUnit(c *agents.Call) string {
 	unit := ScriptUnit(c.Param("file"))
 	if unit == "" || readRecord(c, unit).Marker == "" {
@@ -79,33 +80,44 @@ func forgetScriptUnit(c *agents.Call) {
 	}
 }
 
+// status asks the script, unless its unit is down on request. A failure of the script does not count if a stop or a
+// restart was requested while the script ran.
 func (s scriptAgent) status(ctx context.Context, c *agents.Call) error {
-	if err := s.checkRequests(ctx, c); err != nil {
+	if _, err := s.checkRequests(ctx, c); err != nil {
 		return err
 	}
 	failure := s.script.Status(ctx, c)
 	if failure == nil {
 		return nil
 	}
+	// A restart that the first checkRequests has reported was over before the script ran, so it does not explain the
+	// failure. If it stayed in the report, rgmanager would count the outage as requested.
 	c.Report.Restarted = false
-	if err := s.checkRequests(ctx, c); err != nil || c.Report.Restarted { // A request came while the script ran.
+	restarted, err := s.checkRequests(ctx, c)
+	switch {
+	case err != nil:
 		return err
+	case restarted:
+		return nil
 	}
 	return failure
 }
 
-// checkRequests is requestedStop for the unit that the script has started.
-func (s scriptAgent) checkRequests(ctx context.Context, c *agents.Call) error {
+// checkRequests looks for requests to the unit that the script has started.
+//   - If the unit is down on request, the error says so, with a fault class that keeps the service on this node.
+//   - If the unit works, restarted says whether it has been restarted on request since the last call. That also goes
+//     into c.Report for rgmanager.
+//   - If the unit has crashed, or there is no such unit, the result is false and nil. The script then decides.
+func (s scriptAgent) checkRequests(ctx context.Context, c *agents.Call) (restarted bool, err error) {
 	if recordedUnit(c) == "" {
-		return nil
+		return false, nil
 	}
 	f := s.group(ctx, c)
 	if f == nil {
-		return nil
+		return false, nil
 	}
 	if f.firstFaulty() != nil {
-		return requestedStop(c, f)
+		return false, requestedStop(c, f)
 	}
-	s.systemd.noteWorking(ctx, c, f)
-	return nil
+	return s.systemd.noteWorking(ctx, c, f), nil
 }

@@ -29,7 +29,8 @@ func UnitGroupOf(ctx context.Context, describe Describe, name string) (*UnitGrou
 		return nil, err
 	}
 	f := &UnitGroup{Unit: first[0]}
-	// add describes the units that are not in the group yet, and puts those that belong there into a list.
+	// add describes the units that are not in the group yet, and puts those that belong there into a list. After
+	// a failure it does nothing more, and leaves the error in err.
 	add := func(list *[]*platform.Unit, names []string, belongs func(*platform.Unit) bool) {
 		names = slices.DeleteFunc(slices.Clone(names), f.Has)
 		if err != nil || len(names) == 0 {
@@ -44,6 +45,7 @@ func UnitGroupOf(ctx context.Context, describe Describe, name string) (*UnitGrou
 		}
 	}
 	every := func(*platform.Unit) bool { return true }
+	// The loop visits the unit and then each part, including the parts that it adds.
 	for i := 0; i <= len(f.Parts); i++ {
 		u := f.Members()[i]
 		add(&f.Triggers, u.TriggeredBy, every)

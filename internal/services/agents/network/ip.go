@@ -44,6 +44,8 @@ const (
 	lossPause = 300 * time.Millisecond
 	// pingLimit bounds the local echo request; rgmanager's agent: ping -w 2.
 	pingLimit = 2 * time.Second
+	// pingDepth is the check level from which a status check pings the address.
+	pingDepth = 10
 	// announceAction is the action that repeats announcements.
 	announceAction = "announce"
 )
@@ -63,8 +65,9 @@ func IP(open func() (agents.Net, error), kill agents.Kill) *agents.Agent {
 type ipAgent struct {
 	open func() (agents.Net, error)
 	kill agents.Kill
-	// virtual has the netip.Addr of each resource on this node as a key. A start or a check adds an address, and a
-	// stop deletes it. reorderAddresses needs it to tell those addresses from the interface's own one.
+	// virtual has the netip.Addr of each resource on this node as a key. An address is stored when this process
+	// adds it, or when a check finds it, and a stop deletes it. reorderAddresses needs it to tell those addresses from
+	// the interface's own one.
 	virtual sync.Map
 	// vacant maps a netip.Addr to its last vacancy. Only a manager that runs the agent in
 	// its own process finds one here, when it restarts a service in place or has prepared the start.
@@ -558,7 +561,7 @@ func (ip *ipAgent) checkPresent(
 			c.Noticef("The routes of %s have changed; applied update_source to them again", l.Name)
 		}
 	}
-	if c.Depth >= 10 {
+	if c.Depth >= pingDepth {
 		if err := net.Ping(ctx, a.Addr, state.VRF(l), pingLimit); err != nil {
 			c.Warnf("Failed to ping %v: %v", a.Addr, err)
 			return agents.Quiet(broken)

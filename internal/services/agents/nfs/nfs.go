@@ -67,6 +67,10 @@ const (
 	// lookupLimit bounds the name service in a status. Our choice: below the 5 s that
 	// the metadata gives it.
 	lookupLimit = 2 * time.Second
+	// maxReverseLookups is for how many addresses of a host resolve asks for names.
+	maxReverseLookups = 4
+	// exportTries is how often a start runs exportfs.
+	exportTries = 2
 )
 
 // exportOptions are the options of exports(5). A "=" at the end means that the
@@ -183,9 +187,9 @@ func (n nfsClient) start(ctx context.Context, c *agents.Call) error {
 	c.Infof("Adding export: %s (%s)", n.exportName(c), opts)
 	n.dropCache(c)
 	// exportfs ends with 0 although it could not resolve the target, and with 1
-	// although it exported, where its table was missing.
+	// although it exported, where its table was missing. So a failure is tried again, and a success is checked.
 	var last string
-	for range 2 {
+	for range exportTries {
 		o, err := c.Exec(ctx, agents.QueryLimit, "exportfs", append(args, n.exportName(c))...)
 		if err != nil {
 			return err
@@ -211,7 +215,7 @@ func (n nfsClient) stop(ctx context.Context, c *agents.Call) error {
 	name, err := n.lookup(ctx, c, freshTable)
 	if err != nil {
 		if nfsThreads(c) == 0 {
-			return nil // nobody serves it
+			return nil // The table cannot be read, but the NFS server is not running, so nothing is served.
 		}
 		return err
 	}
@@ -388,7 +392,8 @@ func (n nfsClient) exportedAs(ctx context.Context, c *agents.Call, list []export
 	return found
 }
 
-// resolve returns the first answer of same, other than "", to the other names and addresses of a host.
+// resolve returns the first answer of same, other than "", to the other names and addresses of a host. Many hosts
+// have no entry in the name service, so a lookup that fails just gives no names. The caller notices a timeout by ctx.
 func (n nfsClient) resolve(ctx context.Context, target string, same func(names []string) string) string {
 	if a, err := netip.ParseAddr(strings.Trim(target, "[]")); err == nil {
 		names, _ := n.resolver.LookupAddr(ctx, a.String())
@@ -399,7 +404,7 @@ func (n nfsClient) resolve(ctx context.Context, target string, same func(names [
 		return found
 	}
 	var names []string
-	for _, a := range addresses[:min(len(addresses), 4)] {
+	for _, a := range addresses[:min(len(addresses), maxReverseLookups)] {
 		more, _ := n.resolver.LookupAddr(ctx, a)
 		names = append(names, more...)
 	}

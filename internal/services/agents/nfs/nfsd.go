@@ -203,7 +203,7 @@ func (n nfsd) start(ctx context.Context, c *agents.Call, names ...string) error 
 	}
 	// The unit stays active when somebody has ended the threads.
 	if slices.Contains(names, kernelServer) && nfsThreads(c) == 0 {
-		if err := n.setThreads(ctx, c, 0); err != nil {
+		if err := n.setThreads(ctx, c, configuredThreads); err != nil {
 			return err
 		}
 	}
@@ -299,8 +299,11 @@ func (nfsd) endThreads(ctx context.Context, c *agents.Call) error {
 	return c.ExecChecked(ctx, c.Budget(nfsLimit), "rpc.nfsd", "0")
 }
 
-// setThreads starts the kernel's server, or changes the one that runs. A count of 0 means
-// that of nfs.conf(5). Each time, the kernel takes the caller's host name as the server
+// configuredThreads, as the count of setThreads, stands for that of nfs.conf(5).
+const configuredThreads = 0
+
+// setThreads starts the kernel's server, or changes the one that runs.
+// Each time, the kernel takes the caller's host name as the server
 // scope; the option --scope of rpc.nfsd does the same, but only since nfs-utils 2.6.3.
 func (nfsd) setThreads(ctx context.Context, c *agents.Call, count int) error {
 	words := []string{"rpc.nfsd"}
@@ -380,7 +383,9 @@ func stateFolder(c *agents.Call, top, dir string) (*os.Root, error) {
 	return root.OpenRoot(way)
 }
 
-// isBound reports whether something is mounted on a folder below varNFS.
+// isBound reports whether something is mounted on a folder below varNFS. It returns false if the mount table
+// cannot be read. The kernel refuses that file for lack of memory or descriptors, which the call records, so a stop
+// then has an unknown result and does not succeed.
 func isBound(c *agents.Call, dir string) bool {
 	mounts, err := agents.Mounts(c)
 	return err == nil && agents.MountAt(mounts, c.Env.FS.Path(path.Join(c.RealPath(varNFS), dir))) != nil

@@ -110,7 +110,7 @@ func statdClients(c *agents.Call) []string {
 	names, _ := clientsIn(root, "sm") // it is missing where rpc.statd never ran
 	for i, name := range names {
 		// The file has the name from the name service; its sixth field has the address.
-		text, _ := root.ReadFile("sm/" + name)
+		text, _ := root.ReadFile("sm/" + name) // If it cannot be read, the name serves instead.
 		if f := strings.Fields(string(text)); len(f) > 5 && isClientName(f[5]) {
 			names[i] = f[5]
 		}
@@ -118,7 +118,7 @@ func statdClients(c *agents.Call) []string {
 	return names
 }
 
-// addClients writes clients to the disk of the list dir, below top.
+// addClients adds recent clients to the list dir, below top, and returns when they are on the disk.
 func addClients(c *agents.Call, top, dir string, names ...string) error {
 	recent, err := stateFolder(c, top, dir+"/"+recentClients)
 	if err != nil {
@@ -144,7 +144,11 @@ func addClients(c *agents.Call, top, dir string, names ...string) error {
 	return errors.Join(self.Sync(), self.Close())
 }
 
-// attachClients attaches the list dir, below top, and records who must be notified.
+// attachClients attaches the list dir, below top, and records who must be notified:
+//  1. It makes the two folders of the list, if they are missing.
+//  2. The recent clients become former ones, because this start is a restart for them. All former clients are pending.
+//  3. The clients that already have locks on this node become the recent ones.
+//  4. It lets rpc.statd write to the list, and mounts the list below attachedLists.
 func attachClients(ctx context.Context, c *agents.Call, top, dir string) error {
 	former, err := stateFolder(c, top, dir+"/"+formerClients)
 	if err != nil {
@@ -155,7 +159,7 @@ func attachClients(ctx context.Context, c *agents.Call, top, dir string) error {
 	if nfsThreads(c) > 0 {
 		watched = statdClients(c) // rpc.statd does not report them again
 	}
-	if err := addClients(c, top, dir); err != nil {
+	if err := addClients(c, top, dir); err != nil { // Without names, this only makes the folder recentClients.
 		return err
 	}
 	list, err := stateFolder(c, top, dir)
@@ -184,6 +188,7 @@ func attachClients(ctx context.Context, c *agents.Call, top, dir string) error {
 	return bindState(ctx, c, top, dir, attachedList(c))
 }
 
+// forgetList removes the file with the pending or notified clients of this resource's list.
 func forgetList(c *agents.Call) {
 	for _, dir := range []string{pendingFolder, notifiedFolder} {
 		_ = c.Env.FS.Remove(dir + "/" + listName(c)) // it is in one of them at most

@@ -39,16 +39,20 @@ type nfsServer struct{ server nfsd }
 // only a second for that daemon. Our choice.
 const trackerTries = 3
 
-// trackerFolders, below varNFS, have the clients of version 4: that of nfsdcld, and those of
-// the two older ways that the kernel tries without it.
-var trackerFolders = []string{clientDaemon, "nfsdcltrack", "v4recovery"}
+// These folders, below varNFS, have the clients of version 4.
+var (
+	// olderTrackerFolders are those of the two older ways that the kernel tries without nfsdcld.
+	olderTrackerFolders = []string{"nfsdcltrack", "v4recovery"}
+	// trackerFolders are all of them.
+	trackerFolders = []string{clientDaemon, "nfsdcltrack", "v4recovery"}
+)
 
 // clientTracking returns the daemons and the folders that keep the clients of version 4 on this node.
 func clientTracking(c *agents.Call) (daemons, folders []string) {
 	if _, err := c.Find(clientDaemon); err != nil {
-		return nil, trackerFolders[1:]
+		return nil, olderTrackerFolders
 	}
-	return []string{clientDaemon}, trackerFolders[:1]
+	return []string{clientDaemon}, []string{clientDaemon}
 }
 
 func (n nfsServer) verify(_ context.Context, c *agents.Call) error {
@@ -181,25 +185,10 @@ func (n nfsServer) serve(ctx context.Context, c *agents.Call) error {
 				c.Instance(), varNFS, clientDaemon, phrase.Duration(nfsWait))
 		}
 	}
-	for try := 1; ; try++ {
-		if err := n.server.start(ctx, c, kernelServer, mountDaemon); err != nil {
-			return err
-		}
-		if len(trackers) == 0 || trackerHasOpen(c, "/nfsd/cld") {
-			break
-		}
-		if !strings.Contains(c.ReadText(nfsControl+"/versions"), "+4") { // Only version 4 needs nfsdcld.
-			break
-		}
-		if try == trackerTries {
-			c.Errorf("The kernel does not use nfsdcld, so NFSv4 clients lose their locks when the service moves; " +
-				"see the kernel log")
-			break
-		}
-		if err := n.server.endThreads(ctx, c); err != nil {
-			return err
-		}
+	if err := n.startKernelServer(ctx, c, trackers); err != nil {
+		return err
 	}
+	// The count stays as it is. The call gives the server its scope, which a start by systemd has not done.
 	if err := n.server.setThreads(ctx, c, nfsThreads(c)); err != nil {
 		return err
 	}
@@ -208,6 +197,30 @@ func (n nfsServer) serve(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	return c.WriteText(nameFile, c.Param("krbhost"), 0o600)
+}
+
+// startKernelServer starts the kernel's server and rpc.mountd. If the kernel has not connected to nfsdcld, it stops
+// the server and tries again. After the last try the server runs without nfsdcld, which is logged and is no failure.
+func (n nfsServer) startKernelServer(ctx context.Context, c *agents.Call, trackers []string) error {
+	for try := 1; ; try++ {
+		if err := n.server.start(ctx, c, kernelServer, mountDaemon); err != nil {
+			return err
+		}
+		if len(trackers) == 0 || trackerHasOpen(c, "/nfsd/cld") {
+			return nil
+		}
+		if !strings.Contains(c.ReadText(nfsControl+"/versions"), "+4") { // Only version 4 needs nfsdcld.
+			return nil
+		}
+		if try == trackerTries {
+			c.Errorf("The kernel does not use nfsdcld, so NFSv4 clients lose their locks when the service moves; " +
+				"see the kernel log")
+			return nil
+		}
+		if err := n.server.endThreads(ctx, c); err != nil {
+			return err
+		}
+	}
 }
 
 // trackerHasOpen reports whether nfsdcld has a file open whose name has this end.
@@ -241,6 +254,7 @@ func (n nfsServer) stop(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
+// releaseServer undoes takeOver and serve. It saves the clients, stops the daemons, and unmounts the state.
 func (n nfsServer) releaseServer(ctx context.Context, c *agents.Call) error {
 	for _, list := range attachedNames(c) {
 		c.Warn(saveClients(c, list))

@@ -17,6 +17,8 @@ const (
 	// pageLimit is the time limit for one answer of the web server. Our choice: two addresses that hang still end
 	// within the 30 s that rgmanager gives a status at depth 10.
 	pageLimit = 5 * time.Second
+	// pageDepth is the check level from which a status check asks for a page.
+	pageDepth = 10
 )
 
 // Apache runs an Apache HTTP server on the addresses of its service: with a
@@ -173,6 +175,7 @@ func (a apache) makeRunFolders(c *agents.Call, vars []agents.Param) error {
 // for the stop.
 func (a apache) stop(ctx context.Context, c *agents.Call) error {
 	s := a.server(c)
+	// If the check hangs on a dead disk, it is left behind and the stop goes on. It changes no field of c.
 	err, ok := agents.WithLimit(c, agents.ConfigCheckLimit+agents.KillWait, func() error {
 		return verifyServer(ctx, c, a.verify)
 	})
@@ -198,7 +201,7 @@ func (a apache) status(ctx context.Context, c *agents.Call) error {
 	if err := s.monitor(ctx, c); err != nil {
 		return err
 	}
-	if c.Depth >= 10 {
+	if c.Depth >= pageDepth {
 		return a.checkPages(ctx, c)
 	}
 	return nil
@@ -244,6 +247,7 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 	if len(fixed) > 0 {
 		return nil
 	}
+	// All Listen lines are in sections such as <IfModule>, which may not apply. So one answer is enough.
 	for _, at := range conditional {
 		err = ask(at)
 		if err == nil {

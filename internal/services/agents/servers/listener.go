@@ -14,6 +14,15 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 )
 
+// These are columns of /proc/net/tcp and /proc/net/unix, from 0; see proc(5).
+const (
+	tcpAddress, tcpState, tcpInode = 1, 3, 9
+	unixFlags, unixInode, unixPath = 3, 6, 7
+)
+
+// A listening socket has these values in the columns tcpState (TCP_LISTEN) and unixFlags (__SO_ACCEPTCON).
+const tcpListening, unixListening = "0A", "00010000"
+
 // awaitListening waits until the server listens at all addresses; port 0 is any.
 func (s *server) awaitListening(ctx context.Context, c *agents.Call, want []netip.AddrPort) error {
 	if len(want) == 0 {
@@ -44,7 +53,7 @@ func HasListener(c *agents.Call, pid int, at netip.AddrPort) bool {
 		table = "net/tcp6"
 	}
 	for _, f := range listeners(c, pid, table) {
-		a, ok := ProcAddress(f[1])
+		a, ok := ProcAddress(f[tcpAddress])
 		if !ok {
 			continue
 		}
@@ -65,14 +74,14 @@ type endpoint struct{ network, address string }
 func endpoints(c *agents.Call, pid int, local bool) (out []endpoint) {
 	if local {
 		for _, f := range listeners(c, pid, "net/unix") {
-			if len(f) == 8 && strings.HasPrefix(f[7], "/") {
-				out = append(out, endpoint{"unix", f[7]})
+			if len(f) == unixPath+1 && strings.HasPrefix(f[unixPath], "/") {
+				out = append(out, endpoint{"unix", f[unixPath]})
 			}
 		}
 	}
 	var tcp []netip.AddrPort
 	for _, f := range append(listeners(c, pid, "net/tcp"), listeners(c, pid, "net/tcp6")...) {
-		if a, ok := ProcAddress(f[1]); ok && !slices.Contains(tcp, dialable(a)) {
+		if a, ok := ProcAddress(f[tcpAddress]); ok && !slices.Contains(tcp, dialable(a)) {
 			tcp = append(tcp, dialable(a))
 		}
 	}
@@ -99,7 +108,7 @@ func dialable(at netip.AddrPort) netip.AddrPort {
 func listeners(c *agents.Call, pid int, table string) [][]string {
 	entries, err := c.Env.FS.ReadDir(agents.ProcFile(pid, "fd"))
 	if err != nil {
-		return nil
+		return nil // The process has ended.
 	}
 	own := map[string]bool{}
 	for _, e := range entries {
@@ -109,10 +118,9 @@ func listeners(c *agents.Call, pid int, table string) [][]string {
 			}
 		}
 	}
-	// TCP: the state 0A is TCP_LISTEN. Unix: the flag is __SO_ACCEPTCON.
-	state, value, inode := 3, "0A", 9 // state and inode are the numbers of the columns.
+	state, value, inode := tcpState, tcpListening, tcpInode
 	if table == "net/unix" {
-		state, value, inode = 3, "00010000", 6
+		state, value, inode = unixFlags, unixListening, unixInode
 	}
 	var out [][]string
 	for line := range strings.Lines(c.ReadText(agents.ProcFile(pid, table))) {
@@ -133,7 +141,7 @@ func ProcAddress(s string) (netip.AddrPort, bool) {
 	if !ok || err != nil {
 		return netip.AddrPort{}, false
 	}
-	if len(addr) != 8 && len(addr) != 32 {
+	if len(addr) != 8 && len(addr) != 32 { // These are the hexadecimal digits of IPv4 and of IPv6.
 		return netip.AddrPort{}, false
 	}
 	raw := make([]byte, 0, 16)

@@ -14,6 +14,9 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 )
 
+// maxNamedNesting bounds the nesting of included files. Our choice; BIND has no limit.
+const maxNamedNesting = 16
+
 // namedToken is a piece of named.conf: a word, a quoted string, one of "{", "}"
 // and ";", or blanks and comments.
 type namedToken struct {
@@ -194,7 +197,7 @@ func namedFile(
 		return "", false, err
 	}
 	var b strings.Builder
-	last := 0
+	last := 0 // The tokens before this index have been copied to b, or replaced.
 	for _, s := range list {
 		if len(s.words) == 0 {
 			continue
@@ -209,14 +212,14 @@ func namedFile(
 			b.WriteString(joinTokens(tokens[last : s.open+1]))
 			b.WriteString(rewriteOptions(tokens, s, inner, ips, pid, namedSources(c, ips)))
 			last, found = s.close, true
-		case s.includesOneFile() && depth < 16: // the limit is ours; BIND has none
+		case s.includesOneFile() && depth < maxNamedNesting:
 			name := s.words[1]
 			if !path.IsAbs(name) {
 				name = path.Join(namedDir(c), name)
 			}
 			inner, has, err := namedFile(c, name, ips, pid, depth+1)
 			if err != nil {
-				continue // named says what is wrong with it
+				continue // The include statement stays, so named itself reports what is wrong with the file.
 			}
 			if !has || found {
 				continue
@@ -262,7 +265,9 @@ func rewriteOptions(
 		}
 		listen := name == "listen-on" || name == "listen-on-v6"
 		replacedByAddresses := listen && len(ips) > 0
-		replaced := name == "pid-file" || strings.Contains(sources, "\t"+name+" ") || replacedByAddresses
+		// namedSources begins each statement with a tab, its name and a space.
+		replacedBySources := strings.Contains(sources, "\t"+name+" ")
+		replaced := name == "pid-file" || replacedBySources || replacedByAddresses
 		if !replaced {
 			continue
 		}

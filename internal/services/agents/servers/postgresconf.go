@@ -44,8 +44,7 @@ func findPostgres(c *agents.Call) (at postgresLayout) {
 		dir = path.Dir(at.config)
 		at.options = append([]string{"-D", c.Env.FS.Path(dir)}, at.options...)
 	}
-	files := postgresFiles
-	at.data = cmp.Or(dataDirectory(c, at.config, postgresNesting, &files), dir)
+	at.data = cmp.Or(dataDirectory(c, at.config), dir)
 	for _, word := range at.options {
 		// "-c data_directory=DIR" has several spellings (postgres(1)).
 		name, value, _ := strings.Cut(word, "=")
@@ -63,7 +62,7 @@ func configOf(c *agents.Call, dir string) string {
 		return own
 	}
 	for _, file := range clusterConfigs(c) {
-		if files := postgresFiles; path.Clean(dataDirectory(c, file, postgresNesting, &files)) == path.Clean(dir) {
+		if path.Clean(dataDirectory(c, file)) == path.Clean(dir) {
 			return file
 		}
 	}
@@ -97,17 +96,19 @@ var postgresSetting = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\s*(\w+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|"([^"]*)"|([^\s#']+))`)
 })
 
-func dataDirectory(c *agents.Call, file string, nesting int, files *int) string {
-	return postgresValue(c, "data_directory", file, nesting, files)
+func dataDirectory(c *agents.Call, file string) string {
+	return postgresValue(c, "data_directory", file)
 }
 
 // postgresValue is the last value of a setting in a configuration file and those that it includes, or "".
-func postgresValue(c *agents.Call, setting, file string, nesting int, files *int) (last string) {
-	postgresReader{c, files, func(string) {}, func(name, value string) {
+func postgresValue(c *agents.Call, setting, file string) (last string) {
+	r := postgresReader{c: c, left: postgresFiles, onFile: func(string) {}}
+	r.onSetting = func(name, value string) {
 		if name == setting {
 			last = value
 		}
-	}}.read(file, nesting)
+	}
+	r.read(file, postgresNesting)
 	return last
 }
 
@@ -119,15 +120,16 @@ var postgresUnquoter = sync.OnceValue(func() *strings.Replacer {
 type postgresReader struct {
 	c *agents.Call
 	// left is how many files it may still read.
-	left *int
+	left int
 	// onFile gets each file, even a missing one. onSetting gets each other line, with the name in lower case.
 	onFile    func(file string)
 	onSetting func(name, value string)
 }
 
-func (r postgresReader) read(file string, nesting int) {
-	*r.left--
-	if nesting < 0 || *r.left < 0 {
+// read goes through a file and those that it includes, down to nesting further levels.
+func (r *postgresReader) read(file string, nesting int) {
+	r.left--
+	if nesting < 0 || r.left < 0 {
 		return
 	}
 	r.onFile(file)
@@ -141,7 +143,7 @@ func (r postgresReader) read(file string, nesting int) {
 		if m == nil {
 			continue
 		}
-		value := postgresUnquoter().Replace(m[2]) + m[3] + m[4]
+		value := postgresUnquoter().Replace(m[2]) + m[3] + m[4] // Only one of the three forms has matched.
 		name := value
 		if !path.IsAbs(name) {
 			name = path.Join(path.Dir(file), name)
@@ -165,8 +167,8 @@ func (r postgresReader) read(file string, nesting int) {
 
 // PostgresFiles returns a configuration file, and the files and folders that it includes. They may be missing.
 func PostgresFiles(c *agents.Call, file string) (all []string) {
-	files := postgresFiles
-	r := postgresReader{c, &files, func(file string) { all = append(all, file) }, func(_, _ string) {}}
+	r := postgresReader{c: c, left: postgresFiles, onSetting: func(_, _ string) {}}
+	r.onFile = func(file string) { all = append(all, file) }
 	r.read(file, postgresNesting)
 	return all
 }

@@ -51,6 +51,5 @@ func PostgresConfig(c *agents.Call, data string) string { return configOf(c, dat
 
 // PostgresSetting returns the last value of a setting in a configuration file and those that it includes, or "".
 func PostgresSetting(c *agents.Call, file, name string) string {
-	files := postgresFiles
-	return postgresValue(c, name, file, postgresNesting, &files)
+	return postgresValue(c, name, file)
 }

@@ -104,8 +104,11 @@ func (s *server) checkAnswers(ctx context.Context, c *agents.Call) error {
 	return fmt.Errorf("no answer: %w", err)
 }
 
-// awaitReady waits until the server answers. gone reports that it never will; nil means
-// that its process is known already, and that its end tells.
+// awaitReady waits until the server answers. gone reports whether the server has exited. If gone is nil, the pid file
+// must exist already, and the end of its process counts.
+//
+// It waits in rounds of half the limit. The first round is always granted. After each further round without an answer,
+// it gives up if the server was idle in that round, or if the longest wait for a recovery is over.
 func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Duration, gone func() bool) error {
 	if gone == nil {
 		gone = func() bool { _, err := s.runningPID(c); return err != nil }
@@ -114,6 +117,7 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 	defer watch.Stop()
 	waited := func() time.Duration { return watch.Elapsed().Round(time.Second) }
 	var err error
+	// over asks the server once, and reports whether the wait has ended. It leaves the result in err.
 	over := func() bool {
 		err = s.checkAnswers(ctx, c)
 		if err != nil && gone() {

@@ -69,7 +69,7 @@ func (s samba) start(ctx context.Context, c *agents.Call) error {
 	}
 	want := daemons
 	if noNetBIOS(text) {
-		want = daemons[:1]
+		want = daemons[:1] // smbd alone
 	}
 	running := 0
 	for _, d := range want {
@@ -77,12 +77,13 @@ func (s samba) start(ctx context.Context, c *agents.Call) error {
 			running++
 		}
 	}
-	if running == len(want) {
+	if running == len(want) { // Everything runs already, so beginStart only waits for the answer of smbd.
 		_, err := want[0].beginStart(ctx, c, startLimit)
 		return err
 	}
 	c.Infof("Starting Service %s", c.Instance())
 	for _, d := range want {
+		// One daemon runs without the other. That state needs a stop, so the start fails.
 		if d.checkExists(c) == nil {
 			c.Errorf("Checking Non-Existence of PID File %s [%s] > Failed - PID File Exists For %s",
 				d.pidFile, c.Instance(), c.Instance())
@@ -116,7 +117,7 @@ func (s samba) launch(ctx context.Context, c *agents.Call, want []*server, ips [
 		err = d.launch(ctx, c, platform.Cmd{Path: args[0], Args: args}, func(o agents.Output) string {
 			return args[0] + ": " + o.Summary()
 		})
-		if err == nil && i == 0 {
+		if err == nil && i == 0 { // Only smbd, the first one, listens for TCP connections.
 			err = s.awaitListening(ctx, c, d, ips, text)
 		}
 		if err == nil {
@@ -181,9 +182,10 @@ func (s samba) awaitListening(ctx context.Context, c *agents.Call, d *server, ip
 
 func (s samba) status(ctx context.Context, c *agents.Call) error {
 	daemons := s.daemons(c)
-	if err := daemons[0].monitor(ctx, c); err != nil {
+	smbd, nmbd := daemons[0], daemons[1]
+	if err := smbd.monitor(ctx, c); err != nil {
 		// If only one of the two daemons is running, the resource has failed and is not cleanly stopped.
-		if _, state := daemons[1].readPID(c); agents.Code(err) == agents.NotRunning && state == pidAlive {
+		if _, state := nmbd.readPID(c); agents.Code(err) == agents.NotRunning && state == pidAlive {
 			return agents.Quiet(agents.Generic)
 		}
 		return err
@@ -191,7 +193,7 @@ func (s samba) status(ctx context.Context, c *agents.Call) error {
 	if text, err := readServerConf(c, generatedFile(c, agents.ConfRoot, "smb.conf")); err == nil && noNetBIOS(text) {
 		return nil
 	}
-	if err := daemons[1].monitor(ctx, c); err != nil {
+	if err := nmbd.monitor(ctx, c); err != nil {
 		c.Errorf("Monitoring Service %s > nmbd Is Not Running", c.Instance())
 		return agents.Quiet(agents.Generic)
 	}

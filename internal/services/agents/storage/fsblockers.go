@@ -30,20 +30,24 @@ type blocker struct {
 	users *userFinder
 }
 
+// backedLoop is a loop device with the file behind it.
+type backedLoop struct{ device, file string }
+
 // blockerScan collects blockers in the order in which they can be removed.
 type blockerScan struct {
 	agents.Machine
 	table []agents.Mount
 	// swaps lists the swap files and devices.
 	swaps []string
-	// loops lists each loop device with its file.
-	loops [][2]string
+	loops []backedLoop
 	// exports lists the folders that the NFS server exports.
 	exports []string
 	seen    map[*agents.Mount]bool
 	found   []blocker
 }
 
+// newBlockerScan reads the kernel's tables. The error is that of the mount table. The scan is usable even then, but
+// has no mounts. The other tables are missing on a machine that does not use their feature.
 func newBlockerScan(m agents.Machine, c *agents.Call) (*blockerScan, error) {
 	table, err := agents.Mounts(c)
 	s := &blockerScan{Machine: m, table: table, seen: map[*agents.Mount]bool{}}
@@ -61,7 +65,7 @@ func newBlockerScan(m agents.Machine, c *agents.Call) (*blockerScan, error) {
 			continue
 		}
 		if file := c.ReadText(sysBlock + name + "/loop/backing_file"); file != "" {
-			s.loops = append(s.loops, [2]string{"/dev/" + name, strings.TrimSuffix(file, "\n")})
+			s.loops = append(s.loops, backedLoop{"/dev/" + name, strings.TrimSuffix(file, "\n")})
 		}
 	}
 	return s, err
@@ -71,14 +75,15 @@ func newBlockerScan(m agents.Machine, c *agents.Call) (*blockerScan, error) {
 func (v userFinder) blockers(c *agents.Call) ([]blocker, error) {
 	s, err := newBlockerScan(v.Machine, c)
 	for i := range slices.Backward(s.table) {
-		if x := &s.table[i]; v.matches(x, false) {
+		if x := &s.table[i]; v.matchesHere(x) {
 			s.addMount(x, "the mount on "+x.Point, nil)
 		}
 	}
+	// A mount is the resource's own if v selects it, or if it lies on top of such a mount, at the same place.
 	for i, b := range s.found {
 		s.found[i].own = b.command[0] == "umount" && slices.ContainsFunc(s.table, func(x agents.Mount) bool {
 			selfOrParent := x.ID == b.mount.ID || x.ID == b.mount.Parent
-			return selfOrParent && x.Point == b.mount.Point && v.matches(&x, false)
+			return selfOrParent && x.Point == b.mount.Point && v.matchesHere(&x)
 		})
 	}
 	return s.found, err
@@ -127,8 +132,8 @@ func (s *blockerScan) addFilesOn(x *agents.Mount) {
 	s.addOverlays(on)
 	s.addSwaps(on)
 	for _, loop := range s.loops {
-		if on(loop[1]) {
-			s.addLoop(loop[0], loop[1])
+		if on(loop.file) {
+			s.addLoop(loop.device, loop.file)
 		}
 	}
 	// The export stays, for when the file system comes back. Only the kernel's cache of it goes.
@@ -241,6 +246,9 @@ func (v userFinder) withBlockers(list []blocker) userFinder {
 }
 
 // remove runs the command that removes a blocker. log says whether to announce it.
+//
+// If the command for a blocker other than an own mount cannot be run, that is returned as a failed command and not as
+// an error. The stop then goes on, and the unmount shows whether the blocker mattered.
 func (b blocker) remove(ctx context.Context, c *agents.Call, log bool) (agents.Output, error) {
 	switch {
 	case log && b.own:

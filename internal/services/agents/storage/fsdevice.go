@@ -78,6 +78,9 @@ func splitTag(name string) (key, value, link string) {
 }
 
 // findDisks lists all that has the configured name. missing is the status if nothing has it.
+//
+// For a label or UUID, a scan by blkid decides. A device that only udev knows by that name is added if the scan is not
+// reliable, or if the device cannot be read. Otherwise udev's information is out of date.
 func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]disk, error) {
 	name := m.source(c)
 	if !m.onDisk(c) {
@@ -108,7 +111,8 @@ func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]
 		if len(found) == 0 {
 			continue
 		}
-		// blkid skips a disk that has lost its paths. Then the one that it has found may be the copy.
+		// blkid skips a disk that has lost its paths. Then the one that it has found may be the copy. A read
+		// that ends with an error counts as unreadable too, which makes the name ambiguous and so refuses a start.
 		if readable, _ := isReadable(ctx, c, d); !readable {
 			found = append(found, disk{name: d + " (unreadable)", path: d})
 		}

@@ -13,6 +13,9 @@ import (
 
 // ExamineMount is the preflight check of a file system. It returns why the resource could not be mounted on this node,
 // and the UUID of the file system.
+//
+// The mount point and the device of a new fs resource must be free. That does not apply to a resource that is in the
+// running configuration (n.Active), nor to what the cluster holds now and releases with the change (n.Held).
 func ExamineMount(
 	ctx context.Context, n agents.PreflightResource, c *agents.Call, machine agents.Machine,
 ) (uuid string, err error) {
@@ -44,7 +47,7 @@ func ExamineMount(
 	}
 	found, err := m.findDisks(ctx, c, agents.NotInstalled)
 	switch {
-	case agents.Code(err) == agents.NotInstalled && n.OnVolume:
+	case agents.Code(err) == agents.NotInstalled && n.OnVolume: // The device appears when its group is activated.
 		return "", examineVolume(ctx, c)
 	case agents.Code(err) == agents.NotInstalled:
 		return "", fmt.Errorf(`%w; all nodes must see the disk, and "lsblk -f" shows what they see`, err)
@@ -90,7 +93,7 @@ func examineVolume(ctx context.Context, c *agents.Call) error {
 	volume := []string{"--foreign", "--", parts[2] + "/" + parts[3]}
 	o, err := c.Exec(ctx, agents.QueryLimit, "lvs", volume...)
 	notFound := !o.OK() && !o.TimedOut
-	if err == nil && notFound {
+	if err == nil && notFound { // LVM's hints may hide a disk that another node has labelled since.
 		o, err = c.Exec(ctx, agents.QueryLimit, "lvs", append([]string{"--config", NoLVMHints}, volume...)...)
 	}
 	if err == nil && !o.OK() {

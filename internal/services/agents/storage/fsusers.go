@@ -45,6 +45,12 @@ type userFinder struct {
 	stacked []userFinder
 }
 
+// matchesHere is matches for a mount in the namespace of this process.
+func (v userFinder) matchesHere(x *agents.Mount) bool {
+	const foreign = false
+	return v.matches(x, foreign)
+}
+
 // users lists the processes that keep the file system busy, as fuser -m does: by
 // their folders, program, sockets, open and mapped files. This process and process 1 are
 // left out: neither is to be killed.

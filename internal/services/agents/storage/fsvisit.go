@@ -102,10 +102,10 @@ func (f FileSystem) Visit(
 			continue
 		}
 		defer func() { // Even an activation that has failed may have left some volumes active.
-			deactivateErr := setActivation(cleanup, env, group, "n")
+			deactivateErr := setActivation(cleanup, env, group, groupInactive)
 			err = cmp.Or(err, deactivateErr)
 		}()
-		if err := setActivation(cleanup, env, group, "y"); err != nil {
+		if err := setActivation(cleanup, env, group, groupActive); err != nil {
 			return err
 		}
 	}
@@ -116,7 +116,7 @@ func (f FileSystem) Visit(
 	name := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
 	err = do(name)
 	root.Close()
-	if err != nil {
+	if err != nil { // The path in /proc means nothing to the user, so the message gets the configured name instead.
 		return errors.New(strings.ReplaceAll(err.Error(), name, f.Source()+":"))
 	}
 	busy, err := f.InUse(cleanup, env, machine)
@@ -125,6 +125,9 @@ func (f FileSystem) Visit(
 	}
 	return err
 }
+
+// These are the values of "vgchange --activate".
+const groupActive, groupInactive = "y", "n"
 
 // setActivation activates or deactivates a group without changing its owner. LVM runs with the owner's system
 // ID for that; see findings/lvm-extra-system-ids-do-not-activate.sh.
@@ -182,7 +185,7 @@ func (m mounter) mountDetached(ctx context.Context, c *agents.Call, writable boo
 	if err := m.runMount(ctx, c, device, point, options); err != nil {
 		return nil, err
 	}
-	root, err := os.Open(point)
+	root, err := os.Open(point) // The mount must be detached even if this fails. Close accepts a nil file.
 	if failure := c.ExecChecked(ctx, umountLimit, "umount", "--lazy", point); failure != nil {
 		root.Close()
 		return nil, failure

@@ -92,6 +92,12 @@ const (
 	attrSkipActivation = 9
 )
 
+// These are the positions of the characters in vg_attr; see vgs(8), "Notes".
+const (
+	groupAttrPartial = 3
+	groupAttrLocking = 5
+)
+
 // volume is a logical volume. attr is its lv_attr, padded so that it has all those positions.
 type volume struct {
 	name, attr, layout string
@@ -215,14 +221,14 @@ func (l lvmAgent) readGroupWith(ctx context.Context, c *agents.Call, settings ..
 	if err != nil {
 		return nil, err
 	}
-	if len(rows) != 1 || len(rows[0][0]) < 6 {
+	if len(rows) != 1 || len(rows[0][0]) <= groupAttrLocking {
 		return nil, agents.Fail(agents.NotInstalled, "HA LVM:  Unable to find volume group %q: vgs lists %d groups",
 			c.Param("vg_name"), len(rows))
 	}
 	attr, tags, lock := rows[0][0], rows[0][1], rows[0][2]
-	g.clustered = attr[5] == 'c'
-	g.shared = attr[5] == 's' || slices.Contains([]string{"dlm", "sanlock"}, lock)
-	g.partial = attr[3] == 'p'
+	g.clustered = attr[groupAttrLocking] == 'c'
+	g.shared = attr[groupAttrLocking] == 's' || slices.Contains([]string{"dlm", "sanlock"}, lock)
+	g.partial = attr[groupAttrPartial] == 'p'
 	g.systemID = rows[0][3]
 	for _, t := range splitList(tags) {
 		if strings.HasPrefix(t, pairPrefix) {
@@ -251,6 +257,7 @@ func (l lvmAgent) readVolumes(ctx context.Context, c *agents.Call, g *volumeGrou
 	parse := func(f []string) volume { return volume{name: f[name], attr: f[attr] + "----------", layout: f[layout]} }
 	for _, f := range rows {
 		v := parse(f)
+		// A snapshot is a volume whose origin is the resource's volume, or a needed volume of its whole group.
 		v.snapshot = slices.ContainsFunc(rows, func(o []string) bool {
 			if o[name] != f[origin] {
 				return false
@@ -464,7 +471,7 @@ func (l lvmAgent) logUsers(c *agents.Call, volume string) {
 		matches: func(x *agents.Mount, _ bool) bool { return sameDevice(c, x, device) }}
 	if mounts, err := agents.Mounts(c); err == nil {
 		for i := range mounts {
-			if v.matches(&mounts[i], false) {
+			if v.matchesHere(&mounts[i]) {
 				c.Errorf("%s is mounted on %s", volume, mounts[i].Point)
 			}
 		}
