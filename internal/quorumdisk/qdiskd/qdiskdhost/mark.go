@@ -9,6 +9,7 @@ package qdiskdhost
 import (
 	"bytes"
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -24,6 +25,9 @@ import (
 
 // markPause is the pause between two checks of the mark. It is shorter than any election of a master.
 const markPause = time.Second
+
+// catchUpPause is the pause before a failed attempt to catch up with a mark is repeated. Our choice.
+const catchUpPause = 30 * time.Second
 
 // These are the values of the last argument of configapply.MarkOf.
 const (
@@ -47,6 +51,8 @@ type marker struct {
 	recordedAt time.Time
 	// last is the mark that was last read or written.
 	last []byte
+	// retryAt is when the mark in last is checked again, after a failure to catch up with it. Otherwise it is zero.
+	retryAt time.Time
 }
 
 // keepMark runs a marker until the daemon ends.
@@ -125,10 +131,10 @@ func (m *marker) write(conf *config.Config) bool {
 func (m *marker) check(ctx context.Context) {
 	text := quorumdisk.ReadMark(m.disk)
 	mark, err := lineage.Decode(text)
-	if err != nil || bytes.Equal(text, m.last) {
+	if err != nil || !m.needsCheck(text, m.d.Env.Clock.Now()) { // A new or unreadable disk has no mark.
 		return
 	}
-	m.last = text
+	m.last, m.retryAt = text, time.Time{}
 	own := configapply.MarkOf(m.d.Env, m.d.Conf(), asRecorded)
 	if !configapply.DiskSupersedes(m.d.Conf(), mark, own) {
 		return
@@ -136,5 +142,20 @@ func (m *marker) check(ctx context.Context) {
 	err = m.node.PrepareBoot(ctx, configapply.Options{})
 	if err != nil {
 		m.d.Warnf("catch up with the cluster: %v", err)
+		m.scheduleRetry(err, m.d.Env.Clock.Now())
+	}
+}
+
+// needsCheck reports whether a mark is new, or due to be checked again.
+func (m *marker) needsCheck(mark []byte, now time.Time) bool {
+	retryIsDue := !m.retryAt.IsZero() && !now.Before(m.retryAt)
+	return retryIsDue || !bytes.Equal(mark, m.last)
+}
+
+// scheduleRetry takes the error of a boot preparation. If that is a reason to stay out, the mark has had its effect.
+// After any other error the node still has its old configuration, and the mark must be checked again.
+func (m *marker) scheduleRetry(err error, now time.Time) {
+	if !errors.As(err, new(*stayout.Reason)) {
+		m.retryAt = now.Add(catchUpPause)
 	}
 }
