@@ -190,9 +190,8 @@ func stagePart(ctx context.Context, dir string) error {
 	if err := Unplug("v1"); err == nil {
 		return errors.New("a cable could be unplugged twice")
 	}
-	// The host's loopback interface is down, so package net gets EADDRNOTAVAIL and makes a second socket.
-	if _, err := host.DialContext(ctx, "tcp", "[::1]:80"); err == nil {
-		return errors.New("the host connects to an address that it does not have")
+	if err := dialWithoutPorts(ctx); err != nil {
+		return err
 	}
 	host.Close()
 	if _, err := host.DialContext(ctx, "tcp", address.String()+":80"); !errors.Is(err, net.ErrClosed) {
@@ -319,4 +318,34 @@ func TestOutside(t *testing.T) {
 	if err := Unplug("haobox-no-port"); err == nil {
 		t.Error("a cable that there is not could be unplugged")
 	}
+}
+
+// dialWithoutPorts connects twice from a host with one local port. Package net then gets EADDRNOTAVAIL, and tries
+// again with another socket.
+func dialWithoutPorts(ctx context.Context) error {
+	host, err := NewHost("c2", netip.MustParsePrefix("10.9.8.101/24"))
+	if err != nil {
+		return err
+	}
+	defer host.Close()
+	l, err := net.Listen("tcp", netip.MustParsePrefix(stageAt).Addr().String()+":0")
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	err = host.in(func() error {
+		return os.WriteFile("/proc/sys/net/ipv4/ip_local_port_range", []byte("50000 50000"), 0)
+	})
+	if err != nil {
+		return err
+	}
+	first, err := host.DialContext(ctx, "tcp", l.Addr().String())
+	if err != nil {
+		return err
+	}
+	defer first.Close()
+	if _, err := host.DialContext(ctx, "tcp", l.Addr().String()); !errors.Is(err, unix.EADDRNOTAVAIL) {
+		return fmt.Errorf("a connection from a host without a free port: %v", err)
+	}
+	return nil
 }
