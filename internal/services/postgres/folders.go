@@ -19,7 +19,11 @@ import (
 // spareRoom is what a copy of old data must leave free on its disk, in bytes. Our choice: it may be the system's disk.
 const spareRoom = 16 << 20
 
-// makeFolder makes a folder of the server's user, unless it is there. It takes over an empty one if it may.
+// makeFolder makes a folder that belongs to the server's user, unless it is there. An existing folder of another user
+// is taken over only if it is empty. There are two ways:
+//
+//   - If the server's user could put a link on the path, that user creates the folder, so a link gains no rights.
+//   - If only root can change the path, root creates the folder and gives it to that user.
 func (d dataDir) makeFolder(dir string) error {
 	uid, gid, err := d.owner()
 	if err != nil {
@@ -28,7 +32,8 @@ func (d dataDir) makeFolder(dir string) error {
 	found, err := d.call.Env.FS.Lstat(dir)
 	ofAnotherUser := err == nil && found.IsDir() && !ownedBy(found, uid)
 	if ofAnotherUser {
-		// This fails if it is not empty, or in a folder of root.
+		// The folder is removed so that it can be made again with the right owner. That fails if it is not empty, and
+		// it then stays as it is. It also fails inside a folder of root, where the chown below does the job.
 		_ = d.asOwner(func() error { return syscall.Rmdir(d.call.Env.FS.Path(dir)) })
 	}
 	if !d.m.IsRoot || !agents.RootsAlone(d.call.Env.FS, dir) {
@@ -43,7 +48,9 @@ func (d dataDir) makeFolder(dir string) error {
 		return err
 	}
 	names, err := d.entries(dir)
-	if err != nil || len(without(names, func(name string) bool { return name == walFolder })) > 0 {
+	// A place for the WAL may have been prepared in advance. With anything else in it, the folder stays root's.
+	inUse := slices.ContainsFunc(names, func(name string) bool { return name != walFolder })
+	if err != nil || inUse {
 		return err
 	}
 	return os.Chown(d.call.Env.FS.Path(dir), uid, gid)
@@ -59,7 +66,8 @@ func without(names []string, unwanted func(string) bool) []string {
 	return append([]string(nil), slices.DeleteFunc(names, unwanted)...)
 }
 
-// entries lists a folder, but for what a file system or a rebuild keeps in it. controlFolder comes last.
+// entries lists a folder without lost+found, and without stageName, where a rebuild collects the new copy of the data.
+// controlFolder, which has pg_control, comes last, so that a move in this order completes the data with its last step.
 func (d dataDir) entries(dir string) (names []string, err error) {
 	all, err := d.call.Env.FS.ReadDir(dir)
 	for _, e := range all {
@@ -96,8 +104,9 @@ func (d dataDir) isBare() bool {
 	return ownedBy(info, 0) && !d.call.Exists(d.data+"/PG_VERSION")
 }
 
-// sibling returns a name beside the data folder, on the same disk even if that folder is a link. But a link of the
-// server's user must not choose where root acts.
+// sibling returns the name of the data folder with a suffix. If the data folder is a link, the name is beside the
+// link's target, so that it is on the same disk. But the server's user must not be able to send root elsewhere with a
+// link. So a path that this user can change is followed only into a folder that the user owns anyway.
 func (d dataDir) sibling(suffix string) string {
 	resolved := d.call.ResolveMountPoint(d.data, nil)
 	userMayRedirect := d.m.IsRoot && !agents.RootsAlone(d.call.Env.FS, d.data)
@@ -149,7 +158,9 @@ func (d dataDir) claimFolder(dir string) error {
 	return nil
 }
 
-// swapInterrupted reports whether the data folder has only what an interrupted rebuild has left.
+// swapInterrupted reports whether a rebuild, which exchanges the data for a new copy, was interrupted halfway. The
+// exchange removes controlFolder first and puts it back last. Meanwhile the folder for the new copy exists, either
+// beside the data folder or inside it.
 func (d dataDir) swapInterrupted() bool {
 	_, err := d.call.Env.FS.Lstat(d.data + "/" + controlFolder)
 	if !errors.Is(err, os.ErrNotExist) {

@@ -32,8 +32,8 @@ func splitHBA(text string) (others string, known []source) {
 	var rest strings.Builder
 	for line := range strings.Lines(text) {
 		rule, of, ours := strings.Cut(line, nodeMark)
-		if f := strings.Fields(rule); ours && len(f) > 3 {
-			if network, err := netip.ParsePrefix(f[3]); err == nil {
+		if f := strings.Fields(rule); ours && len(f) > hbaAddress {
+			if network, err := netip.ParsePrefix(f[hbaAddress]); err == nil {
 				known = append(known, source{network.Addr(), strings.TrimSpace(of)})
 			}
 		}
@@ -45,40 +45,46 @@ func splitHBA(text string) (others string, known []source) {
 	return rest.String(), known
 }
 
-// hbaRule is a line of the administrator for TCP: type, databases, users, address, and the method with its options.
+// hbaRule is a line of the administrator for TCP, as its fields. It has at least one after hbaAddress.
 type hbaRule []string
+
+// These are the indexes of the fields of a line. The method and its options take all fields from hbaMethod on.
+const hbaType, hbaDatabases, hbaUsers, hbaAddress, hbaMethod = 0, 1, 2, 3, 4
 
 func parseHBA(text string) (all []hbaRule) {
 	for line := range strings.Lines(strings.NewReplacer("\\\n", "", `"`, "", ", ", ",").Replace(text)) {
 		line, _, _ = strings.Cut(line, "#")
-		if f := strings.Fields(line); len(f) > 4 && strings.HasPrefix(f[0], "host") {
+		if f := strings.Fields(line); len(f) > hbaMethod && strings.HasPrefix(f[hbaType], "host") {
 			all = append(all, f)
 		}
 	}
 	return all
 }
 
-// applies reports whether the rule may hold for Login at an address. What only the server can tell counts as a match.
+// applies reports whether the rule may hold for Login at an address. What only the server can tell counts as a match:
+// a list in a file (@), a regular expression (/), or a host name.
 func (r hbaRule) applies(database string, from netip.Addr) bool {
 	names := func(field string, wanted ...string) bool {
 		return slices.ContainsFunc(strings.Split(field, ","), func(word string) bool {
 			return slices.Contains(wanted, word) || strings.HasPrefix(word, "@") || strings.HasPrefix(word, "/")
 		})
 	}
-	// "all" does not match physical replication, but what is asked of every database should not be less there.
-	if !names(r[1], database, "all") || !names(r[2], Login, "all") {
+	// For the server, "all" does not match physical replication. Here it does, because replication reads every
+	// database, and so must not be protected less.
+	if !names(r[hbaDatabases], database, "all") || !names(r[hbaUsers], Login, "all") {
 		return false
 	}
-	network, err := netip.ParsePrefix(r[3])
+	network, err := netip.ParsePrefix(r[hbaAddress])
 	return err != nil || network.Contains(from)
 }
 
-// certificate returns the value of clientcert that the rule amounts to, or "". We cannot use its map of names.
+// certificate returns the value of clientcert that the rule amounts to, or "". Our lines cannot use a rule's map from
+// certificates to roles, so such a rule yields only verify-ca.
 func (r hbaRule) certificate() string {
 	has := func(prefix string) bool {
-		return slices.ContainsFunc(r[4:], func(word string) bool { return strings.HasPrefix(word, prefix) })
+		return slices.ContainsFunc(r[hbaMethod:], func(word string) bool { return strings.HasPrefix(word, prefix) })
 	}
-	full := slices.Contains(r[4:], "cert") || has("clientcert=verify-full")
+	full := slices.Contains(r[hbaMethod:], "cert") || has("clientcert=verify-full")
 	mapsNames := has("map=") || has("clientname=DN")
 	switch {
 	case full && !mapsNames:
@@ -89,21 +95,24 @@ func (r hbaRule) certificate() string {
 	return ""
 }
 
-// demands returns what the administrator's rules ask of Login at an address: TLS, and a value of clientcert.
+// demands returns what the administrator's rules ask of Login at an address: TLS, and a value of clientcert. A node
+// makes two kinds of connection: to the database postgres, and for physical replication. One line admits both, so the
+// stricter demand counts. TLS is demanded by a rule that rejects connections without it. The certificate is that of
+// the first hostssl rule that the server would use for the connection.
 func demands(rules []hbaRule, from netip.Addr) (tls bool, certificate string) {
 	for _, database := range []string{"postgres", "replication"} {
-		secured := false
+		sslRuleFound := false
 		for _, r := range rules {
 			if !r.applies(database, from) {
 				continue
 			}
-			if r[0] == "hostnossl" && slices.Contains(r[4:], "reject") {
+			if r[hbaType] == "hostnossl" && slices.Contains(r[hbaMethod:], "reject") {
 				tls = true
 			}
-			if r[0] == "hostssl" && !secured {
+			if r[hbaType] == "hostssl" && !sslRuleFound {
 				certificate = max(certificate, r.certificate()) // verify-full sorts last
-				// A rule for all databases does not end the search of a physical connection.
-				secured = database == "postgres" || slices.Contains(strings.Split(r[1], ","), database)
+				// The server skips a rule for "all" when it admits physical replication, so a later rule counts too.
+				sslRuleFound = database == "postgres" || slices.Contains(strings.Split(r[hbaDatabases], ","), database)
 			}
 		}
 	}
@@ -126,7 +135,8 @@ func nodeBlock(sources []source, others string, tls bool) string {
 			netip.PrefixFrom(s.address, s.address.BitLen()), option, nodeMark, s.of)
 	}
 	// The role can read every file of the database, so a rule for all users must not let it in.
-	if !slices.ContainsFunc(rules, func(r hbaRule) bool { return slices.Contains(strings.Split(r[2], ","), Login) }) {
+	namesLogin := func(r hbaRule) bool { return slices.Contains(strings.Split(r[hbaUsers], ","), Login) }
+	if !slices.ContainsFunc(rules, namesLogin) {
 		text += "host replication,all " + Login + " all reject" + nodeMark + "unless a line of yours names this role\n"
 	}
 	return text + nodesEnd

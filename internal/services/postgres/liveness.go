@@ -215,7 +215,8 @@ func (mo monitor) beginRound(ctx context.Context, main int) sample {
 // queueIsFull reports whether a connection has failed because too many others wait for the postmaster (connect(2)).
 func queueIsFull(err error) bool { return errors.Is(err, syscall.EAGAIN) && !platform.Unknown(err) }
 
-// evaluateDisk ends a round for a probe. It reports whether the disk has made progress.
+// evaluateDisk ends a round for a probe of the disk. It adds the round to the times that diskStall judges, and reports
+// whether the disk has made progress.
 func (mo monitor) evaluateDisk(a *attempt[diskProbe], before sample) (advances bool) {
 	if a.ended() {
 		return true
@@ -306,6 +307,7 @@ func (v loginResult) saysPrimary() bool { return v.known && !v.standby }
 // probeColumns is how many columns probeSQL has.
 const probeColumns = 8
 
+// probeSQL returns the columns that parseProbe names, and then the time of the last reload of the settings.
 const probeSQL = `SELECT r, CASE WHEN r THEN pg_is_wal_replay_paused() END,
 	CASE WHEN r THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_flush_lsn() END, flushing,
 	CASE WHEN names <> '' AND NOT EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) THEN 0
@@ -325,10 +327,12 @@ const (
 
 // parseProbe reads a row of probeSQL. temporary is how many connections exist only for this query.
 func parseProbe(row []string, temporary int) loginResult {
-	free, err := strconv.Atoi(row[6])
+	inRecovery, paused, flushed, flushing := row[0], row[1], row[2], row[3]
+	waitingCommit, standbys, freeConnections := row[4], row[5], row[6]
+	free, err := strconv.Atoi(freeConnections)
 	usedUp := err == nil && free+temporary <= 0
-	return loginResult{known: true, standby: row[0] == "t", paused: row[1] == "t", flushed: parseLSN(row[2]),
-		flushAwaited: row[3] == "t", waitingCommit: row[4], standbys: row[5], usedUp: usedUp}
+	return loginResult{known: true, standby: inRecovery == "t", paused: paused == "t", flushed: parseLSN(flushed),
+		flushAwaited: flushing == "t", waitingCommit: waitingCommit, standbys: standbys, usedUp: usedUp}
 }
 
 // liveness is what a check has found out about the liveness of a server.
@@ -358,6 +362,7 @@ func (mo monitor) logIn(ctx context.Context, main int) loginResult {
 	v := parseProbe(row, onNewConnection)
 	v.err, v.known = err, err == nil
 	v.usedUp = v.usedUp || isFull(err)
+	// The session connects to a spare database only when a lock keeps it out of mainDatabase.
 	v.locked = mo.sql.cache.spare != nil || errors.Is(err, errBlocked)
 	switch {
 	case errors.Is(err, errBlocked): // A lock keeps the probe out, but the files tell the role of the server.
@@ -366,8 +371,8 @@ func (mo monitor) logIn(ctx context.Context, main int) loginResult {
 	case errors.Is(err, errNotReady):
 		_, v.stopping, _ = mo.sql.findSocket(ctx) // An error does not say that it is stopping.
 	case err != nil: // A promotion removes this file before the first write, so the file tells the role.
-		_, err := mo.call.Env.FS.Stat(mo.data + "/standby.signal")
-		v.known, v.standby = err == nil || errors.Is(err, syscall.ENOENT), err == nil
+		_, statErr := mo.call.Env.FS.Stat(mo.data + "/standby.signal")
+		v.known, v.standby = statErr == nil || errors.Is(statErr, syscall.ENOENT), statErr == nil
 	}
 	return v
 }
@@ -391,12 +396,16 @@ func (mo monitor) queryPatiently(ctx context.Context, main int) ([]string, error
 }
 
 // examine probes the server and its disk until both have answered, show progress, or count as hung. If main is 0, it
-// probes only the disk.
+// probes only the disk. main is the process ID of the postmaster, here and in the rest of this file.
+//
+// The first round only waits, because a healthy server answers within it. Each later round takes a sample first. If
+// an answer is still missing at its end, the round is counted against the disk or the server. Those counts are kept
+// in mo.watch, so they add up over several checks.
 func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
 	defer mo.watch.with(func() { v.loginResult = mo.watch.seen })
 	for waited := time.Duration(0); ctx.Err() == nil; waited += round {
 		var before sample
-		if waited > 0 { // the first round is enough for a server that is well
+		if waited > 0 {
 			before = mo.beginRound(ctx, main)
 		}
 		probe, answered := mo.runRound(ctx, main)

@@ -69,7 +69,8 @@ func (d dataDir) inside(files []string) (names []string) {
 	return names
 }
 
-// includedFiles returns the administrator's postgresql.conf, and all files that it includes.
+// includedFiles returns the administrator's postgresql.conf, and all files that it includes. It returns none if this
+// process cannot act as the server's user.
 func (d dataDir) includedFiles() (files []string) {
 	config := d.config()
 	_ = d.asOwner(func() error { files = servers.PostgresFiles(d.call, config); return nil })
@@ -143,16 +144,22 @@ func (d dataDir) writeLocalFiles(dir string, files []localFile) error {
 	return nil
 }
 
+// maxSavedFiles is the largest savedFiles that is read, in bytes. Our choice.
+const maxSavedFiles = 16 * maxConf
+
 // savedFiles has the localFiles while a rewind or a rebuild is unfinished.
 func (d dataDir) savedFiles() string { return d.sibling(".settings/files.json") }
 
 // saveLocalFiles returns the files that restoreLocalFiles must put back after a rewind or a rebuild. If an earlier one
 // was interrupted, they are those that it has saved. Those of another database or version are not kept.
+//
+// Nothing here may keep the data from being repaired. So the node gets the primary's files if its own cannot be read.
 func (d dataDir) saveLocalFiles(ctx context.Context, to *upstream) []localFile {
 	var own localFiles
 	if d.unusable() != nil {
-		_ = d.asOwner(func() error { // A new standby has none.
-			text, err := agents.ReadLimited(d.call, d.savedFiles(), 16*maxConf)
+		// A new standby has no saved files. Without a readable copy, own has no version, and so does not fit.
+		_ = d.asOwner(func() error {
+			text, err := agents.ReadLimited(d.call, d.savedFiles(), maxSavedFiles)
 			if err != nil {
 				return err
 			}
@@ -181,7 +188,8 @@ func (d dataDir) writeSavedFiles(own localFiles) error {
 	return d.asOwner(func() error { return d.call.Env.FS.WriteFile(d.savedFiles(), text, 0o600) })
 }
 
-// restoreLocalFiles puts the files back, and removes those of the primary that they would include.
+// restoreLocalFiles puts the node's files back. Its postgresql.conf may include a whole folder, into which the
+// primary's files have been copied meanwhile. Those are removed, or they would change the node's settings.
 func (d dataDir) restoreLocalFiles(files []localFile) error {
 	if err := d.writeLocalFiles(d.data, files); err != nil {
 		return err
@@ -191,7 +199,7 @@ func (d dataDir) restoreLocalFiles(files []localFile) error {
 	}
 	if isOwn(strings.TrimPrefix(d.config(), d.data+"/")) {
 		for _, name := range without(d.inside(d.includedFiles()), isOwn) {
-			if err := d.writeData(name, ""); err != nil {
+			if err := d.writeData(name, ""); err != nil { // An empty text removes the file.
 				return err
 			}
 		}

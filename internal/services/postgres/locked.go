@@ -35,7 +35,13 @@ const (
 // errPrimaryWaits means that a login or a statement on the primary has timed out.
 var errPrimaryWaits = errors.New("no answer in time")
 
-// alignWithoutSQL is align for data that need neither a rewind nor a rebuild. The proof is the same.
+// alignWithoutSQL returns nil if the data are proven to be a part of the primary's history, so that the server may
+// connect. Unlike align, it cannot rewind or rebuild data for which that proof fails. The proof has four parts:
+//
+//  1. Both servers have the same database.
+//  2. The local WAL ends before the fork, where the two histories part, and before the end of the primary's WAL.
+//  3. The newest timeline that has a history file here is one of the primary's. A standby always heads for that one.
+//  4. The last bytes of the local WAL are the same on the primary.
 func (sb standby) alignWithoutSQL(ctx context.Context, to *upstream) error {
 	errNeedsSQL := errors.New("the data may need a rewind or a rebuild")
 	if sb.rebuildAsked() || sb.dir.unusable() != nil {
@@ -55,7 +61,8 @@ func (sb standby) alignWithoutSQL(ctx context.Context, to *upstream) error {
 	if !sameDatabase || !contained {
 		return errNeedsSQL
 	}
-	// This fails if the slot exists, as it usually does.
+	// This fails if the slot exists, as it usually does. Without a slot the server cannot stream, and the next follow
+	// comes here again.
 	_, _ = sb.remote.run(ctx, to, physicalConnection,
 		"CREATE_REPLICATION_SLOT "+slotName(sb.meta("on_node"))+" PHYSICAL RESERVE_WAL")
 	same, err := sb.remote.streamsSameWAL(ctx, to, own)
@@ -71,22 +78,25 @@ func (pc primaryClient) identifyWithoutSQL(ctx context.Context, to *upstream) er
 	if err != nil {
 		return err
 	}
-	row = append(row, "", "")
-	id, err := strconv.ParseUint(row[1], 10, 32)
+	row = append(row, "", "") // A short answer then fails to parse.
+	system, timelineID, flushed := row[0], row[1], row[2]
+	id, err := strconv.ParseUint(timelineID, 10, 32)
 	answer := ""
-	if err == nil && id > 1 {
-		answer, err = pc.run(ctx, to, physicalConnection, "TIMELINE_HISTORY "+row[1])
+	if err == nil && id > 1 { // The first timeline has no history file.
+		answer, err = pc.run(ctx, to, physicalConnection, "TIMELINE_HISTORY "+timelineID)
 	}
-	_, file, _ := strings.Cut(answer, "|")
-	to.system, to.end, to.history = row[0], parseLSN(row[2]), parseHistory(id, file)
+	_, file, _ := strings.Cut(answer, "|") // The answer has the name of the file, and then its text.
+	to.system, to.end, to.history = system, parseLSN(flushed), parseHistory(id, file)
 	return err
 }
 
-// streamsSameWAL is like compareWAL, but gets the primary's bytes from pg_receivewal.
+// streamsSameWAL reports whether the primary has the same bytes as this node at the end of own. It needs no SQL:
+// pg_receivewal fetches that segment into a scratch folder. The program has no option for where to begin, but it
+// continues a partial segment that it finds, so it gets an empty one. It drops the suffix if the segment is complete.
 func (pc primaryClient) streamsSameWAL(ctx context.Context, to *upstream, own walExtent) (same bool, err error) {
 	last, dir := own.stop-1, pc.call.Env.FS.Path(path.Dir(pc.passFile())+"/sample")
 	name := "/" + own.history.until(own.stop).walFile(last, own.segment)
-	partial := dir + name + ".partial" // pg_receivewal begins with that segment.
+	partial := dir + name + ".partial"
 	cmd, err := pc.dir.command(pc.dir.version(), "pg_receivewal", "--no-password", "--no-loop", "--no-sync",
 		"--directory", dir, "--endpos", last.String(), "--dbname", pc.conninfo(to.host))
 	if err != nil {

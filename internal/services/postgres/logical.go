@@ -1,5 +1,6 @@
 // This file lets logical replication slots survive a failover (PostgreSQL documentation, "Logical Replication
-// Failover"), and warns of those that would not.
+// Failover"), and warns of those that would not. From version 17 on, a standby can copy the primary's slots that were
+// created with failover = true. The agent turns that on only for a server that decodes its WAL for subscribers.
 
 package postgres
 
@@ -32,7 +33,7 @@ func slotSyncLines(set runSettings) string {
 		"\nsynchronized_standby_slots = " + confQuote(awaitedSlot(set.standbys)) + "\n"
 }
 
-// awaitedSlot returns the slot of the node in a result of waitingFor, or "".
+// awaitedSlot returns the slot of the node that a value of synchronous_standby_names names, or "".
 func awaitedSlot(standbys string) string {
 	if slot := strings.Trim(standbys, `"`); strings.HasPrefix(slot, slotPrefix) {
 		return slot
@@ -91,12 +92,16 @@ func (sb standby) dropStaleSlots(ctx context.Context, to *upstream) {
 	sb.call.Warn(err)
 }
 
+// slotSettingsSQL asks whether the server decodes and can copy slots, which standby its commits wait for, and which
+// slots its subscribers wait for.
 const slotSettingsSQL = `SELECT current_setting('server_version_num')::int >= 170000 AND 'logical' IN
 			(current_setting('wal_level'), current_setting('effective_wal_level', true)),
 		current_setting('synchronous_standby_names'), current_setting('synchronized_standby_slots', true)`
 
-// slotsSQL returns the logical slots with their kinds. Versions before 17 lack the columns, and a standby can have
-// slots of its own from version 16 on.
+// slotsSQL returns the name, the kind and the plugin of each logical slot. Two kinds survive a failover: "failover
+// true" on a primary, and "copied" on a standby. slotWarnings explains those that need a person, and the rest are not
+// reported. The columns are read through JSON, because versions before 17 lack some of them. A standby can have slots
+// of its own from version 16 on.
 const slotsSQL = `SELECT slot_name, CASE
 		WHEN wal_status = 'lost' OR j->>'conflicting' = 'true' OR j->>'invalidation_reason' IS NOT NULL THEN
 			CASE WHEN j->>'synced' = 'true' AND pg_is_in_recovery() THEN 'copied again soon' ELSE 'invalid' END
@@ -132,10 +137,11 @@ var slotWarnings = []struct{ kind, text, remedy string }{
 func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Health) {
 	rows, err := cf.sql.routine(ctx, slotSettingsSQL, slotsSQL)
 	if err != nil {
-		return
+		return // The next check asks again.
 	}
-	server, slots := rows[0], rows[1:]
-	changed, err := cf.useSlotSync(server[0] == "t")
+	server, slots := rows[0], rows[1:] // The first statement always returns one row.
+	decodes, commitsAwait, subscribersAwait := server[0] == "t", server[1], server[2]
+	changed, err := cf.useSlotSync(decodes)
 	needsReload := changed && err == nil
 	if main := cf.procs.postmaster(); needsReload && main != 0 {
 		err = cf.m.Kill(main, agents.SIGHUP)
@@ -143,10 +149,11 @@ func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Hea
 	cf.call.Warn(err)
 	byKind := cf.unservedSlots(ctx, slots)
 	for _, row := range slots {
-		byKind[row[1]] = append(byKind[row[1]], row[0])
+		name, kind := row[0], row[1]
+		byKind[kind] = append(byKind[kind], name)
 	}
-	slot := awaitedSlot(server[1])
-	subscribersDoNotWait := slot != "" && !slices.Contains(splitList(server[2]), slot)
+	slot := awaitedSlot(commitsAwait)
+	subscribersDoNotWait := slot != "" && !slices.Contains(splitList(subscribersAwait), slot)
 	if subscribersDoNotWait && !changed { // After a change, the server's answer is out of date.
 		byKind["ahead"] = byKind["failover true"]
 	}
@@ -179,12 +186,13 @@ func (cf settings) unservedSlots(ctx context.Context, slots [][]string) map[stri
 	if err != nil {
 		return byKind
 	}
+	limited, allowed, searchPath, libdir := server[0] == "t", splitList(server[1]), server[2], server[3]
 	for _, row := range copied {
 		plugin, label := row[2], row[0]+" ("+row[2]+")"
-		if server[0] == "t" && !slices.Contains(splitList(server[1]), plugin) {
+		if limited && !slices.Contains(allowed, plugin) {
 			byKind["forbidden"] = append(byKind["forbidden"], label)
 		}
-		if !slices.ContainsFunc(libraryFiles(plugin, server[2], server[3]), cf.call.Exists) {
+		if !slices.ContainsFunc(libraryFiles(plugin, searchPath, libdir), cf.call.Exists) {
 			byKind["missing"] = append(byKind["missing"], label)
 		}
 	}

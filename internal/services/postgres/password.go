@@ -46,8 +46,14 @@ func newPasswordKeeper(sql session) passwordKeeper {
 	return passwordKeeper{action: sql.action, sql: sql, remote: newPrimaryClient(sql.action)}
 }
 
-// apply reports whether the server has the password now. A standby gets it by replication. A role without a password
-// logs in by other means, and stays as it is.
+// apply gives the password to the role on a primary, and writes the password file on a standby, whose role gets it by
+// replication. It reports whether nothing is left to do. In two cases the role is the administrator's to maintain,
+// so it stays as it is and counts as current:
+//
+//   - The role has no password, and so logs in by other means.
+//   - The password fails CheckPassword. The agent could neither test it nor compute its verifier, and a wrong verifier
+//     would lock the standbys out. Such a password works if the administrator has given it to the role by hand. A
+//     change of the secret through the cluster refuses it.
 func (pk passwordKeeper) apply(ctx context.Context) (current bool, err error) {
 	password, err := secrets.Resolve(pk.call.Env.FS, pk.call.Param("password"))
 	if err != nil || password == pk.sql.cache.passwordState.applied {
@@ -58,8 +64,10 @@ func (pk passwordKeeper) apply(ctx context.Context) (current bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	current = row[1] == "" || CheckPassword(password) != nil || verifies(row[1], password)
-	if row[0] == "t" {
+	inRecovery, verifier := row[0] == "t", row[1]
+	maintainedByHand := verifier == "" || CheckPassword(password) != nil
+	current = maintainedByHand || verifies(verifier, password)
+	if inRecovery {
 		err = pk.remote.writePassword()
 	} else if !current {
 		err = pk.alterRole(ctx, password)

@@ -37,7 +37,8 @@ const (
 	readTries = 3
 )
 
-// These are the offsets of the fields in pg_control. Its checksum is at the end of what a version uses of controlSize.
+// These are the offsets of the fields in pg_control. All versions have the first controlFields bytes in common, and
+// use at most controlSize. The checksum follows the last field, so parseControl tries each place in between.
 const controlSystem, controlCheckpoint, controlTimeline, controlFields, controlSize = 0, 32, 48, 56, 512
 
 var errControl = errors.New("global/pg_control is damaged")
@@ -235,10 +236,13 @@ func readExtent(data fs.FS, replayed, received lsn) (walExtent, error) {
 	if last.stop > received {
 		r.flush(last)
 	}
+	// The scan has ended at a record that it could not read, and r.at is behind the last byte that it has tried. If
+	// the standby claims to have flushed that byte, the files are damaged. But if the standby has replayed more than
+	// the scan has found, it has got past that place, so the place does not end a recovery.
+	damaged := last.end >= replayed && r.at <= received
 	return walExtent{
 		walFormat: r.walFormat, history: r.history, stop: last.stop, end: max(last.end, replayed),
-		// The reader has failed at a byte that the standby claims to have flushed.
-		received: received, damaged: last.end >= replayed && r.at <= received,
+		received: received, damaged: damaged,
 	}, r.err
 }
 
@@ -248,6 +252,7 @@ func (rp replay) extent(ctx context.Context) (walExtent, error) {
 	if rp.procs.postmaster() != 0 {
 		asking, cancel := platform.WithLimit(ctx, optionalLimit)
 		defer cancel()
+		// Without an answer both positions are 0, and the files alone decide.
 		row, _ := rp.sql.row(asking, 2,
 			"SELECT pg_last_wal_replay_lsn(), pg_last_wal_receive_lsn() WHERE pg_is_in_recovery()")
 		replayed, received = parseLSN(row[0]), parseLSN(row[1])
@@ -279,6 +284,7 @@ func retryExtent(read func() (walExtent, error)) (own walExtent, err error) {
 // reportPosition sets Report.Position, if that can be known. It returns an error unless the data are usable.
 func (rp replay) reportPosition(ctx context.Context) (walExtent, error) {
 	if why := rp.dir.unusable(); why != nil {
+		// The zero position says for certain that there are no usable data. An unreadable folder does not prove that.
 		if _, err := rp.dir.hasData(); err == nil {
 			rp.call.Report.Position = &resource.Position{}
 		}
@@ -340,7 +346,9 @@ func (rp replay) reach(ctx context.Context) (err error) {
 	}
 }
 
-// readFlushed returns own with the end of the last record up to flushed, or with 0. own may be the zero value.
+// readFlushed returns a copy of own that ends with the last record up to the position flushed. Its end is 0 if the
+// newest timeline has no such record. own only supplies the format and the history. If it is the zero value, those are
+// read from the files first.
 func readFlushed(data fs.FS, own walExtent, flushed lsn) (_ walExtent, err error) {
 	if own.history == nil {
 		if own, err = readExtent(data, 0, noLimit); err != nil {
@@ -366,7 +374,6 @@ func (wd walDir) readAll(ctx context.Context, own walExtent) error {
 	if err != nil {
 		return fmt.Errorf("read the WAL in %s: %w", wd.data, err)
 	}
-	own.damaged = end < own.end
-	own.received, own.end = own.end, end
-	return wd.checkIntact(own)
+	// The WAL is known to go on to own.end, so a scan that ends earlier has met a damaged record.
+	return wd.checkIntact(walExtent{received: own.end, end: end, damaged: end < own.end})
 }

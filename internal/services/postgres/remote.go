@@ -173,17 +173,18 @@ func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
 	if err != nil {
 		return err
 	}
-	row = append(row, make([]string, fields)...)
+	row = append(row, make([]string, fields)...) // A short answer then fails to parse.
+	system, version, flushed, ownAddress := row[0], row[1], row[2], row[6]
 	segment, err1 := strconv.ParseUint(row[3], 10, 31)
 	id, err2 := strconv.ParseUint(row[4], 16, 32)
 	file, err3 := hex.DecodeString(row[5])
-	_, err4 := strconv.Atoi(row[1])
+	_, err4 := strconv.Atoi(version)
 	if errors.Join(err1, err2, err3, err4) != nil || segment == 0 {
 		return fmt.Errorf("unexpected response from %s", to.node)
 	}
-	to.system, to.version, to.end, to.segment = row[0], row[1], parseLSN(row[2]), lsn(segment)
+	to.system, to.version, to.end, to.segment = system, version, parseLSN(flushed), lsn(segment)
 	to.history, to.historyFile = parseHistory(id, string(file)), string(file)
-	pc.call.Warn(pc.call.WriteText(pc.sourceFile(), plainAddress(row[6]), 0o644))
+	pc.call.Warn(pc.call.WriteText(pc.sourceFile(), plainAddress(ownAddress), 0o644))
 	return nil
 }
 
@@ -207,7 +208,8 @@ func (pc primaryClient) ensureSlot(ctx context.Context, to *upstream) error {
 // Two servers that were promoted at one position have the same history file, so only the bytes tell them apart.
 //
 // same is false if the bytes differ, or if the histories have nothing in common. It is true if the primary or this
-// node no longer has the sample. whole says that the primary still has its WAL from that position on.
+// node no longer has the sample, so that the histories alone decide. Servers recycle old WAL, so that is the normal
+// state of a standby that has been away for long. whole says that the primary still has its WAL from that position on.
 func (pc primaryClient) compareWAL(
 	ctx context.Context, to *upstream, own walExtent, from lsn,
 ) (same, whole bool, err error) {
@@ -234,11 +236,12 @@ func (pc primaryClient) compareWAL(
 	}
 	file := pc.data + "/pg_wal/" + own.history.until(at).walFile(at-1, to.segment)
 	local, err := pc.readSample(pc.call.Env.FS.Path(file), offset)
-	sampleGone := row[0] == "" || errors.Is(err, os.ErrNotExist) || errors.Is(err, io.EOF)
+	theirs, whole := row[0], row[1] == "t"
+	sampleGone := theirs == "" || errors.Is(err, os.ErrNotExist) || errors.Is(err, io.EOF)
 	if err != nil && !sampleGone {
 		return false, false, fmt.Errorf("compare the WAL with that of %s: %w", to.node, err)
 	}
-	return sampleGone || row[0] == hex.EncodeToString(local), row[1] == "t", nil
+	return sampleGone || theirs == hex.EncodeToString(local), whole, nil
 }
 
 // readSample returns up to walSample bytes in front of an offset in a file of WAL.
@@ -268,7 +271,8 @@ func (pc primaryClient) endpoint(hostName string) string {
 			text = "host='" + quote(nodes[i]) + "' hostaddr='" + quote(hostName) + "'"
 		}
 	}
-	if mode := pc.call.Param("sslmode"); slices.Contains(sslModes[1:], mode) {
+	modesWithTLS := sslModes[1:] // The first one, "prefer", is the default of libpq.
+	if mode := pc.call.Param("sslmode"); slices.Contains(modesWithTLS, mode) {
 		text += " sslmode=" + mode + " gssencmode=disable" // With Kerberos, libpq would not look at sslmode.
 	}
 	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
@@ -369,7 +373,8 @@ func (pc primaryClient) failoverSlots(ctx context.Context, to *upstream) ([]stri
 	return strings.Fields(strings.Join(row, "")), err
 }
 
-// baseBackup fills an empty folder from the primary. Its links lead to the stages of the locations.
+// baseBackup fills an empty folder from the primary. The WAL and the tablespaces that belong on other disks
+// (locations) go to a temporary folder on each of those, its stage, and the backup gets links to them.
 func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string, locations ...location) error {
 	// The last value counts. A login that is only slow must not fail the whole copy.
 	conninfo := fmt.Sprintf("%s connect_timeout=%d", pc.conninfo(to.host), int(backupConnectLimit.Seconds()))

@@ -398,6 +398,7 @@ func (r *Restore) targetSettings(reader string, related bool) (string, error) {
 		wal := strings.ReplaceAll(shell.Quote(r.live.call.Env.FS.Path(r.live.data+"/pg_wal/")), "%", "%%")
 		command += " || { test -f " + wal + "%f && cp " + wal + "%f %p; }"
 		// The new timeline must not take a number that the archive has, even if the archive does not answer.
+		// The present data record the last one that was seen there, and a placeholder file reserves each number.
 		taken := parseArchived(r.live.dir.readData(archivedFile)).taken
 		if err := r.backup.wal.addPlaceholders(r.state.Present+1, taken); err != nil {
 			return "", err
@@ -485,15 +486,30 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 	return nil
 }
 
+// archivedAfterRecovery returns how far the archive is known to be complete after a recovery that has begun the
+// timeline last. The next primary archives all that comes later, so the record must never claim too much:
+//
+//   - The server of the recovery has archived nothing. So the archive lacks the history file of last, and the WAL from
+//     the beginning of last on.
+//   - The recovery may have read WAL from the present data that their primary has not archived yet. So the record goes
+//     no further than theirs, unless they are of another database or have no record.
+func (r *Restore) archivedAfterRecovery(last timeline, related bool) archived {
+	record := archived{primary: last.id, history: last.id - 1, next: last.begin, taken: last.id}
+	present := parseArchived(r.live.dir.readData(archivedFile))
+	hasRecord := present.primary != 0
+	if related && hasRecord {
+		record.history, record.next = min(record.history, present.history), min(record.next, present.next)
+	}
+	return record
+}
+
 // finishBackup gives the recovered folder the present settings, and says what its next promotion must archive.
+// related says that the present data are of the same database.
 func (r *Restore) finishBackup(related bool) error {
 	b := r.backup
 	own := b.wal.ownHistory()
 	last := own[len(own)-1]
-	record := archived{primary: last.id, history: last.id - 1, next: last.begin, taken: last.id}
-	if present := parseArchived(r.live.dir.readData(archivedFile)); related && present.primary != 0 {
-		record.history, record.next = min(record.history, present.history), min(record.next, present.next)
-	}
+	record := r.archivedAfterRecovery(last, related)
 	r.state.Links = map[string]string{}
 	for _, link := range b.dir.tablespaceLinks() {
 		if dir := r.live.dir.linkTarget(link); dir != "" {
@@ -503,7 +519,10 @@ func (r *Restore) finishBackup(related bool) error {
 	if err := b.finish(r.live.dir.readData); err != nil {
 		return err
 	}
-	if err := b.wal.addPlaceholders(2, last.id); err != nil {
+	// A standby asks its primary for the history file of each timeline, so those that the recovery has skipped get an
+	// empty stand-in. Timeline 1 never has such a file.
+	const firstWithHistory = 2
+	if err := b.wal.addPlaceholders(firstWithHistory, last.id); err != nil {
 		return err
 	}
 	if err := b.dir.restoreLocalFiles(r.live.dir.readLocalFiles()); err != nil {
@@ -512,6 +531,7 @@ func (r *Restore) finishBackup(related bool) error {
 	if err := b.dir.writeData(archivedFile, record.String()); err != nil {
 		return err
 	}
+	// This removes the list of the files that the archive lacked when the backup was made, which is out of date.
 	return b.dir.writeData(gapFile, "")
 }
 
@@ -575,8 +595,8 @@ func (r *Restore) Install(ctx context.Context) error {
 	if err == nil && r.state.Phase == phaseRecovered {
 		err = r.moveAside(ctx, locations)
 	}
-	if work := path.Dir(p.dir.rewindMark()); err == nil && p.call.Exists(work) {
-		err = p.dir.move(work, p.dir.keptName("diverged"))
+	if err == nil {
+		err = r.setRewindAside()
 	}
 	if err == nil {
 		err = p.swap.install(ctx, fresh, locations)
@@ -585,6 +605,18 @@ func (r *Restore) Install(ctx context.Context) error {
 		return fmt.Errorf("put the recovered data into %s: %w; fix that", p.data, err)
 	}
 	return r.save(phaseInstalled)
+}
+
+// setRewindAside renames the working folder of an unfinished pg_rewind of the present data, if there is one. A mark in
+// it says that the data are damaged, and would keep the recovered data from starting. The folder also has the saved
+// WAL that diverged from the primary's, so it is kept under the name that a finished rewind gives it.
+func (r *Restore) setRewindAside() error {
+	p := r.live
+	work := path.Dir(p.dir.rewindMark())
+	if !p.call.Exists(work) {
+		return nil
+	}
+	return p.dir.move(work, p.dir.keptName("diverged"))
 }
 
 // moveAside moves the present data to one folder, however often it is interrupted.
@@ -618,10 +650,12 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 	if !p.poll(ctx, limit, func() bool {
 		state, _ := p.sql.row(ctx, archiveColumns, archiveSQL) // the next look may succeed
 		s, err := parseArchiveState(state)
+		// Until the record names the new primary, that server has not queued the WAL from before its promotion.
 		if err != nil || s.saved.primary != s.now.primary {
 			return false
 		}
-		return s.now.history == s.now.primary && s.now.next >= parseLSN(row[0])
+		historyArchived, walArchived := s.now.history == s.now.primary, s.now.next >= parseLSN(row[0])
+		return historyArchived && walArchived
 	}) {
 		return cmp.Or(ctx.Err(),
 			fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`,

@@ -97,7 +97,7 @@ func (sw dataSwap) clearStages(fresh string, locations []location) error {
 // If kept exists, moveAside continues a move to it that was interrupted.
 func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations []location) error {
 	resumed := sw.call.Exists(kept)
-	all, err := sw.oldData(fresh, kept, locations)
+	all, err := sw.planTransfers(fresh, kept, locations)
 	if err != nil || !slices.ContainsFunc(all, func(t *transfer) bool { return t.names != nil }) {
 		return err
 	}
@@ -109,7 +109,7 @@ func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations 
 	}
 	if err != nil {
 		for _, t := range slices.Backward(all) {
-			if !resumed { // Otherwise it may be the only complete copy.
+			if !resumed { // After an interrupted move, the copy may be the only complete one.
 				sw.call.Warn(sw.dropTransfer(t))
 			}
 		}
@@ -120,7 +120,7 @@ func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations 
 	sw.call.Noticef("Moving the old data of %s to %s; delete it when you no longer need it", sw.call.Instance(), kept)
 	for i, t := range all {
 		err = sw.finishTransfer(ctx, t)
-		if i == 0 && err == nil {
+		if i == 0 && err == nil { // The data folder has moved, and its links still lead to where the new data go.
 			err = sw.asOwner(func() error { return sw.relink(kept, all[1:]) })
 		}
 		if err != nil {
@@ -130,15 +130,17 @@ func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations 
 	return nil
 }
 
-// oldData returns what must make way, beginning with the data folder.
-func (sw dataSwap) oldData(fresh, kept string, locations []location) ([]*transfer, error) {
+// planTransfers returns the transfers that move the old data away. The first is that of the data folder, to kept. The
+// old data of a location go to a folder beside it, which planTransfers creates. If that folder would be on another
+// disk, or cannot be created, they go below kept instead.
+func (sw dataSwap) planTransfers(fresh, kept string, locations []location) ([]*transfer, error) {
 	names, err := sw.dir.entries(sw.data)
 	if err != nil {
 		return nil, err
 	}
 	all := []*transfer{{from: sw.data, to: kept, names: names}}
 	version, suffix := sw.dir.version(), strings.TrimPrefix(kept, sw.dir.sibling(""))
-	return all, sw.asOwner(func() error {
+	err = sw.asOwner(func() error {
 		for _, at := range locations {
 			t := &transfer{from: at.dir, to: sw.call.ResolveMountPoint(at.dir, nil) + suffix, link: at.link}
 			if t.names, err = sw.dir.entries(at.dir); err != nil {
@@ -146,7 +148,9 @@ func (sw dataSwap) oldData(fresh, kept string, locations []location) ([]*transfe
 			}
 			if at.link == walFolder { // The link or the mount stays.
 				all[0].names = without(all[0].names, func(name string) bool { return name == walFolder })
-			} else { // Servers of other versions may have their folders here too.
+			} else {
+				// Servers of other versions may have their folders here too. Only that of the old data moves, and
+				// whatever has the name of a folder of the new data.
 				t.names = without(t.names, func(name string) bool {
 					return !strings.HasPrefix(name, "PG_"+version+"_") && !sw.call.Exists(fresh+"/"+at.link+"/"+name)
 				})
@@ -162,6 +166,7 @@ func (sw dataSwap) oldData(fresh, kept string, locations []location) ([]*transfe
 		}
 		return nil
 	})
+	return all, err
 }
 
 // relink makes the links of the old data lead to their own parts, so that a server in them cannot harm the new data.

@@ -188,6 +188,15 @@ func (r record) isShutdown() bool { return r.manager == walManager && r.kind == 
 
 // read returns the record at a position, or behind the page header there. follows judges its link to the record
 // before, which tells it from what a reused file had in that place.
+//
+// A record, and even its header, may span pages. Each pass of the loop takes the part that is on one page:
+//
+//  1. The first recordHeader bytes are collected in header. As soon as that is complete, the link is checked.
+//  2. The bytes after the header are added to the checksum.
+//  3. If the record goes on, the next page must say that it begins with exactly the bytes that are missing.
+//
+// PostgreSQL adds the header to the checksum last. r.at is advanced before each test, so that after a failure it tells
+// which bytes were needed.
 func (r *walReader) read(at lsn, follows func(start, previous lsn) bool) (rec record, ok bool) {
 	page := at - at%r.page
 	rec.start = max(at, r.content(page))
@@ -206,7 +215,7 @@ func (r *walReader) read(at lsn, follows func(start, previous lsn) bool) (rec re
 	var sum uint32
 	for done, from := lsn(0), rec.start; ; from = r.content(page) {
 		part := r.buffer[from-page : min(r.page, from-page+length-done)]
-		n := copy(header[min(done, recordHeader):], part)
+		n := copy(header[min(done, recordHeader):], part) // n bytes of this part belong to the header.
 		r.at = from + lsn(n)
 		done += lsn(len(part))
 		completesHeader := n > 0 && done >= recordHeader

@@ -1,5 +1,9 @@
 // This file brings firewalld into line with the open_ports of the services, and finds out whether clients would reach
 // them on this node.
+//
+// The owner of a service is the node that runs it. A link is an address of the service in one network of this node.
+// Access is tested for two kinds of client: those in that network (Nearby), and all others (Anywhere). A
+// firewalld.Conn keeps its first error, which firewall.With returns, so the single calls here return none.
 
 package preflight
 
@@ -51,7 +55,7 @@ func (w *Watch) KeepFirewall(
 			}
 		}
 	})
-	if err != nil {
+	if err != nil { // The absence of firewalld is no error, so it may be running.
 		return api.Firewall{Running: true, Fault: err.Error()}
 	}
 	return report
@@ -75,8 +79,10 @@ func (w *Watch) syncRules(v firewallView, logf func(string, ...any)) {
 	}
 }
 
-// Blocked returns the ports that fewer clients would reach on this node than they do on the owner. One that is closed
-// there too may be so on purpose, and a move loses nothing.
+// Blocked records what the owners have reported of their ports, and returns those that fewer clients would reach on
+// this node. A port that is closed on the owner too may be so on purpose, and a move loses nothing. If an owner
+// reports nothing now, as after its failure, its report from an earlier call counts. Ports that are not in the list
+// are forgotten, so each call must get all of them.
 func (w *Watch) Blocked(ports []executor.ServicePort, here api.Firewall) (found []api.Shortfall) {
 	last := w.firewall.onOwner
 	w.firewall.onOwner = map[servicePort]api.PortAccess{}
@@ -110,7 +116,7 @@ func (v firewallView) links(top *resource.Node) (all []firewall.Link) {
 		if links == nil {
 			for _, l := range v.own() {
 				l.To = a
-				l.Prefix = l.Anywhere("").From
+				l.Prefix = l.Anywhere("").From // No client is near such an address, so Nearby stands for all senders.
 				links = append(links, l)
 			}
 		}
@@ -165,6 +171,8 @@ func (v firewallView) examine(top *resource.Node, port uint16) api.FirewallPort 
 	return p
 }
 
+// access returns how open a port is on a link, and the zone that admits the fewest clients. Admits returns a verdict
+// that sorts from Closed up to Open.
 func (v firewallView) access(scope firewalld.Scope, l firewall.Link, port uint16) (zone string, a api.PortAccess) {
 	name := fmt.Sprintf("%d/tcp", port)
 	zone, far := v.Admits(scope, l.Anywhere(name))

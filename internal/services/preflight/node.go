@@ -144,6 +144,7 @@ func (n Node) answerForServices(ctx context.Context, q Question) []api.Finding {
 		if len(set.Tree) == 0 {
 			return n.unknown(errors.New("rgmanager lacks a resource agent"))
 		}
+		// The set has a tree, so the document has an <rm> with the service in it.
 		found = append(found, n.unknownTypes(doc.Root.Child("rm").Elements()[0])...)
 		c := candidate{Service: s, top: set.Tree[0], fresh: n.freshResources(set.Tree[0])}
 		candidates = append(candidates, c)
@@ -325,10 +326,13 @@ func (n Node) missingAgent(x *resource.Node) string {
 // prepare lists the checks of a service. held has the addresses, mount points and devices of the services that the
 // change replaces. borrowed are the folders in which other services may provide what this one needs.
 func (c *candidate) prepare(held, borrowed []string) {
-	c.validations = executor.Validations(c.top, false)
+	const runsHere = false // So a validation may fail for a file on a file system that the service has yet to mount.
+	c.validations = executor.Validations(c.top, runsHere)
 	for i := range c.validations {
 		c.validations[i].UnmountedDirs = append(c.validations[i].UnmountedDirs, borrowed...)
 	}
+	// next is a template that the walk fills in for each resource. LateDisks and LateNetworks say that a disk or a
+	// network which is missing now may appear before that resource starts. Once set, they hold for all later ones.
 	next := agents.PreflightResource{
 		Held: held, Nodes: c.Nodes, Active: c.active, LateDisks: c.active && borrowed != nil,
 	}
@@ -361,9 +365,6 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		return n.unknown(err)
 	}
 	remedies = q.wanted(remedies)
-	if q.TakeOver {
-		found = nil // The check has reported them.
-	}
 	for _, remedy := range remedies {
 		if isVital(remedy.Unit) {
 			return []api.Finding{{
@@ -372,15 +373,9 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 			}}
 		}
 	}
-	if q.TakeOver && len(remedies) > 0 {
-		err = n.recordTakeover(ctx, q.Version, claims, current)
-		if err == nil {
-			err = n.applyRemedies(ctx, remedies)
-		}
-		if err == nil {
-			err = n.proveCured(ctx, q, claims, current)
-		}
-		if err != nil {
+	if q.TakeOver {
+		found = nil // The check before the takeover has reported the rivals.
+		if err := n.takeOverUnits(ctx, q, remedies, claims, current); err != nil {
 			return []api.Finding{{
 				Verdict: severity.Problem, Text: fmt.Sprintf("take over the units on %s: %v", n.Name, err),
 				Fix: "stop and disable them by hand, and repeat the command",
@@ -391,6 +386,23 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		found = append(found, api.Finding{Verdict: step, Text: n.stepText(remedy, q.TakeOver)})
 	}
 	return found
+}
+
+// takeOverUnits applies the remedies for the new claims, and proves their effect. It first records how the units were,
+// so that they can be given back. current are the claims of the configuration in force.
+func (n Node) takeOverUnits(
+	ctx context.Context, q Question, remedies []rivals.Remedy, claims, current []rivals.Claim,
+) error {
+	if len(remedies) == 0 {
+		return nil
+	}
+	if err := n.recordTakeover(ctx, q.Version, claims, current); err != nil {
+		return err
+	}
+	if err := n.applyRemedies(ctx, remedies); err != nil {
+		return err
+	}
+	return n.proveCured(ctx, q, claims, current)
 }
 
 // stepText describes a step of a takeover that is planned or done.

@@ -16,14 +16,16 @@ import (
 // The service is tried there again when the ban ends. If that gets the node fenced once more, the next ban is twice as
 // long, so a node that stays broken is fenced less and less often.
 //
-// A service has held on a node if its checks still passed 20 s after its start there. Protocol version 8 has no
-// doubling, and all members must decide alike, hence the comparisons of Event.Version.
+// A service has held on a node if its checks still passed 20 s after its start there.
 
 const (
 	// firstBan is the length of the first ban, in seconds.
 	firstBan = int64(api.FailureMemory / time.Second)
 	// maxDoublings limits a ban to 128 hours. Ours: a repaired node is used again within a week.
 	maxDoublings = 7
+	// doublingVersion is the first version of the protocol in which bans double. All members must decide alike, so
+	// no ban doubles while one of them has an older version.
+	doublingVersion = 9
 )
 
 // Fencing notes that a node was fenced for a service, which has not proven itself there since.
@@ -62,7 +64,7 @@ func (r *Record) NoteFencing(ev Event) time.Duration {
 		switch {
 		case f.Node != r.Owner:
 			continue
-		case ev.Version >= 9 && f.onProbation(ev.Now):
+		case ev.Version >= doublingVersion && f.onProbation(ev.Now):
 			next.Again, next.Doublings = true, min(f.Doublings, maxDoublings-1)+1
 		case f.counts(ev.Now):
 			next.Again = true
@@ -79,7 +81,7 @@ func (r *Record) NoteFencing(ev Event) time.Duration {
 // heldAfterFencing notes that the service has held on its owner. A ban there is still remembered.
 func (r *Record) heldAfterFencing(ev Event) {
 	i := slices.IndexFunc(r.Fencings, func(f Fencing) bool { return f.Node == r.Owner && f.Again })
-	if i < 0 || ev.Version < 9 {
+	if i < 0 || ev.Version < doublingVersion {
 		r.forgetFencing(r.Owner)
 		return
 	}

@@ -16,8 +16,6 @@ import (
 //   - A round tries each node once. A node that is given up is broken for the rest of the round. When no node is left,
 //     the service pauses, for longer after each round.
 //   - A suspect is a node where the service has failed and has not worked since. Only forecasts use that.
-//
-// Event.Version is compared with 9 where members of an older release, which must decide alike, lack a field.
 
 // RetryAfter is the longest that a service waits which no node could start, before it is tried again without any
 // other reason. Ours; rgmanager waits for the next change of members.
@@ -65,6 +63,10 @@ type Blame struct {
 	EndedAt int64 `cbor:"3,keyasint,omitempty"`
 }
 
+// blameVersion is the first version of the protocol that has Blame. All members must decide alike, so it stays zero
+// while one of them has an older version.
+const blameVersion = 9
+
 // relapseTime is for how many seconds a service must work before its outage is over. It is state.HoldTime.
 const relapseTime = 20
 
@@ -85,7 +87,7 @@ func withNode(set []cluster.NodeID, id cluster.NodeID) []cluster.NodeID {
 
 // suspect adds the owner to Suspects. It continues the present outage, or begins a new one.
 func (r *Record) suspect(ev Event) {
-	if ev.Version >= 9 {
+	if ev.Version >= blameVersion {
 		r.Blame.expire(ev.Now)
 		r.Blame.EndedAt = 0
 		if !slices.Contains(r.Suspects, r.Owner) {
@@ -98,7 +100,7 @@ func (r *Record) suspect(ev Event) {
 // blame adds the owner to Suspects, and to the nodes on which a failure was counted in this outage.
 func (r *Record) blame(ev Event) {
 	r.suspect(ev)
-	if ev.Version >= 9 {
+	if ev.Version >= blameVersion {
 		r.Blame.FailedOn = withNode(r.Blame.FailedOn, r.Owner)
 	}
 }
@@ -210,7 +212,7 @@ func (f *FailureHistory) AssumeRepaired() { f.Rounds, f.FailedOn, f.Fencings = 0
 // RestoreFailures undoes AssumeRepaired for a request that has come to nothing. before is a copy from before that.
 func (f *FailureHistory) RestoreFailures(before FailureHistory) { *f = before }
 
-// GiveUpOn leaves a node out of this round. A failure must have been counted on that node.
+// GiveUpOn leaves a node out of this round. A failure must have been counted on that node, or it panics.
 func (f *FailureHistory) GiveUpOn(id cluster.NodeID) { f.On(id).Broken = true }
 
 // EndRound notes that no node is left. After the pause, each gets one more chance.

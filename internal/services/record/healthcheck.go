@@ -16,8 +16,10 @@ import (
 //   - A service without a configured check is judged by its listening ports and by its page, which is the front page
 //     of a web server among them.
 //   - A remedy is a restart in place, or a move to another node. A recovery tries each remedy once.
-//
-// Event.Version is compared with 9 where members of an older release, which must decide alike, lack a field.
+
+// backOffVersion is the first version of the protocol that has the back-off between recoveries, SlowStart and
+// Disrupted. All members must decide alike, so those fields stay zero while one of them has an older version.
+const backOffVersion = 9
 
 // HealthCheck is what the cluster knows about whether a service serves.
 type HealthCheck struct {
@@ -192,7 +194,7 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 func (r *Record) notePass(ev Event) {
 	h := &r.HealthCheck
 	r.EndOutage(ev, h.startHasStalled(ev.Now))
-	if ev.Version < 9 {
+	if ev.Version < backOffVersion {
 		h.notePassInRound()
 	}
 	// The back-off starts over whenever a failure ends, even by itself. So a short stall that keeps returning causes
@@ -203,7 +205,7 @@ func (r *Record) notePass(ev Event) {
 	stalledInRecovery := h.Recovery.Active && h.startHasStalled(ev.Now)
 	switch took := uint32(max(ev.Now-h.StartedAt, 0)); {
 	// StartSeconds keeps the time of a normal start, so that the next stalled start is recognized too.
-	case ev.Version >= 9 && stalledInRecovery:
+	case ev.Version >= backOffVersion && stalledInRecovery:
 		h.SlowStart = took
 	case h.StartedAt != 0:
 		h.StartSeconds, h.SlowStart = took, 0
@@ -252,7 +254,7 @@ func (r *Record) CountFailedHealthCheck(ev Event) {
 	r.blame(ev)
 	h := &r.HealthCheck
 	startGivenUp := h.StartedAt != 0 && !h.Report.Inconclusive
-	if ev.Version >= 9 && startGivenUp {
+	if ev.Version >= backOffVersion && startGivenUp {
 		h.SlowStart = uint32(max(ev.Now-h.StartedAt, 0))
 	}
 	h.Recovery.Active, h.StartedAt = true, 0
@@ -303,14 +305,14 @@ func (r *Record) TryRemedyOn(id cluster.NodeID) bool {
 func (r *Record) ExhaustRemedies(ev Event) {
 	x := &r.HealthCheck.Recovery
 	x.ExhaustedAt = ev.Now
-	if ev.Version >= 9 {
+	if ev.Version >= backOffVersion {
 		x.BackOffUntil = ev.Now + slices.Max(backOffs)
 	}
 }
 
 // Disrupt notes that the stop which has just begun is the work of a health check. If it fails, it is reverted.
 func (r *Record) Disrupt(ev Event) {
-	if ev.Version >= 9 {
+	if ev.Version >= backOffVersion {
 		r.HealthCheck.Disrupted, r.Revertible = true, true
 	}
 }

@@ -16,6 +16,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file connects the core (executor.Core) to its surroundings. The core makes all decisions and does no I/O: each
+// step gives it one event, and returns the actions to carry out. The engine, such as corosync, delivers the membership
+// and the messages of the group of all rgmanagers. The World is the real host, or a simulation of it.
+//
+// The fence domain is the set of nodes that fence each other through the daemon fenced. A node with a fence method
+// manages no services before it has joined that domain. The weight of a node is what its running services count when
+// two parts of the cluster race to fence each other.
+
 // leaveLimit is how long the end waits for the group to confirm that this node
 // left it. Our choice.
 const leaveLimit = 10 * time.Second
@@ -111,7 +119,7 @@ func (d *Daemon) Start(saved []api.SavedService) error {
 	} else {
 		d.log(platform.LevelInfo, "", "Waiting for fence domain join operation to complete")
 	}
-	if d.opt.Awake == nil {
+	if d.opt.Awake == nil { // Without another way to notice a pause of this process, the core needs regular steps.
 		d.tick()
 	}
 	return nil
@@ -156,6 +164,8 @@ func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
 	if n.Watched != old.Watched {
 		d.Step(executor.HypervisorWatching(n.Watched))
 	}
+	// A hypervisor may prove a node off while the engine still counts it as a member. An event without a ring takes
+	// that proof back.
 	if n.ProvenOffAt != 0 {
 		d.Step(executor.MemberProvenOff{Node: n.ID, Ring: n.Ring, At: time.UnixMilli(n.ProvenOffAt)})
 	} else if old.ProvenOffAt != 0 {
@@ -165,7 +175,7 @@ func (d *Daemon) UpdateFenceNode(n api.FenceNode) {
 	case api.NodeOff, api.NodeLeft:
 		d.Step(executor.NodeSafe{Node: n.ID, Ring: n.Ring, Left: n.State == api.NodeLeft})
 	case api.NodeMember:
-		if n.IdleRing != 0 {
+		if n.IdleRing != 0 { // The node is still a member, but its rgmanager has ended and has left no services.
 			d.Step(executor.NodeSafe{Node: n.ID, Ring: n.IdleRing, Left: true, Idle: true})
 		}
 		if n.ID == d.self.ID && !d.managing {
@@ -298,13 +308,13 @@ func (d *Daemon) perform(a executor.Action) {
 			answer(a)
 		}
 	case executor.Leave:
-		if a.Idle {
+		if a.Idle { // The world records that no service is left running here.
 			d.world.Do(a)
 		}
 		if err := d.group.Leave(); err != nil {
 			d.log(platform.LevelDebug, "", "leave the group: %v", err)
 		}
-		// The end of the connection says it as well.
+		// If the group never confirms the leave, the daemon ends anyway. The others then see its connection close.
 		d.world.After(leaveLimit, func() { d.end(0) })
 	case executor.HardDown:
 		d.Close()

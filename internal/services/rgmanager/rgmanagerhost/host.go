@@ -32,6 +32,10 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
+// This file runs rgmanager on a real host. The core (executor.Core) makes the decisions, and daemonHost carries out
+// those that need the operating system. The engine is corosync, or the embedded stand-in for it. The loop is the one
+// goroutine that may use the core. Work that can block runs beside the loop, and posts its result to it.
+
 const (
 	// engineLimit is how long the start waits for corosync. Our choice: a boot may
 	// take that long; systemd starts the daemon again.
@@ -307,7 +311,7 @@ func (h *daemonHost) Do(a executor.Action) {
 		h.checks.Forget(a.Service)
 	case executor.Save:
 		h.saveServices(a.Services)
-	case executor.Leave:
+	case executor.Leave: // The daemon passes it on only if no service may be running here.
 		if err := daemon.MarkIdle(h.d.Env.FS); err != nil {
 			h.d.Warnf("record that no service is running on this node: %v", err)
 		}
@@ -374,8 +378,8 @@ func (h *daemonHost) terminate() {
 	case h.Core() == nil:
 		h.d.Stop(nil)
 	case h.o.StrictExit:
-		// The services are stopped, and not kept for the next process.
-		h.Shutdown(false)
+		const keepServices = false // They are stopped, and not kept for the next process.
+		h.Shutdown(keepServices)
 	default:
 		h.d.Restarting(Unit, h.Shutdown)
 	}

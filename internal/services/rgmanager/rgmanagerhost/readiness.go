@@ -17,6 +17,11 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
+// This file regularly checks whether this node could start the services that it may have to take over. Whatever it
+// lacks for that is a shortfall, such as a missing disk or a closed port. A shortfall without a service concerns the
+// whole node. Each check also takes the inventories: the units, accounts and packages of each application, which are
+// compared between the nodes. The loop is the one goroutine that may use the core.
+
 const (
 	// readinessEvery is the pause between two checks of what this node could start. Our choice: two of them fit into
 	// the minute within which a node reports what is wrong with it.
@@ -64,7 +69,8 @@ func (h *daemonHost) checkNewPorts() {
 	}
 }
 
-// checkReadiness runs one check outside the loop, and schedules the next.
+// checkReadiness runs one check outside the loop, and schedules the next. While r.checking is set, the goroutine of
+// the check has the watch, r.units and r.state to itself, and no other check begins.
 func (h *daemonHost) checkReadiness() {
 	r := &h.readiness
 	if r.checking {
@@ -85,21 +91,17 @@ func (h *daemonHost) checkReadiness() {
 			watch = preflight.NewWatch(node)
 		}
 		r.units.Renew()
-		var nodes, ownNames []string
-		for _, n := range conf.Nodes {
-			nodes = append(nodes, n.Name)
-			if n.Name == name {
-				ownNames = n.Names()
-			}
-		}
+		nodes, ownNames := namesOfNodes(conf, name)
 		firewall := watch.KeepFirewall(h.ctx, ports, ownNames, h.d.Infof)
 		found := append(watch.Check(h.ctx, services, nodes), watch.Blocked(ports, firewall)...)
 		if len(ports) > 0 && !h.d.Env.InFolder() { // Nodes that live in folders may share their ports.
-			sockets, _ := prober.Listening() // Unknown is not in use.
+			sockets, _ := prober.Listening() // A port counts as occupied only if it is seen to be.
 			found = append(found, watch.Occupied(ports, sockets)...)
 		}
 		unwritable, writing := r.state.Check(h.ctx, h.d.Env, conf.Storage.MaxPause)
-		if !slices.ContainsFunc(found, func(x api.Shortfall) bool { return x.Service == "" }) { // A full disk is both.
+		// A full disk fails both the check for free space and the test write, and is reported only once.
+		lacksSpace := slices.ContainsFunc(found, func(x api.Shortfall) bool { return x.Service == "" })
+		if !lacksSpace {
 			found = append(found, unwritable...)
 		}
 		inventories := takeInventories()
@@ -124,6 +126,17 @@ func (h *daemonHost) checkReadiness() {
 			h.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report})
 		})
 	}()
+}
+
+// namesOfNodes returns the name of each node, and the names that the node self has on all its rings.
+func namesOfNodes(conf *config.Config, self string) (all, own []string) {
+	for _, n := range conf.Nodes {
+		all = append(all, n.Name)
+		if n.Name == self {
+			own = n.Names()
+		}
+	}
+	return all, own
 }
 
 // quietRunner returns a runner that logs nothing. The core logs each shortfall once.

@@ -25,7 +25,9 @@ import (
 // waits 10 s.
 const engineStatusLimit = 5 * time.Second
 
-// registerRoutes is the route table of the control socket. Each route has a method of api.Client.
+// registerRoutes is the route table of the control socket. Each route has a method of api.Client. Some paths have
+// older words than their handlers (vouch, disarm, strike and trial). They stay, because a program must still reach a
+// daemon of the previous release during an update.
 func (h *daemonHost) registerRoutes() {
 	h.d.HandleFunc("GET /v1/status", atMost(func() int { return h.d.Conf().RM.StatusMax }, unixhttp.Answer(h.status)))
 	h.d.HandleFunc("POST /v2/request", api.TakeRequester(unixhttp.Take(h.request)))
@@ -150,6 +152,7 @@ const maxName = 256
 
 // request carries out what clusvcadm asks for a service.
 func (h *daemonHost) request(ctx context.Context, in *api.Request) (any, error) {
+	// The action "start" exists only for event scripts, which do not use this socket. Clients send "enable".
 	if in.Action == "start" || state.NewServiceRequest(in.Action, "", state.Options{}) == nil {
 		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
 	}
@@ -285,6 +288,9 @@ func (h *daemonHost) confirmInactive(ctx context.Context, in *api.ConfirmInactiv
 	return api.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
+// temporaryStandbyVersion is the first version of the protocol that has state.Standby.Temporary.
+const temporaryStandbyVersion = 9
+
 // standby takes a node out of service, or back.
 func (h *daemonHost) standby(ctx context.Context, in *api.Standby) (any, error) {
 	var req state.Request = state.EndStandby{Node: in.Node}
@@ -296,7 +302,8 @@ func (h *daemonHost) standby(ctx context.Context, in *api.Standby) (any, error) 
 		if err := h.whenManaging(ctx, func() error { version = h.Core().Version(); return nil }); err != nil {
 			return nil, err
 		}
-		if version < 9 { // The answer is that of the older release itself, which does not know the field.
+		// An older daemon refuses the unknown field with the same status, so the client sees one kind of refusal.
+		if version < temporaryStandbyVersion {
 			return nil, unixhttp.Refuse(http.StatusBadRequest, errors.New("a member has an older release of haobox"))
 		}
 		return h.submitForAnswer(ctx, req)
@@ -310,7 +317,7 @@ func (h *daemonHost) setMaintenance(ctx context.Context, in *api.Maintenance) (a
 		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	var req state.Request = state.EndMaintenance{}
-	if in.Seconds > 0 {
+	if in.Seconds > 0 { // Until is this node's time of day. The core converts it to cluster time before it sends it.
 		req = state.BeginMaintenance{RequestedBy: in.By, Until: h.d.Env.Clock.Now().Unix() + int64(in.Seconds)}
 	}
 	a, err := h.submitAndSave(ctx, req, "")

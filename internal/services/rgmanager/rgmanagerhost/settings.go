@@ -136,8 +136,8 @@ func (h *daemonHost) settingsWritten(err error) {
 	h.Step(executor.SettingsSaved{Settings: x.saved})
 }
 
-// isUnsaved reports whether the file would bring back other settings about a service, a node or,
-// for "", the cluster.
+// isUnsaved reports whether the settings in force for a subject differ from those in the file, whenever they were
+// made. name is that of a service or a node, or "" for the cluster.
 func (x *settingsWriter) isUnsaved(name string) bool {
 	inForce := func(all []state.Setting) (on []state.Setting) {
 		for _, c := range all {
@@ -151,8 +151,9 @@ func (x *settingsWriter) isUnsaved(name string) bool {
 	return x.pending != nil && !slices.Equal(inForce(x.pending.Settings), inForce(x.saved))
 }
 
-// awaitSaved waits, outside of the loop, until the settings about a subject are on disk. It returns
-// what api.Answer says if they are not.
+// awaitSaved waits, outside of the loop, until the settings about a subject are on disk, and then returns "".
+// Otherwise it returns the warning for api.Answer.Unsaved. It follows a request that the core has answered, so inLoop
+// itself can fail only because ctx or the loop has ended.
 func (h *daemonHost) awaitSaved(ctx context.Context, name string) string {
 	const pollInterval = 100 * time.Millisecond // our choice
 	x := &h.settings
@@ -168,7 +169,7 @@ func (h *daemonHost) awaitSaved(ctx context.Context, name string) string {
 			return x.lastErr
 		})
 		switch {
-		case ctx.Err() != nil, errors.Is(err, context.Canceled):
+		case ctx.Err() != nil, errors.Is(err, context.Canceled): // The function may still run, so its results are not read.
 			return api.Unsaved(api.SettingsFile, rgmanager.ErrEnded)
 		case !unsaved:
 			return ""
