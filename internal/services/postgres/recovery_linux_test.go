@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"io/fs"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -78,4 +79,26 @@ func TestRestore_RunsNoCommandWithoutItsFolder(t *testing.T) {
 			f.t.Errorf("got %q, want no event", got)
 		}
 	})
+}
+
+func TestRestore_WarnsIfItCannotLookForLaterWAL(t *testing.T) {
+	t.Parallel()
+	const missing, cannotRun = "1", "127"
+	for status, warns := range map[string]bool{missing: false, cannotRun: true} {
+		withFakeNode(t, func(f *fakeNode) {
+			said := ""
+			r, err := NewRestore(f.env.Env, f.machine(), "db", f.params,
+				RestoreRecord{State: &RestoreState{}, Say: func(line string) { said += line }})
+			if err != nil {
+				f.t.Fatal(err)
+			}
+			f.on("HAOBOX_COMMAND").fail(status)
+			if r.findLaterWAL(f.ctx, "fetch %f", parseHistory(1, ""), 0, 16<<20) {
+				f.t.Errorf("status %s: later WAL is found", status)
+			}
+			if strings.Contains(said, "cannot tell") != warns {
+				f.t.Errorf("status %s: it says %q", status, said)
+			}
+		})
+	}
 }

@@ -279,11 +279,10 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 	if err := r.persist(); err != nil {
 		return err
 	}
-	err := r.Abandon(ctx) // An earlier attempt may have left processes and files.
-	if err == nil {
-		err = b.dir.makeFolder(r.folder())
+	if err := r.Abandon(ctx); err != nil { // An earlier attempt may have left processes and files.
+		return fmt.Errorf("clean up after an earlier restore: %w", err)
 	}
-	if err != nil {
+	if err := b.dir.makeFolder(r.folder()); err != nil {
 		return fmt.Errorf("create %s: %w", r.folder(), err)
 	}
 	if q.Folder == "" {
@@ -474,16 +473,32 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 	}
 	more := last.begin < present
 	if present == 0 { // Only the archive can tell.
-		for i := lsn(1); i <= gapSearch && !more; i++ {
-			// Only a file that can be fetched proves a gap, so an error counts as a missing file.
-			more, _ = b.wal.fetchWith(ctx, reader, own[:len(own)-1].walFile(last.begin+i*segment, segment), nil)
-		}
+		more = r.findLaterWAL(ctx, reader, own[:len(own)-1], last.begin, segment)
 	}
 	if more {
 		return fmt.Errorf("the recovery stopped at %v, but the WAL continues: the archive lacks a file; "+
 			"restore a later backup, or give an earlier target", last.begin)
 	}
 	return nil
+}
+
+// findLaterWAL reports whether the archive has one of the gapSearch segments that follow end in a history. Only a file
+// that can be fetched proves that. If the archive fails to answer, the restore goes on with a warning, because the
+// backup may be all that is left of the database.
+func (r *Restore) findLaterWAL(ctx context.Context, reader string, h history, end, segment lsn) bool {
+	var failure error
+	for i := lsn(1); i <= gapSearch; i++ {
+		found, err := r.backup.wal.fetchWith(ctx, reader, h.walFile(end+i*segment, segment), nil)
+		if found {
+			return true
+		}
+		failure = cmp.Or(failure, err)
+	}
+	if failure != nil && !errors.Is(failure, errNoArchive) {
+		r.backup.call.Warnf("cannot tell whether the archive has WAL after %v, where the recovery stopped: %v",
+			end, failure)
+	}
+	return false
 }
 
 // archivedAfterRecovery returns how far the archive is known to be complete after a recovery that has begun the
