@@ -421,23 +421,32 @@ func (h *daemonHost) logResource(level slog.Level, service, resource, text strin
 // missing, as after a boot, or cannot be read. The core then adopts nothing, and by default stops every service once
 // before it joins.
 func (h *daemonHost) loadServices() []api.SavedService {
-	f, err := h.d.Env.FS.Open(daemon.SavedServicesFile)
+	saved, err := readSavedServices(h.d.Env.FS)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		h.d.Errorf("read %s: %v; all services will be restarted", daemon.SavedServicesFile, err)
+	}
+	return saved
+}
+
+// readSavedServices returns nil with any error.
+func readSavedServices(files platform.FS) ([]api.SavedService, error) {
+	f, err := files.Open(daemon.SavedServicesFile)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || info.Size() > maxSavedBytes {
-		h.d.Errorf("read %s: it has more than %d bytes; all services will be restarted",
-			daemon.SavedServicesFile, maxSavedBytes)
-		return nil
+	if err != nil {
+		return nil, err
+	}
+	if info.Size() > maxSavedBytes {
+		return nil, fmt.Errorf("it has more than %d bytes", maxSavedBytes)
 	}
 	var saved []api.SavedService
 	if err := json.NewDecoder(f).Decode(&saved); err != nil {
-		h.d.Errorf("read %s: %v; all services will be restarted", daemon.SavedServicesFile, err)
-		return nil
+		return nil, err
 	}
-	return saved
+	return saved, nil
 }
 
 // saveServices writes that list for the next process. After a failure, refresh tries again.
