@@ -26,8 +26,8 @@ import (
 const engineStatusLimit = 5 * time.Second
 
 // registerRoutes is the route table of the control socket. Each route has a method of api.Client. Some paths have
-// older words than their handlers (vouch, disarm, strike and trial). They stay, because a program must still reach a
-// daemon of the previous release during an update.
+// older words than their handlers (vouch, disarm, strike and trial). They stay for compatibility with the programs
+// of other releases.
 func (h *daemonHost) registerRoutes() {
 	h.d.HandleFunc("GET /v1/status", atMost(func() int { return h.d.Conf().RM.StatusMax }, unixhttp.Answer(h.status)))
 	h.d.HandleFunc("POST /v2/request", api.TakeRequester(unixhttp.Take(h.request)))

@@ -169,7 +169,8 @@ func (h *daemonHost) awaitSaved(ctx context.Context, name string) string {
 			return x.lastErr
 		})
 		switch {
-		case ctx.Err() != nil, errors.Is(err, context.Canceled): // The function may still run, so its results are not read.
+		// The function above may then still be running, so this case must come before those that read its results.
+		case ctx.Err() != nil, errors.Is(err, context.Canceled):
 			return api.Unsaved(api.SettingsFile, rgmanager.ErrEnded)
 		case !unsaved:
 			return ""
