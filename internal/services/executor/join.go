@@ -136,6 +136,9 @@ func (jn *joiner) initAndJoin() {
 		}
 	}
 	jn.adopter.forgetLeftAlone()
+	if jn.pause.active && !adopting {
+		return // No job may begin after a pause, so the services would be declared without their stops and checks.
+	}
 	if !jn.join.initialized && len(jn.jobs.running) > initWindow/2 {
 		return // refill the window in one pass, not after each agent
 	}
@@ -150,8 +153,7 @@ func (jn *joiner) initAndJoin() {
 			busy = true
 			continue
 		}
-		mayBeginJob := !jn.pause.active && !adopting
-		if l.job == nil && mayBeginJob {
+		if l.job == nil && !adopting {
 			jn.settleBeforeJoin(l)
 		}
 		if l.job != nil && !adopting {

@@ -147,6 +147,23 @@ func TestJoin_NothingBeginsAfterAPause(t *testing.T) {
 	}
 }
 
+// A pause keeps the stop of a half started service from beginning. That must not count as a stop that has failed.
+func TestJoin_WaitsForTheEndOfAPause(t *testing.T) {
+	t.Parallel()
+	_, p, l, w := owner(t, web)
+	l.Degrade()
+	w.Owner, p.join.phase, p.pause.active = 2, phaseInit, true
+	p.joiner.initAndJoin()
+	if p.exited || p.join.phase != phaseInit {
+		t.Fatalf("during the pause: gone down %v, %+v", p.exited, p.join)
+	}
+	p.pause.active = false
+	p.joiner.initAndJoin()
+	if !l.job.isFor(forDisowned) {
+		t.Error("no stop has begun after the pause")
+	}
+}
+
 func TestJoin_CheckFails(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct{ mayRun, skip, sick bool }{{false, false, true}, {true, false, false},
