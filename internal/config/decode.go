@@ -31,6 +31,8 @@ const (
 	defaultQuorumdInterval = 1 // second
 	defaultUpgradeWait     = 2
 	minTKOUp               = 2
+	// fallbackHeuristicInterval replaces an interval of a heuristic that is not positive. It is in seconds.
+	fallbackHeuristicInterval = 2
 	// diag288Timeout is the shortest timeout that the watchdog of IBM Z takes (the kernel's diag288_wdt).
 	diag288Timeout = 15 * time.Second
 	// maxHeuristics is how many heuristics qdiskd reads.
@@ -114,6 +116,7 @@ func Decode(doc *xmldoc.Document) *Config {
 	c.nodeByName = index(c.Nodes, func(n *Node) string { return n.Name })
 	c.nodeByID = index(c.Nodes, func(n *Node) int { return n.ID })
 	c.deviceByName = index(c.FenceDevices, func(d *FenceDevice) string { return d.Name })
+	// The order matters: the defaults of <quorumd> depend on <totem>, and <quorumd> changes a default of <cman>.
 	decodeCman(c, root)
 	decodeTotem(c, root)
 	decodeQuorumd(c, root)
@@ -128,7 +131,7 @@ func Decode(doc *xmldoc.Document) *Config {
 		SkipUndefined:  fd.flag("skip_undefined", false),
 		CheckDelay:     fd.sec("fence_check_delay", defaultCheckDelay),
 		Events:         fd.flag("fence_events", true),
-		TrustAllAgents: fd.flag("fence_events", false),
+		TrustAllAgents: fd.flag("fence_events", false), // The same attribute, but it must be set explicitly.
 		Prove:          fd.flag("fence_proof", true),
 		Race:           fd.str("fence_race", defaultRace(c)),
 		RaceDelay:      fd.sec("fence_race_delay", 0),
@@ -235,6 +238,7 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	r := reader{e}
 	q := &Quorumd{Elem: e, Interval: time.Duration(max(r.num("interval", defaultQuorumdInterval), 1)) * time.Second}
 	seconds := int(q.Interval / time.Second)
+	// The default of tko follows from the token timeout, and those of tko_up and master_wait from tko (qdisk(5)).
 	q.TKO = max(r.num("tko", (int(c.Totem.Token/time.Second)-seconds)/2), 1)
 	q.TKOUp = max(r.num("tko_up", q.TKO/3), minTKOUp)
 	q.UpgradeWait = max(r.num("upgrade_wait", defaultUpgradeWait), 1)
@@ -268,6 +272,7 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 		q.Watchdog = firstWatchdog
 	}
 	if q.WatchdogTimeout <= 0 {
+		// The default is the shortest timeout that is safe, rounded up to whole seconds.
 		least := max(diag288Timeout, ringRecovery(c.Totem, q), MinWatchdog(q.Interval, q.TKO))
 		q.WatchdogTimeout = (least + time.Second - 1).Truncate(time.Second)
 	}
@@ -311,7 +316,7 @@ func decodeHeuristics(q *Quorumd, e *xmldoc.Element, seconds int) {
 		r := reader{h}
 		every := r.num("interval", interval)
 		if every <= 0 {
-			every = 2
+			every = fallbackHeuristicInterval
 		}
 		q.Heuristics = append(q.Heuristics, Heuristic{Program: r.Get("program"), Score: max(r.num("score", 1), 1),
 			Interval: time.Duration(every) * time.Second, TKO: max(r.num("tko", patience/every), 1), Elem: h})

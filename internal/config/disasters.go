@@ -41,6 +41,7 @@ func (c *Config) Places(set *resource.Set, top *resource.Node) (names []string) 
 	transient := func(name string) bool {
 		return !slices.ContainsFunc(c.Nodes, func(n Node) bool { _, set := n.attribute(name); return set })
 	}
+	// A malformed condition is left out here. The validator reports it.
 	required := set.Constraints(top, func(resource.ConstraintAttr, error) {}).Require
 	for _, n := range c.Nodes {
 		if set.Allows(top, n.Name) && !slices.ContainsFunc(required, func(x resource.Condition) bool {
@@ -80,11 +81,13 @@ func (c *Config) layoutGaps(set *resource.Set) []whatif.Answer {
 			continue
 		}
 		for _, gap := range a.Gaps {
-			if !slices.ContainsFunc(all, func(o whatif.Answer) bool {
-				return o.Event.Kind != a.Event.Kind && o.Gaps[0] == gap
-			}) {
-				a.Gaps = []whatif.Gap{gap}
-				all = append(all, a)
+			givenForOtherKind := slices.ContainsFunc(all, func(o whatif.Answer) bool {
+				return o.Event.Kind != a.Event.Kind && o.Gaps[0] == gap // Each answer in all has exactly one gap.
+			})
+			if !givenForOtherKind {
+				single := a
+				single.Gaps = []whatif.Gap{gap}
+				all = append(all, single)
 			}
 		}
 	}
@@ -94,10 +97,15 @@ func (c *Config) layoutGaps(set *resource.Set) []whatif.Answer {
 // Spread reports whether the layout suggests that the cluster survives the event of an answer: some node is known to
 // be at another place, or the nodes can move between the members of an SSI cluster.
 func (c *Config) Spread(a whatif.Answer) bool {
-	return a.Gap(whatif.OfSpread, whatif.OfState) == nil && slices.ContainsFunc(c.Nodes, func(n Node) bool {
+	if a.Gap(whatif.OfSpread, whatif.OfState) != nil {
+		return false // No member would be left, or it is not known where the nodes run.
+	}
+	return slices.ContainsFunc(c.Nodes, func(n Node) bool {
 		if slices.Contains(a.Event.Nodes, n.Name) {
+			// The event hits n. With several addresses of z/VM, n may also run on another member of its SSI cluster.
 			return a.Event.Kind == whatif.HostLoss && len(c.ZVMAddresses(n)) > 1
 		}
+		// The event spares n. That means something only if a site or a fence device tells where n is.
 		return n.NamedSite() != "" || slices.ContainsFunc(n.Devices(), func(d Device) bool { return c.Agent(d) != "" })
 	})
 }

@@ -175,6 +175,7 @@ func (w *rngWriter) content(d *elemDef) {
 	case d.text:
 		w.line(`<text/>`)
 	case d.use && len(d.children) > len(w.g.inside):
+		// The children of a resource in a service begin with grammar.inside. Only a service or vm has further ones.
 		w.interleave(append([]childDef{{def: "inside", required: true}}, d.children[len(w.g.inside):]...))
 	case d.use:
 		w.line(`<ref name="inside"/>`)

@@ -5,6 +5,9 @@
 //
 // "Disk votes" are those of the quorum disk or of the quorum device on the network. In the mode master-wins, only the
 // node that is the master of the disk gets them.
+//
+// Config.Quorum takes the votes that are present, because more votes than expected raise the quorum. Quorum(0) is thus
+// the quorum that follows from the file alone.
 
 package confchange
 
@@ -29,8 +32,9 @@ func (c *comparison) disk() {
 	}
 	switch {
 	case was == nil:
-		// Take comes after Reload. While corosync still has two_node, both sides of a split have quorum, and fenced
-		// needs the rule of the old file for which side fences first.
+		// These steps replace the usual ones. The daemons take the new file (Take) only after corosync has loaded it
+		// (Reload). While corosync still has two_node, both sides of a split have quorum, and fenced needs the rule of
+		// the old file for which side fences first.
 		c.Steps = []Step{StartDisk, AwaitDisk, Write, Reload, Take, Settle}
 		c.addQdiskdSteps("the quorum disk is added",
 			"qdiskd starts on all members, and the votes change when it has a master")
@@ -154,7 +158,8 @@ func votesOf(conf *config.Config, id int) int {
 	return 0
 }
 
-// diskVotes is what the quorum disk or quorum device of a file gives each of so many members.
+// diskVotes is what the quorum disk or quorum device of a file gives each of so many members. conf is c.old or
+// c.next. The number of members matters only in the mode master-wins, where just a sole member is sure of the votes.
 func (c *comparison) diskVotes(conf *config.Config, members int) int {
 	if conf.Qdevice != nil {
 		startedByChange := conf == c.next && c.ChangesQdevice()
@@ -210,7 +215,10 @@ func (c *comparison) changesVotes() bool {
 func (c *comparison) leastVotes() int {
 	least := c.diskVotes(c.next, len(c.live.Members))
 	if c.old.Quorumd != nil && !c.old.Quorumd.MasterWins {
-		least = c.diskVotes(c.next, 1) // master-wins begins only with the restart of qdiskd, which comes last.
+		// master-wins begins only with the restart of qdiskd, which comes last. Until then, each member gets the votes
+		// of the disk, as a sole member always does.
+		const soleMember = 1
+		least = c.diskVotes(c.next, soleMember)
 	}
 	for _, id := range c.live.Members {
 		least += min(votesOf(c.old, id), votesOf(c.next, id))

@@ -45,7 +45,7 @@ func CompareServices(old, next *config.Config, rules resource.Rules) ServiceChan
 			c.lasting = append(c.lasting, n.Name)
 		}
 	}
-	resource.Delta(c.old, c.next)
+	resource.Delta(c.old, c.next) // It sets NeedStop in the old trees and NeedStart in the new ones, for alters.
 	return c
 }
 
@@ -99,6 +99,7 @@ func (c ServiceChange) Check(active []Service, forced bool) error {
 	var unverifiable error
 	for _, s := range active {
 		was, now, name := before[s.ID], after[s.ID], strings.TrimPrefix(s.ID, "service:")
+		// A service that goes while another one comes may only have a new name, under which it would start again.
 		mayBeRenamed := now == nil && adds
 		switch {
 		case s.StaleDisk && hasOther(recipients, s.ID):
@@ -136,6 +137,7 @@ func (c ServiceChange) alters(was, now *resource.Node) (altered bool) {
 	}
 	was.All(func(x *resource.Node) { altered = altered || x.NeedStop })
 	now.All(func(x *resource.Node) {
+		// NeedStart of the service itself is left out: without a NeedStop above, it only means a reconfiguration.
 		if x.NeedStart && x != now {
 			altered = true
 		}

@@ -48,13 +48,24 @@ func (r Running) Links() (out []int) {
 
 // Differences returns the times, votes and links that are not as cluster.conf asks. Compare has the names and
 // addresses.
-func (r Running) Differences(c *config.Config) (out []string) {
-	differ := func(what, have, want string) {
-		if have != want {
-			out = append(out, fmt.Sprintf("%s is %s instead of %s", what, have, want))
-		}
+func (r Running) Differences(c *config.Config) []string {
+	return slices.Concat(r.settingDifferences(c), r.linkDifferences(c), r.voteDifferences(c))
+}
+
+// differences collects a sentence for each value that is not as it should be.
+type differences []string
+
+func (d *differences) compare(what, have, want string) {
+	if have != want {
+		*d = append(*d, fmt.Sprintf("%s is %s instead of %s", what, have, want))
 	}
+}
+
+// settingDifferences compares the sections totem and quorum with what Translate would write. The key is left out,
+// because cluster.conf alone does not determine it. A value of totem that corosync does not show is no difference.
+func (r Running) settingDifferences(c *config.Config) (out differences) {
 	want := settings(c)
+	// These change the quorum, so they must be off in corosync unless Translate sets them.
 	for _, key := range []string{"two_node", "expected_votes", "device.votes", "last_man_standing",
 		"auto_tie_breaker"} {
 		want["quorum."+key] = cmp.Or(want["quorum."+key], "0")
@@ -69,21 +80,31 @@ func (r Running) Differences(c *config.Config) (out []string) {
 		mustBeSet := strings.HasPrefix(key, "quorum.") && want[key] != "0" && !isDefault
 		switch {
 		case key == "totem.token" || key == "totem.consensus": // corosync computes these
-			differ(key, cmp.Or(r["runtime.config."+key], have), want[key])
+			out.compare(key, cmp.Or(r["runtime.config."+key], have), want[key])
 		case have != "":
-			differ(key, have, want[key])
+			out.compare(key, have, want[key])
 		case mustBeSet:
-			differ(key, "unset", want[key])
+			out.compare(key, "unset", want[key])
 		}
 	}
+	return out
+}
+
+// linkDifferences checks that corosync has each link of cluster.conf, on the right port.
+func (r Running) linkDifferences(c *config.Config) (out differences) {
 	for link, port := range Ports(c) {
 		if !slices.Contains(r.Links(), link) {
 			out = append(out, fmt.Sprintf("link %d is missing", link))
 			continue
 		}
 		key := fmt.Sprintf("totem.interface.%d.mcastport", link)
-		differ(key, cmp.Or(r[key], strconv.Itoa(defaultPort+link)), strconv.Itoa(port))
+		out.compare(key, cmp.Or(r[key], strconv.Itoa(defaultPort+link)), strconv.Itoa(port))
 	}
+	return out
+}
+
+// voteDifferences compares the votes of the nodes that both corosync and cluster.conf have.
+func (r Running) voteDifferences(c *config.Config) (out differences) {
 	for _, key := range slices.Sorted(maps.Keys(r)) {
 		entry, isID := strings.CutSuffix(key, ".nodeid")
 		if !isID || !strings.HasPrefix(key, "nodelist.") {
@@ -91,7 +112,7 @@ func (r Running) Differences(c *config.Config) (out []string) {
 		}
 		id, _ := strconv.Atoi(r[key]) // no node has the id 0
 		if n := c.NodeByID(id); n != nil {
-			differ("quorum_votes of "+n.Name, cmp.Or(r[entry+".quorum_votes"], "1"), strconv.Itoa(n.Votes))
+			out.compare("quorum_votes of "+n.Name, cmp.Or(r[entry+".quorum_votes"], "1"), strconv.Itoa(n.Votes))
 		}
 	}
 	return out
@@ -119,6 +140,7 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 		}
 	}
 	total := c.NodeVotes() + q.Votes
+	// Without the key, Atoi fails, and expected becomes what corosync assumes by itself.
 	expected, err := strconv.Atoi(r["quorum.expected_votes"])
 	if err != nil && r["quorum.device.votes"] == "" {
 		expected = total
@@ -134,7 +156,7 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 
 // settings returns what Translate writes into the sections totem, quorum and quorum.device.
 func settings(c *config.Config) map[string]string {
-	text, _ := Translate(c, Options{HaveKey: true})
+	text, _ := Translate(c, Options{HaveKey: true}) // The notes matter only to whoever writes corosync.conf.
 	out := map[string]string{}
 	Walk(text, func(string) {}, func(section, key, value string) {
 		if section == "totem" || strings.HasPrefix(section, "quorum") {

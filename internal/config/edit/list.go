@@ -29,7 +29,7 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 		}
 	case "lsfencedev":
 		for _, d := range root.Child("fencedevices").Elements() {
-			p.line(0, d.Get("name"), p.attrs(d, "name"))
+			p.line(0, d.Get("name"), p.attrs(d))
 		}
 	case "lsfenceinst":
 		known := len(words) == 0

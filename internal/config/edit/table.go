@@ -17,7 +17,8 @@ import (
 
 const attributes = "[name=value ...]"
 
-// Commands returns all commands, in the order of the help text.
+// Commands returns all commands, in the order of the help text. Those without an action do not edit a document:
+// Command.Show prints the lists, and applets/ccs does the others itself, such as createcluster and startall.
 func Commands() []Command {
 	const (
 		node    = "clusternodes clusternode:name:"
@@ -93,17 +94,17 @@ func Commands() []Command {
 			path: "rm service:name:1"},
 		{Name: "rmservice", Args: "SERVICE", Help: "remove a service", action: remove, path: "rm service:name:1"},
 		{Name: "addsubservice", Args: "SERVICE PLACE " + attributes, Help: "add a resource to a service; " +
-			"PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", action: custom, finish: subservice},
+			"PLACE is TYPE, or TYPE[N]:TYPE for one below the N-th, from 0", action: custom, finish: addSubservice},
 		{Name: "rmsubservice", Args: "SERVICE PLACE", Help: "remove a resource and its children from a service",
 			action: custom,
-			finish: subservice},
+			finish: removeSubservice},
 		{Name: "addvm", Args: "VM " + attributes, Help: "add a virtual machine", action: add, path: "rm vm:name:1"},
 		{Name: "rmvm", Args: "VM", Help: "remove a virtual machine", action: remove, path: "rm vm:name:1"},
 		{Name: "addaction", Args: "RESOURCE ACTION " + attributes,
-			Help: "set interval, depth or timeout of a resource's action", action: custom, finish: resourceAction},
+			Help: "set interval, depth or timeout of a resource's action", action: custom, finish: addAction},
 		{Name: "rmaction", Args: "RESOURCE ACTION " + attributes, Help: "remove the settings of a resource's action",
 			action: custom,
-			finish: resourceAction},
+			finish: removeAction},
 
 		{Name: "lsquorum", Help: "show the quorum disk"},
 		{Name: "setquorumd", Args: attributes, Help: "set the options of the quorum disk; without options, remove it",
@@ -209,26 +210,44 @@ func unfence(x *editor) error {
 	return nil
 }
 
-// subservice adds a resource to a service, or removes one.
-func subservice(x *editor) error {
-	i := slices.IndexFunc(x.doc.Root.Child("rm").Elements(), func(s *xmldoc.Element) bool {
+// addSubservice adds a resource to a service. The last step of the place is its type.
+func addSubservice(x *editor) error {
+	steps := strings.Split(x.words[1], ":")
+	parent, err := x.inService(steps[:len(steps)-1])
+	if err != nil {
+		return err
+	}
+	typ := steps[len(steps)-1]
+	if typ == "" || strings.Contains(typ, "[") {
+		return refuse("'%s' must end with the type of the new resource: it becomes the last one of its type",
+			x.words[1])
+	}
+	return setAttrs(parent.Append(xmldoc.NewElement(typ)), x.attrs)
+}
+
+// removeSubservice removes a resource from a service.
+func removeSubservice(x *editor) error {
+	e, err := x.inService(strings.Split(x.words[1], ":"))
+	if err != nil {
+		return err
+	}
+	e.Parent.Remove(e)
+	return nil
+}
+
+// inService follows steps of the form TYPE or TYPE[N] down from the service that the first word names.
+func (x *editor) inService(steps []string) (*xmldoc.Element, error) {
+	all := x.doc.Root.Child("rm").Elements()
+	i := slices.IndexFunc(all, func(s *xmldoc.Element) bool {
 		isService := s.Name == "service" || s.Name == "vm"
 		return isService && s.Get("name") == x.words[0]
 	})
 	if i < 0 {
-		return refuse("service %s does not exist in %s", x.words[0], x.doc.Name)
+		return nil, refuse("service %s does not exist in %s", x.words[0], x.doc.Name)
 	}
-	e := x.doc.Root.Child("rm").Elements()[i]
-	steps := strings.Split(x.words[1], ":")
-	for i, text := range steps {
+	e := all[i]
+	for _, text := range steps {
 		typ, number, numbered := strings.Cut(text, "[")
-		if x.c.Name == "addsubservice" && i == len(steps)-1 {
-			if numbered || typ == "" {
-				return refuse("'%s' must end with the type of the new resource: it becomes the last one of its type",
-					x.words[1])
-			}
-			return setAttrs(e.Append(xmldoc.NewElement(typ)), x.attrs)
-		}
 		n, err := 0, error(nil)
 		if numbered {
 			n, err = strconv.Atoi(strings.TrimSuffix(number, "]"))
@@ -236,18 +255,42 @@ func subservice(x *editor) error {
 		list := e.ChildrenNamed(typ)
 		inRange := n >= 0 && n < len(list)
 		if err != nil || !inRange {
-			return refuse("service %s has no %s there in %s: it has %d of type %s, counted from 0",
+			return nil, refuse("service %s has no %s there in %s: it has %d of type %s, counted from 0",
 				x.words[0], text, x.doc.Name, len(list), typ)
 		}
 		e = list[n]
 	}
-	e.Parent.Remove(e)
-	return nil
+	return e, nil
 }
 
-// resourceAction adds or removes an <action> of a resource, given by its name or as
-// type:name.
-func resourceAction(x *editor) error {
+// addAction adds an <action> to a resource.
+func addAction(x *editor) error {
+	e, err := x.namedResource()
+	if err != nil {
+		return err
+	}
+	s := step{elem: "action"}
+	return x.add(e, s, s.found(e), x.actionAttrs(), "in "+x.words[0])
+}
+
+// removeAction removes the matching <action> elements of a resource.
+func removeAction(x *editor) error {
+	e, err := x.namedResource()
+	if err != nil {
+		return err
+	}
+	s := step{elem: "action"}
+	x.attrs = x.actionAttrs() // editor.remove takes only the elements that have all of x.attrs.
+	return x.remove(e, s, s.found(e), "in "+x.words[0])
+}
+
+// actionAttrs returns the attributes of the <action> that the command line describes.
+func (x *editor) actionAttrs() []config.Arg {
+	return append([]config.Arg{{Name: "name", Value: x.words[1]}}, x.attrs...)
+}
+
+// namedResource returns the one resource that the first word names, by its name or as type:name.
+func (x *editor) namedResource() (*xmldoc.Element, error) {
 	rules := resource.Builtin()
 	var found []*xmldoc.Element
 	var search func(e *xmldoc.Element)
@@ -273,19 +316,14 @@ func resourceAction(x *editor) error {
 		search(rm)
 	}
 	if len(found) == 0 {
-		return refuse("resource %s does not exist in %s", x.words[0], x.doc.Name)
+		return nil, refuse("resource %s does not exist in %s", x.words[0], x.doc.Name)
 	}
 	if len(found) > 1 {
-		return refuse("%d resources are called %s in %s: put the type in front, as in %s:%s, or use --exp and --exprm",
+		return nil, refuse(
+			"%d resources are called %s in %s: put the type in front, as in %s:%s, or use --exp and --exprm",
 			len(found), x.words[0], x.doc.Name, found[0].Name, x.words[0])
 	}
-	e, s := found[0], step{elem: "action"}
-	attrs := append([]config.Arg{{Name: "name", Value: x.words[1]}}, x.attrs...)
-	if x.c.Name == "addaction" {
-		return x.add(e, s, s.found(e), attrs, "in "+x.words[0])
-	}
-	x.attrs = attrs // editor.remove takes only the elements that have all of x.attrs.
-	return x.remove(e, s, s.found(e), "in "+x.words[0])
+	return found[0], nil
 }
 
 // expertAdd adds any element. Without a place, it goes below <cluster>.
@@ -359,7 +397,7 @@ func expertMove(x *editor) error {
 	if err != nil {
 		return x.nothingAt(place, err)
 	}
-	siblings := e.Parent.Elements()
+	siblings := e.Parent.Elements() // The root has a nil parent and so no siblings, which is refused below.
 	step := map[string]int{"up": -1, "down": 1}[way]
 	to := slices.Index(siblings, e) + step
 	inRange := to >= 0 && to < len(siblings)

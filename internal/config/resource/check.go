@@ -24,6 +24,8 @@ const (
 	// each time up to unknownPauseMax, but never exceeds the check's own interval.
 	unknownPause    = time.Second
 	unknownPauseMax = 10 * time.Second
+	// maxDoublings is enough to reach unknownPauseMax, and keeps the shift from overflowing.
+	maxDoublings = 4
 	// longestCheckGap is the most that the time between two checks adds to an outage. They follow each other closely,
 	// unless this process was paused or the service was frozen.
 	longestCheckGap = 3 * time.Second
@@ -34,7 +36,7 @@ const (
 // FaultClass is what an agent reports about a failed check: what may end the failure without a restart.
 type FaultClass uint8
 
-// The kinds of faults.
+// The kinds of faults. Their order matters: OnPurpose is true for Requested and all that follow it.
 const (
 	Lasting    FaultClass = iota // No remedy short of a restart is known.
 	Transient                    // Its cause lies outside the resource, and may pass by itself.
@@ -135,6 +137,7 @@ func (w *walk) runDueCheck(n *Node, earlier []*Node) int {
 	if w.mayBeginCheck() {
 		best = n.deepestDue(now)
 	}
+	// best is the index of the due check in n.Actions. A zero time in n.checkedAt makes a check due at once.
 	if best < 0 {
 		w.findings.Unfinished = w.findings.Unfinished || n.outage.tolerated(w.sh.Tolerance)
 		return n.lastExit
@@ -167,7 +170,7 @@ func (w *walk) runDueCheck(n *Node, earlier []*Node) int {
 		n.checkedAt[best] = time.Time{}
 		w.findings.Unfinished = true
 		return n.lastExit
-	case n.outage.active && n.tolerateFailure(now):
+	case n.outage.active && n.tolerateFailure(now): // The outage has lasted too long, but MaxFailures allows one more.
 		res.Exit = 0
 	}
 	n.lastExit, n.lastCheck = res.Exit, best
@@ -203,9 +206,9 @@ func (w *walk) isStranded(n *Node) bool { return w.sh.Stranded != nil && w.sh.St
 // repeatSoon makes a check that has found nothing out due again after a pause, which grows each time.
 func (n *Node) repeatSoon(check int, now time.Time) {
 	interval := time.Duration(n.Actions[check].Interval) * time.Second
-	pause := min(unknownPause<<min(n.unknownChecks, 4), unknownPauseMax, interval)
+	pause := min(unknownPause<<min(n.unknownChecks, maxDoublings), unknownPauseMax, interval)
 	n.unknownChecks++
-	n.checkedAt[check] = now.Add(pause - interval)
+	n.checkedAt[check] = now.Add(pause - interval) // A check is due one interval after this time.
 }
 
 // awaitOrResume handles a resource that somebody has stopped on purpose, and returns the result that counts. It waits
@@ -222,6 +225,8 @@ func (w *walk) awaitOrResume(n *Node, check int, fault FaultClass) int {
 	}
 	n.checkedAt[check] = time.Time{}
 	n.interrupted = true
+	// An update may disturb later resources too, so they are not checked now. Unfinished is false until here, because
+	// mayBeginCheck has allowed this check.
 	w.findings.Unfinished = fault == Updating
 	return n.lastExit
 }
@@ -234,7 +239,7 @@ func (w *walk) mayResume(n *Node) bool {
 // remedy takes a failed check, and returns the result that counts. undecided is true if the check must be repeated.
 func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res Step, undecided bool) {
 	if failed.Fault != Repairable && n.tolerateFailure(now) {
-		return Step{}, false
+		return Step{}, false // MaxFailures lets the check pass: the exit status is 0.
 	}
 	repair := findAction(n.Actions, "recover", 0)
 	if repair == nil && failed.Fault == Repairable {
@@ -254,6 +259,7 @@ func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res S
 		// If the same fault is back already, the check is repeated. The next repair then counts as one more failure.
 		undecided = res.Exit == ExitUnknown || res.Fault == Repairable
 	}
+	// A repair is reported even if its result is undecided, because the agent has changed the resource.
 	switch {
 	case res.Exit != 0 && !undecided:
 		return res, false

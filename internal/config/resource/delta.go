@@ -144,7 +144,12 @@ func (s *Set) counterpart(l *Resource) *Resource {
 }
 
 // deltaNodes compares two lists of siblings. An old node without a successor has to stop, and a new node without a
-// predecessor has to start.
+// predecessor has to start. A new node is the successor of an old one if it is the same running resource, and differs
+// at most in attributes that need no restart. Only then are their children compared, because a node that stops or
+// starts takes its children with it.
+//
+// The marks of a Resource, which Delta has set, are copied to each of its nodes. After Inherit there are none, and the
+// comparison here finds the same differences.
 func deltaNodes(old, now []*Node) {
 	matched := make(map[*Node]bool, len(now))
 	before, after := siblings(old), siblings(now)
@@ -158,7 +163,7 @@ func deltaNodes(old, now []*Node) {
 			if r.Resource.NeedStart {
 				r.NeedStart = true
 				if !r.Resource.Reconfig {
-					continue
+					continue // The resource is new or restarts, so it succeeds nothing.
 				}
 			}
 			if !r.Continues(l) {
@@ -166,7 +171,7 @@ func deltaNodes(old, now []*Node) {
 			}
 			switch compare(l.Resource, r.Resource) {
 			case needsReconfig:
-				r.NeedStart, r.Reconfig = true, true
+				r.NeedStart, r.Reconfig = true, true // CondStart then runs the action reconfig instead of start.
 			case unchanged:
 				r.State, r.leftOut = l.State, l.leftOut
 			default:

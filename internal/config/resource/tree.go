@@ -29,7 +29,7 @@ const (
 
 // String returns "stopped", "started", "failed" or "disabled".
 func (s State) String() string {
-	return [...]string{"stopped", "started", "failed", "disabled"}[s&3]
+	return [...]string{"stopped", "started", "failed", "disabled"}[s&3] // The mask keeps the index in range.
 }
 
 // Node is one occurrence of a resource in the tree. An operation owns it while
@@ -171,6 +171,7 @@ func (n *Node) Environ(root, action string, depth int) []string {
 			env = append(env, "OCF_RESKEY_"+v.Name+"="+v.Value)
 		}
 	}
+	// rgmanager 3.2 tells an agent its timeout only if that is a hint. An enforced one is given as 0. [quirk]
 	timeout := 0
 	if a := findAction(n.Actions, action, depth); a != nil && !n.EnforceTimeouts {
 		timeout = a.Timeout
@@ -363,9 +364,9 @@ func (s *Set) store(r *Resource) bool {
 type outcome uint8
 
 const (
-	built outcome = iota
-	skipped
-	notLoadable
+	built       outcome = iota
+	skipped             // Only this element is left out.
+	notLoadable         // The elements after it in its list are left out too. [quirk]
 )
 
 // build makes the nodes for the children of e, in rgmanager's order: first the

@@ -22,7 +22,8 @@ const (
 	Dir = "/etc/cluster/secrets"
 	// Prefix begins a value in cluster.conf that names a secret.
 	Prefix = "secret:"
-	// Unknown stands in a file that is only checked for the value of a secret that no node has yet. No device gets it.
+	// Unknown is a placeholder for the value of a secret that no node has yet. It is used only to check a
+	// cluster.conf, and no device gets it.
 	Unknown = "the-secret-comes-back"
 	// MaxValue is the longest value in bytes: half of what a fence agent gets in all (fenced(8)).
 	MaxValue = 2048

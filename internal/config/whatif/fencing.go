@@ -40,11 +40,14 @@ func (q question) checkFencing(a *Answer, victim Node, left group) {
 	case len(proven) == 0:
 		a.lack(OfFencing, fmt.Sprintf("the fence method %s of %s is not proven", possible[0].Name, victim.Name), "")
 	default:
-		// If every method has one of these two conditions, IndexFunc returns -1, and the first method is taken.
-		best := proven[max(0, slices.IndexFunc(proven, func(m Method) bool {
+		coversAnyFailure := func(m Method) bool {
 			_, conditions := q.methodWorks(m, victim, left)
 			return !slices.Contains(conditions, ifSeenDown) && !slices.Contains(conditions, ifDeactivated)
-		}))]
+		}
+		best := proven[0]
+		if i := slices.IndexFunc(proven, coversAnyFailure); i >= 0 {
+			best = proven[i]
+		}
 		_, conditions := q.methodWorks(best, victim, left)
 		a.assume(conditions...)
 		a.Fencings = append(a.Fencings, Fencing{victim.Name, best.Name, best.Agent})
@@ -67,22 +70,25 @@ func (q question) methodWorks(m Method, victim Node, left group) (works bool, co
 func (q question) meets(need Need, victim Node, left group) (met bool, condition string) {
 	kind := q.event.Kind
 	switch {
-	case need == NeedsQuorumDisk:
+	case need == NeedsQuorumDisk: // After any event, all members that are left must still be able to use the disk.
 		met, condition = q.reach(left)
 		usable := q.Arbiter.Disk && q.allUseArbiter(left)
 		return met && usable, condition
 	case kind == NodeLoss || kind == Split:
+		// All devices are left. But the victim's host is still on, and the cluster cannot count on a person or a dump.
 		return need != NeedsHostOff && need != NeedsHelp, ""
-	case need == NeedsStorage && kind != HostLoss:
+	case need == NeedsStorage && kind != HostLoss: // cluster.conf does not say in which site these disks are.
 		return true, ifStorage
 	case kind == LinkLoss: // The victim and its host are running, and its devices are behind the cut.
 		return false, ""
-	case need == NeedsSSI:
+	// From here on, a host or a whole site is lost.
+	case need == NeedsSSI: // Another member of the SSI cluster must be left, which a surviving guest of it proves.
 		sameCluster := func(n Node) bool { return slices.Equal(n.Hosts, victim.Hosts) }
 		return kind == HostLoss || slices.ContainsFunc(left, sameCluster), ifSeenDown
 	case need == NeedsHostOff, need == NeedsHMC && kind == SiteLoss:
-		return true, ifDeactivated
+		return true, ifDeactivated // The HMC is taken to be left, but it can only report that the LPAR is off.
 	}
+	// The other devices are lost with the victim's site. If only its host is lost, those beside the host still work.
 	outlivesHost := need != NeedsHost && need != NeedsHelp
 	return kind == HostLoss && outlivesHost, ""
 }

@@ -15,15 +15,16 @@ const addDisk = `add a quorum disk at a third site with "haobox quorum disk add"
 // isSite reports whether a name is that of a site with nodes.
 func (q question) isSite(name string) bool { return slices.Contains(group(q.Nodes).sites(), name) }
 
-// reach says whether some members would still reach the place of the Arbiter, and on what condition.
+// reach says whether some members would still reach the place of the Arbiter, and on what condition. left must not
+// be empty. The Arbiter is out of reach if it is in the place that the event names, unless a case below says more.
 func (q question) reach(left group) (reached bool, condition string) {
 	e, at := q.event, q.Arbiter.Site
 	switch {
-	case e.Kind == HostLoss && !q.wholeSite():
+	case e.Kind == HostLoss && !q.wholeSite(): // Only a host is lost, so an unknown place needs no condition.
 		return at != e.Name, ""
-	case !slices.Contains([]Kind{SiteLoss, LinkLoss, HostLoss}, e.Kind):
+	case !slices.Contains([]Kind{SiteLoss, LinkLoss, HostLoss}, e.Kind): // The event affects only nodes.
 		return true, ""
-	case at == "" && q.Arbiter.Disk:
+	case at == "" && q.Arbiter.Disk: // cluster.conf does not say where the Arbiter is.
 		return true, "the disk is at a third site"
 	case at == "":
 		return true, "the quorum device is at a third site"
@@ -36,7 +37,8 @@ func (q question) reach(left group) (reached bool, condition string) {
 	return at != e.Name, ""
 }
 
-// wholeSite reports whether the host of the event stands for a site.
+// wholeSite reports whether the host of the event stands for a site: a node that can run on only one host has the name
+// of the lost host as its site.
 func (q question) wholeSite() bool {
 	return slices.ContainsFunc(q.Nodes, func(n Node) bool { return n.Site == q.event.Name && len(n.Hosts) == 1 })
 }
@@ -110,16 +112,17 @@ func (q question) moreVotes() string {
 // winners returns the sides of a cut that may go on. If neither can, it returns one of them.
 func (q question) winners(x, y group) []group {
 	sides := slices.DeleteFunc([]group{x, y}, func(g group) bool { return len(g) == 0 })
-	own := slices.DeleteFunc(slices.Clone(sides), func(g group) bool { return g.votes() < q.Quorum })
-	if len(own) > 0 {
-		return own // With two_node these are both, and the fence race decides.
+	quorate := slices.DeleteFunc(slices.Clone(sides), func(g group) bool { return g.votes() < q.Quorum })
+	if len(quorate) > 0 {
+		return quorate // With two_node these are both, and the fence race decides.
 	}
+	// The Arbiter decides. near has the sides that reach it, and have a node that can get its votes.
 	near := slices.DeleteFunc(slices.Clone(sides), func(g group) bool {
 		reached, _ := q.reach(g)
 		return !reached || !slices.ContainsFunc(g, func(n Node) bool { return !q.States[n.Name].NoArbiter })
 	})
 	switch {
-	case len(near) == 0 || q.Arbiter.Votes == 0:
+	case len(near) == 0 || q.Arbiter.Votes == 0: // Neither can. checkQuorum says why for the side that is returned.
 		return sides[:1]
 	case len(near) == 1:
 		return near
@@ -128,7 +131,7 @@ func (q question) winners(x, y group) []group {
 	case q.favours(y, x):
 		return []group{y}
 	}
-	return sides
+	return sides // The Arbiter may choose either.
 }
 
 // favours reports whether the Arbiter is sure to vote for one side when both reach it.

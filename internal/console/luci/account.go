@@ -59,7 +59,8 @@ type origin struct {
 
 // These limits are for logins that the system or a provider has confirmed. All are ours.
 const (
-	// recheckInterval and heartbeat together stay below a minute.
+	// recheckInterval is the time between two rounds of questions about the logins. Together with heartbeat, the
+	// interval of a page's event stream, it stays below a minute.
 	recheckInterval = 30 * time.Second
 	// recheckLimit ends a round of questions before the next one begins.
 	recheckLimit = 25 * time.Second
@@ -128,7 +129,7 @@ func (s *accountStore) addMember(u *user) error {
 }
 
 // verifyPassword reports whether a name and a password may log in. An error means that luci could not find out. At the
-// first login of a group's member, it writes the user's record.
+// first login of a group's member, it writes the user's record. right counts only if failure is nil.
 //
 // The password goes to the system only if the account would be admitted to luci. Otherwise an attacker could use luci
 // to guess the password of any account on the machine.
@@ -159,7 +160,7 @@ func (s *accountStore) verifyPassword(
 // userForPassword returns the user who tries to log in with a password, and why luci's own files refuse that user, or
 // nil. The user is never nil. If a group of the system has a record, an unknown name may be a new member of it.
 func (s *accountStore) userForPassword(name string) (u *user, refused error) {
-	u, err := s.user(name)
+	u, err := s.user(name) // Even with an error, u is a user with that name.
 	isSystemGroup := func(entry string) bool { return strings.HasPrefix(entry, systemGroup) }
 	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), isSystemGroup) {
 		u.Member, err = true, checkName("user", name)
@@ -174,6 +175,8 @@ func (s *accountStore) userForPassword(name string) (u *user, refused error) {
 // also ends the login.
 func (s *accountStore) validateLogin(l *login) *user {
 	u, err := s.user(l.user)
+	// A user who was deleted or has a new password has another Salt. A record that cannot be read refuses this request
+	// but does not end the login, because the fault may pass.
 	if err != nil || u.Salt != l.salt {
 		return nil
 	}

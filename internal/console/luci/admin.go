@@ -25,7 +25,7 @@ func userURL(name string) string { return "/admin/users/" + url.PathEscape(name)
 func (r accountPages) usersPage() error {
 	table := &card{Head: []string{"User or Group", "Role", "Own Permissions For", "Login"}}
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
-		u, err := r.s.user(name)
+		u, err := r.s.user(name) // Even with an error, u is a user with that name.
 		role := cell{Text: capital(cmp.Or(u.Role, "none"))}
 		if err != nil {
 			role = cell{Level: bad, Text: "Damaged", Note: err.Error()}
@@ -76,7 +76,7 @@ func (r accountPages) addUserPage() error {
 	return r.serveForm(&page{Title: "Add a User", Sub: adminTabs(""),
 		Form: &form{Sections: []*section{s}, Button: "Submit", Back: "/admin"}}, func() (string, error) {
 		name := s.get("name").Value
-		if _, err := r.s.user(name); err == nil {
+		if _, err := r.s.user(name); err == nil { // If the record is damaged, updateUser reports that below.
 			return "", fmt.Errorf("the user %s already exists", name)
 		}
 		if !takesPassword(name) {
@@ -178,6 +178,8 @@ func (r accountPages) saveUser(u *user, global, account *section, clusters []*se
 		defer r.s.pruneLogins()
 		defer r.s.pruneTokens()
 	}
+	// The audit line is written inside the update, because grant adds each changed permission to r.action there. It is
+	// written even for a refused password, so that the log has the attempt. Nothing is saved after either error.
 	return r.s.updateUser(u.Name, mustExist, func(u *user) error {
 		if lock.changed() {
 			u.Locked = lock.on()
@@ -193,7 +195,7 @@ func (r accountPages) saveUser(u *user, global, account *section, clusters []*se
 			}
 		}
 		passwordErr := u.setTypedPassword(account.get("password"))
-		auditErr := r.record() // updateUser saves the user only if this has worked.
+		auditErr := r.record()
 		return cmp.Or(passwordErr, auditErr)
 	})
 }

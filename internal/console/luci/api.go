@@ -122,8 +122,9 @@ func (r apiRequest) handleCall(to route) {
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cache-Control", "no-store")
-	r.Form, r.PostForm = url.Values{}, url.Values{}
+	r.Form, r.PostForm = url.Values{}, url.Values{} // The body is JSON. serveCall fills the form from it.
 	err := r.dispatchCall(to)
+	// A handler of a page may show its failure as a notice and return nil. It then sets r.failure itself.
 	r.failure = cmp.Or(err, r.failure)
 	r.recordOutcome()
 	if r.api.streamed || h.Get("Content-Disposition") != "" {
@@ -133,6 +134,7 @@ func (r apiRequest) handleCall(to route) {
 		r.api.answer = r.describeFailure()
 	}
 	h.Set("Content-Type", "application/json")
+	// The call may have used up the time for writing. If no new deadline can be set, the old one stays.
 	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
 	r.w.WriteHeader(r.status)
 	out := json.NewEncoder(r.w)
@@ -146,7 +148,7 @@ func (r apiRequest) dispatchCall(to route) error {
 		return err
 	}
 	if place, ok := r.Context().Value(placeKey{}).(*gate.Conn); ok {
-		place.Known(r.user.Name)
+		place.Known(r.user.Name) // The limit on connections now counts this one for the user, not for a stranger.
 	}
 	err := r.authorize(to.needs)
 	if err == nil && r.exceedsTokenLimit() {
@@ -171,12 +173,14 @@ func (r apiRequest) exceedsTokenLimit() bool {
 	if !r.acts() || r.user.limit == "" {
 		return false
 	}
+	// A viewer's token may change nothing. One with another role may change only a cluster, and nothing in luci.
 	return r.scope.c == nil || r.user.limit == "viewer"
 }
 
 // serveCall reads the input, and runs the operation. It has its turn, and the body has arrived.
 func (r apiRequest) serveCall(o operation, to route) (err error) {
 	in := reflect.New(o.in)
+	// The route "/" gets all unknown addresses. recordArrival or its page answers "not found", whatever the input is.
 	if err := r.readInput(in); err != nil && to.pattern != "/" {
 		return r.noteRefusal(to, &webapi.Error{Kind: webapi.Invalid, Text: "read the request: " + err.Error()})
 	}
@@ -210,7 +214,7 @@ func jsonName(f reflect.StructField) (name string, optional bool) {
 func (r apiRequest) readInput(in reflect.Value) error {
 	into := []any{in.Interface()}
 	if r.posted() {
-		into = nil
+		into = nil // The body has the whole input, so readQuery refuses any parameter.
 		body := json.NewDecoder(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody))
 		body.DisallowUnknownFields()
 		if err := body.Decode(in.Interface()); err != nil && err != io.EOF {
@@ -305,7 +309,8 @@ func (r apiRequest) answerWith(p *page) error {
 		Text: strings.TrimSuffix(p.Title, "?") + ". " + warning + ` Send "confirm": true to do it.`}
 }
 
-// awaitTasks waits until the tasks of an action have ended, or actionLimit is over.
+// awaitTasks waits until the tasks of an action have ended, or actionLimit is over, and sets r.api.answer. It first
+// gives up the request's turn, so that other requests need not wait. A bad notice makes the call fail.
 func (r apiRequest) awaitTasks() (err error) {
 	r.scope.leaveTurn()
 	out := webapi.Outcome{Notices: r.noticesSoFar(), Running: r.api.running}

@@ -79,7 +79,9 @@ func (r *nodeCall) serve(to route) error {
 	if !r.scope.permits(r.row.Spec, r.in) {
 		return errForbidden
 	}
-	if r.row.Name == clusterops.ConfirmOff.Name { // luci may still reach a node that the members have lost.
+	// To confirm that a node is off lets the cluster take over its disks. luci may still reach a node that the members
+	// have lost, and signsOfLife then refuses.
+	if r.row.Name == clusterops.ConfirmOff.Name {
 		if _, err := as[nodePages](r.request).signsOfLife([]string{targetOf(r.in)}); err != nil {
 			return err
 		}
@@ -88,7 +90,7 @@ func (r *nodeCall) serve(to route) error {
 	if err != nil {
 		return err
 	}
-	if r.action != "" {
+	if audited {
 		if err := r.record(append(switchesOf(r.in), diff...)...); err != nil {
 			return err
 		}
@@ -97,9 +99,16 @@ func (r *nodeCall) serve(to route) error {
 		Origin: rpc.Origin{User: r.user.Name, Call: r.options.Call}, Answers: r.options.Answers}
 	if r.Header.Get("Accept") == webapi.Stream {
 		r.api.streamed = true
+		// Respond runs r.Call and sends its result. r.Call leaves a failure in r.failure, for the audit log.
 		rpc.Respond(r.Context(), r.w, r, call)
 		return nil
 	}
+	return r.answerWhole(call)
+}
+
+// answerWhole forwards a call for a client that wants no progress, and sets r.api.answer.
+func (r *nodeCall) answerWhole(call rpc.Request) error {
+	// reply.Error is the node's own refusal or failure. err means that luci has no usable reply.
 	reply, err := r.Call(r.Context(), call, func(string) {})
 	if e := reply.Error; e != nil {
 		return &webapi.Error{Kind: e.Code, Text: e.Text, Question: e.Question, Output: reply.Output}
@@ -210,6 +219,7 @@ func setParameter(field any, texts []string) (ok bool) {
 
 // Call implements rpc.Endpoint. The reply has only what the user may see.
 func (r *nodeCall) Call(ctx context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
+	// A call may outlast the deadline for writing, so each write gets a new one. If that fails, the old one stays.
 	allowWrite := func() { _ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit)) }
 	defer allowWrite()
 	forward := r.forwardChange
@@ -282,8 +292,10 @@ func (r *nodeCall) forwardChange(_ context.Context, call rpc.Request, progress f
 			_ = j.collect() // reply and callErr say the same.
 			return reply, callErr
 		case <-r.connection.Done():
+			// The client is gone, and the job goes on. The audit log says "still running" for this request, and gets
+			// the job's outcome as a line of its own. Nobody reads the empty reply.
 			r.scope.leaveJob(j)
-			return rpc.Reply{}, nil // Nobody reads it.
+			return rpc.Reply{}, nil
 		}
 	}
 }

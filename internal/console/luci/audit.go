@@ -22,6 +22,15 @@ import (
 // happens, or else it is refused, so that neither a crash nor a full disk hides it. It has up to three kinds of lines,
 // with one ID: "begin" when the request arrives, "act" when the handler knows what it will do, and "end".
 //
+// A request writes these lines:
+//   - One that only looks: none.
+//   - A POST or a download: "begin" from recordArrival, "act" from each call of record by its handler, and "end".
+//     If it has only shown a form or a question, the last line is "no action".
+//   - One that is refused before it begins, a login or a logout: one line without an ID, from writeUnannounced.
+//
+// Two fields of the request decide that. r.recorded.ID is set once the "begin" line is written. r.action is the text
+// for the next line, and is "" while there is nothing to say beyond the "begin" line.
+//
 // Nobody can fill the disk. Each user has a budget of bytes that refills over a day. Refusals, which anybody can
 // cause, are folded: beyond a rate they are only counted, and the count is written later.
 
@@ -50,6 +59,8 @@ const (
 	endStep   = "end"
 	// idleStep ends a request that has only shown a form or a question.
 	idleStep = "no action"
+	// noStep is for a line that stands alone.
+	noStep = ""
 )
 
 func (e auditEntry) running() bool { return e.Step == beginStep || e.Step == actStep }
@@ -162,7 +173,7 @@ func quoted(text string, limit int) string {
 func (r *request) record(details ...string) error {
 	e, allowed := r.newAuditEntry(actStep, cmp.Or(r.action, r.describe())), overdraft
 	e.Detail = strings.Join(details, "; ")
-	if e.ID == "" {
+	if !r.hasBegun() {
 		e.ID, e.Step, allowed = newAuditID(), beginStep, 0
 	}
 	if over := r.timeOverBudget(); over > allowed {
@@ -188,19 +199,34 @@ func unrecorded(err error) error {
 
 // recordOutcome writes how the request has ended.
 func (r *request) recordOutcome() {
+	switch {
+	case r.hasBegun():
+		r.writeEnd()
+	case r.action != "":
+		r.writeUnannounced()
+	}
+}
+
+// hasBegun reports whether the request has written its "begin" line.
+func (r *request) hasBegun() bool { return r.recorded.ID != "" }
+
+// failureText returns r.failure for the audit log, or "". Only an action that was really tried gets a long text. Any
+// other failure is a refusal, which is cheap to cause. Its text is cut after the passwords in the long one are hidden.
+func (r *request) failureText() string {
+	if r.failure == nil {
+		return ""
+	}
+	text := quoted(r.failure.Error(), maxOutcome)
+	if r.hasBegun() && r.action != "" {
+		return text
+	}
+	return quoted(text, maxQuoted)
+}
+
+// writeEnd writes the last line of a request that has begun.
+func (r *request) writeEnd() {
 	e := r.newAuditEntry(endStep, r.action)
-	if r.failure != nil {
-		e.Error = quoted(r.failure.Error(), maxOutcome)
-		if r.action == "" || e.ID == "" {
-			e.Error = quoted(e.Error, maxQuoted)
-		}
-	}
-	if e.ID == "" { // Nothing was written before the request was served.
-		if r.action != "" {
-			r.writeUnannounced(e)
-		}
-		return
-	}
+	e.Error = r.failureText()
 	didNothing := r.action == "" && r.failure == nil
 	showedPage := strings.HasPrefix(r.w.Header().Get("Content-Type"), "text/html")
 	onlyAsked := didNothing && r.posted() && showedPage
@@ -215,9 +241,11 @@ func (r *request) recordOutcome() {
 
 // writeUnannounced writes the only line of a request that was not recorded before it was served. Those that anybody
 // can cause are folded.
-func (r *request) writeUnannounced(e auditEntry) {
-	e.Step = ""
+func (r *request) writeUnannounced() {
+	e := r.newAuditEntry(noStep, r.action)
+	e.Error = r.failureText()
 	// A login or a logout is never refused for lack of budget. Beyond the budget, it is folded like a refusal.
+	// Any other action of a user has a "begin" line or has failed, so this condition holds only for these two.
 	isLoginOrLogout := r.user != nil && r.failure == nil
 	if isLoginOrLogout && r.timeOverBudget() <= 0 {
 		r.s.warn("write the audit log", r.writeCharged(e))
@@ -227,7 +255,7 @@ func (r *request) writeUnannounced(e auditEntry) {
 	folder, key := r.s.auditLog.users, e.User
 	if r.user == nil {
 		folder = r.s.auditLog.strangers
-		key, _, _ = net.SplitHostPort(e.From)
+		key, _, _ = net.SplitHostPort(e.From) // Addresses that cannot be split share the key "".
 	}
 	if folder.Pass(key, e, r.s.now()) {
 		r.s.audit(e, nil)
@@ -309,6 +337,7 @@ func (e auditEntry) row() []cell {
 		result = cell{Level: unknown, Text: "No result",
 			Note: "It is still running, or luci was stopped before it finished."}
 	}
+	// applyPending writes "Apply version N: ccs ...". The page shows the commands in small print, as the note.
 	if head, commands, ok := strings.Cut(e.Action, ": ccs "); ok {
 		action = cell{Text: head, Note: strings.TrimSuffix("ccs "+commands+"; "+e.Detail, "; ")}
 	}
@@ -329,7 +358,7 @@ func (r accountPages) auditPage() error {
 	table := &card{Head: []string{"Time", "User", "Cluster", "Action", "Result"}}
 	p := &page{Title: "Audit Log", Sub: adminTabs("/audit"), Search: "Search the audit log", Cards: []*card{table},
 		Buttons: []button{{Label: "Download", Href: "/admin/audit.jsonl"}}}
-	from, _ := strconv.Atoi(r.FormValue("from"))
+	from, _ := strconv.Atoi(r.FormValue("from")) // Without a number, the page begins with the newest entry.
 	from, found := max(0, from), 0
 	err := r.s.searchAudit(r.Context(), r.FormValue("q"), func(e auditEntry) (more bool) {
 		found++

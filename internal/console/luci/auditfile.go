@@ -53,10 +53,11 @@ func (s *commonState) writeAudit(e auditEntry) (int, error) {
 		return 0, fmt.Errorf("the entry has more than %d MiB", maxAuditFile>>20)
 	}
 	s.toJournal(e, strings.TrimSpace(line.String()))
-	// A line that announces an action must be on the disk before that happens. Refusals are not synced, because
-	// anybody can cause them.
-	standsAlone := e.Step == "" && e.Error == ""
-	return s.appendAudit(line.Bytes(), e.running() || standsAlone)
+	// A line that announces an action must be on the disk before that happens. The only line of a success, such as a
+	// login, is synced too. Refusals are not, because anybody can cause them. If a crash loses an "end" line, the
+	// action shows without a result.
+	onlyLineOfSuccess := e.Step == noStep && e.Error == ""
+	return s.appendAudit(line.Bytes(), e.running() || onlyLineOfSuccess)
 }
 
 // toJournal logs a line with fields to search by. A long one comes in parts.
@@ -133,6 +134,7 @@ func (s *commonState) rotateAudit() error {
 		at = at.Add(time.Millisecond)
 	}
 	for _, name := range old {
+		// oldAudits returns only names that can be parsed.
 		if ended, _ := time.Parse(auditName+auditStamp, path.Base(name)); at.Sub(ended) > keepAudit {
 			err = errors.Join(err, s.Env.FS.Remove(name))
 			s.Env.Log.Info("deleting " + name + ", which is too old")
@@ -212,6 +214,7 @@ func (s *commonState) searchAudit(ctx context.Context, words string, found func(
 		for len(text) > 0 && err == nil {
 			start := bytes.LastIndexByte(text, '\n')
 			var line auditEntry
+			// An empty line, or half a line that a full disk or a crash has left, is skipped.
 			if json.Unmarshal(text[start+1:], &line) == nil {
 				if e, whole := later.add(line); whole && e.has(words) {
 					if !found(e) {
@@ -233,9 +236,10 @@ func (e auditEntry) has(words string) bool {
 // so it holds only the actions that ran at one time.
 type joiner map[string]auditEntry
 
-// add takes a line, and returns the action when that is its first one.
+// add takes a line. If that is the first line of an action, whole is true and the entry has the whole action. A
+// request that has only shown a form is left out.
 func (j joiner) add(e auditEntry) (_ auditEntry, whole bool) {
-	first := e.Step == beginStep || e.Step == ""
+	first := e.Step == beginStep || e.Step == noStep
 	if l, has := j[e.ID]; has {
 		e.Step, e.Error = l.Step, l.Error
 		e.Cluster, e.Action = cmp.Or(l.Cluster, e.Cluster), cmp.Or(l.Action, e.Action)

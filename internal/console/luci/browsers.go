@@ -23,7 +23,10 @@ const (
 	browserTokenLifetime = 365 * 24 * time.Hour
 	// UnlockLifetime is how long a link of Unlock works.
 	UnlockLifetime = time.Hour
-	unlocked       = "unlocked"
+	// unlocked is the KIND of the token in such a link. Each link is a group of its own, whose name begins with it.
+	unlocked = "unlocked"
+	// formerPasswords is the group of the tokens that were made before the present password was set.
+	formerPasswords = "former"
 
 	errOldLink = refusal(`this link is wrong or too old; ask root for a new one from "luci --unlock"`)
 )
@@ -62,7 +65,7 @@ func browserCookie(name string) string {
 // another KIND.
 func (s *accountStore) passwordKind(name string) string {
 	salt := ""
-	if u, err := s.user(name); err == nil {
+	if u, err := s.user(name); err == nil { // A name without a readable record has no salt.
 		salt = u.Salt
 	}
 	return s.sign(name, "salt "+salt)
@@ -82,6 +85,7 @@ func (s *accountStore) knownBrowser(name, token string) (client, group string) {
 	if len(part) != 4 || !hmac.Equal([]byte(part[3]), []byte(s.sign(name, strings.Join(part[:3], ".")))) {
 		return "", ""
 	}
+	// luci has signed END, so it is a number.
 	switch end, _ := strconv.ParseInt(part[1], 10, 64); {
 	case s.now().Unix() > end:
 		return "", ""
@@ -90,7 +94,7 @@ func (s *accountStore) knownBrowser(name, token string) (client, group string) {
 	case part[2] == s.passwordKind(name):
 		return part[0], part[2]
 	}
-	return part[0], "former"
+	return part[0], formerPasswords
 }
 
 func (r signIn) setBrowserCookie(name, token string) {
@@ -114,8 +118,11 @@ func (s *accountStore) Unlock(name string) (link string, err error) {
 		}
 		return nil
 	})
-	return "/unlock?" +
-		url.Values{"user": {name}, "token": {s.browserToken(name, unlocked, UnlockLifetime)}}.Encode(), err
+	if err != nil {
+		return "", err
+	}
+	token := s.browserToken(name, unlocked, UnlockLifetime)
+	return "/unlock?" + url.Values{"user": {name}, "token": {token}}.Encode(), nil
 }
 
 // unlockPage serves the link of Unlock, and stores its token in the browser. It refuses any other kind of token.

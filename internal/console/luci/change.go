@@ -23,7 +23,8 @@ import (
 // command is a call of ccs(8). Forms edit cluster.conf by such calls only, so a form
 // and the command line cannot differ.
 type command struct {
-	Name string   `json:"name"`
+	Name string `json:"name"`
+	// Args are the words after the option. For expset, the first one is always there, and is the place.
 	Args []string `json:"args"`
 	// Was has the values that the user saw of the attributes that expset changes.
 	Was []config.Arg `json:"was,omitempty"`
@@ -59,7 +60,8 @@ func (c command) run(doc *xmldoc.Document) error {
 		return fmt.Errorf("this release of ccs has no --%s", c.Name)
 	}
 	if c.Name != "setversion" {
-		defer config.SetVersion(doc, config.VersionOf(doc))
+		before := config.VersionOf(doc)
+		defer config.SetVersion(doc, before) // Edit increments it.
 	}
 	_, err := tool.Edit(doc, c.Args)
 	return err
@@ -70,8 +72,11 @@ func (c command) overwrites(doc *xmldoc.Document) (notes []string) {
 	for _, was := range c.Was {
 		e, err := config.Find(doc, c.Args[0])
 		if err != nil {
-			break
+			break // The element is not there, so nothing is overwritten. If that is a fault, run reports it.
 		}
+		// The user saw the value with its passwords masked, so the present one is masked too before the comparison. A
+		// form masks those that it finds by their context, and in a free text also the known secrets of the file. The
+		// value is unchanged if either way gives what the user saw.
 		if config.EditableValue(e.Name, was.Name, e.Get(was.Name)) == was.Value {
 			continue
 		}

@@ -68,8 +68,10 @@ type peer struct {
 
 // cluster is a cluster that luci watches.
 type cluster struct {
-	s       *fleet
-	name    string
+	s    *fleet
+	name string
+	// ctx ends when the cluster is removed or luci stops. Like the fleet's ctx, it is nil in a command of luci, which
+	// does not serve and watches no node.
 	ctx     context.Context
 	stop    context.CancelFunc
 	changes signal
@@ -176,7 +178,8 @@ func (c *cluster) update(change func()) {
 	c.s.changes.fire()
 }
 
-// store is update for what has to survive a restart.
+// store is update for what has to survive a restart. It is only for a luci that is serving. If the file cannot be
+// written, the change stays in memory, and the next store that works saves it too.
 func (c *cluster) store(change func(*record)) (err error) {
 	c.update(func() {
 		err = c.ctx.Err()
@@ -226,7 +229,7 @@ func (c *cluster) watch(ctx context.Context, p *peer) {
 // maintainConfig keeps luci's copy of cluster.conf fresh.
 func (c *cluster) maintainConfig() {
 	for c.fetching.take(c.ctx) == nil {
-		_, change := c.changes.peek()
+		_, change := c.changes.peek() // This comes before the snapshot, so that no change in between is missed.
 		state, rest := c.snapshot(), time.Duration(0)
 		p := state.source()
 		outdated := p != nil && configKey(p.status) != state.confKey
@@ -339,6 +342,7 @@ func (r *clusterScope) rules() resource.Rules {
 		c.rules, c.rulesReadAt = now, r.s.now()
 		return now
 	}
+	// A page must work without a node, so it gets the last known rules. The next call asks again.
 	if rules == nil {
 		return resource.Builtin()
 	}
