@@ -1,4 +1,6 @@
-// This file has the forms of the tab Configure.
+// This file has the forms of the tab Configure. Each form is a dialog: its function gets an editor, turns the changed
+// fields into commands of ccs(8), and returns a title for the change. The commands wait until the user has reviewed
+// and applied them.
 
 package luci
 
@@ -89,7 +91,8 @@ func generalDialog(root *xmldoc.Element) *dialog {
 	}
 	return newDialog("General Properties", func(e *editor) string {
 		if v := head.get("config_version"); v.changed() {
-			n, err := strconv.ParseInt(v.Value, 10, 31)
+			const bits = 31 // This allows about a billion, so that later versions still fit into 32 bits.
+			n, err := strconv.ParseInt(v.Value, 10, bits)
 			if err != nil || int(n) < config.VersionOf(e.doc) {
 				e.fail(fmt.Errorf("the version must be at least %d, and below a billion", config.VersionOf(e.doc)))
 			}
@@ -255,7 +258,7 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 		namesDevice := byLabel || byPath
 		switch {
 		case !wanted.on() && wanted.changed():
-			e.ccs("setquorumd")
+			e.ccs("setquorumd") // Without options, this removes the element.
 			e.fitVotes()
 			return "Remove the quorum disk"
 		case !wanted.on() && namesDevice:
@@ -278,20 +281,24 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 	return d
 }
 
+// allDaemons labels the log settings that all daemons share.
+const allDaemons = "All Daemons"
+
 // loggers are the daemons, and the subsystems of corosync, that have log settings.
 func loggers() []option {
 	all := choices("rgmanager fenced QDISKD dlm_controld corosync corosync:TOTEM corosync:QUORUM corosync:CPG " +
 		"corosync:MAIN corosync:SERV")
-	all[0].Label = "All Daemons"
+	all[0].Label = allDaemons // choices has put an entry with the value "" first.
 	return all
 }
 
 // loggingDialog edits the log settings of all daemons, or of the one of loggers that the user has chosen.
 func (r configPages) loggingDialog(root *xmldoc.Element) *dialog {
 	const priorities = "emerg alert crit err warning notice info debug"
-	at, who := element(root, "logging"), cmp.Or(labelOf(loggers(), r.dialogs.chosen()), loggers()[0].Label)
+	at, who := element(root, "logging"), cmp.Or(labelOf(loggers(), r.dialogs.chosen()), allDaemons)
 	daemon, subsystem, _ := strings.Cut(who, ":")
-	if who == r.dialogs.chosen() { // One daemon is chosen. Edit its element, or a new one that has no parent yet.
+	if who == r.dialogs.chosen() { // One daemon is chosen: its label in loggers is the same as its value.
+		// Edit the daemon's element. If there is none, make one without a parent, which a submit then adds.
 		all := at.Elements()
 		at = xmldoc.NewElement("logging_daemon")
 		if i := slices.IndexFunc(all, func(e *xmldoc.Element) bool {

@@ -1,4 +1,5 @@
-// This file runs drills (docs/drill.md). A node leads them; luci asks, and shows how far they are.
+// This file runs drills (docs/drill.md). A drill tests recovery with real faults: it moves a service, kills it, and
+// has its node fenced. A node carries the drill out. luci only starts it, and shows its progress and results.
 
 package luci
 
@@ -97,7 +98,7 @@ func (r maintenancePages) drillSection() *section {
 	for _, e := range serviceGroups(r.scope.state.conf.Doc) {
 		service.Options = append(service.Options, option{serviceName(e), serviceName(e)})
 	}
-	if len(service.Options) == 2 {
+	if len(service.Options) == 2 { // After the prompt, there is only one service to choose.
 		service.Value = cmp.Or(service.Value, service.Options[1].Value)
 	}
 	s := &section{Fields: []field{service}}
@@ -111,7 +112,7 @@ func (r maintenancePages) drillSection() *section {
 		node.Options = append(node.Options, option{name, name})
 	}
 	s.Fields = append(s.Fields, node)
-	if r.may(access.Configure) { // It has a node send requests, from inside its network.
+	if r.may(access.Configure) { // A URL makes a node send requests to any address in its network.
 		s.Fields = append(s.Fields, field{Name: "url", Label: "URL to Test", Advanced: true,
 			Default: "the service's address", Help: "http://…, https://…, tcp://HOST:PORT or ping://HOST"})
 	}
@@ -127,6 +128,7 @@ func (r maintenancePages) drillRequest(s *section) (drill.Request, error) {
 		}
 	}
 	switch {
+	// A URL was posted, but the form has no such field, because this user may not configure the cluster.
 	case q.URL == "" && r.PostForm.Get("url") != "":
 		return q, errForbidden
 	case len(q.Steps) == 0:
@@ -152,7 +154,9 @@ func (r maintenancePages) drillPage() error {
 	if errors.Is(err, errForbidden) {
 		return err
 	}
-	if err == nil && q.Node == "" { // The user has to type the name of the victim, and no other node is fenced.
+	// If the user has not chosen the node to fence, ask the cluster which one it would take. The user must type that
+	// name to confirm the drill.
+	if err == nil && q.Node == "" {
 		var plan api.Drill
 		plan, err = query(r.scope, drill.Plan, q)
 		q.Node = plan.Victim
@@ -161,6 +165,7 @@ func (r maintenancePages) drillPage() error {
 		r.reject(p.Form, errors.New(r.scope.redact(err.Error())))
 		return r.show(p)
 	}
+	// The confirmation posts this form again. With the node filled in, the cluster cannot choose another one then.
 	r.PostForm.Set("node", q.Node)
 	return r.startDrill(q)
 }

@@ -42,6 +42,9 @@ func (s *fleet) Probe(ctx context.Context, cluster string, n Node) error {
 
 // HandOver adds a cluster whose nodes have passed Probe, or connects more nodes of one that luci has. It returns when
 // the running luci has taken them.
+//
+// HandOver runs in the command's process, which does not serve. No other goroutine changes a cluster's record there,
+// so it is read without the lock.
 func (s *fleet) HandOver(ctx context.Context, cluster string, nodes []Node) error {
 	var all []*candidate
 	for _, n := range nodes {
@@ -99,6 +102,7 @@ func (s *fleet) takeHandovers() {
 		}
 		var nodes []Node
 		err := s.load(handoverFolder, name, &nodes)
+		// c is nil if the cluster has been removed from luci in the meantime. The file is then only deleted.
 		if err == nil && c != nil {
 			err = c.store(func(rec *record) {
 				for _, n := range nodes {
@@ -121,6 +125,7 @@ func (s *accountStore) FirstAdministrator(name string) (password string, err err
 	if s.hasAdministrator() || slices.Contains(s.stored("users"), name) {
 		return "", nil
 	}
+	const makeAdministrator = true
 	password = rand.Text()
-	return password, s.SetPassword(name, password, true)
+	return password, s.SetPassword(name, password, makeAdministrator)
 }

@@ -41,7 +41,9 @@ const (
 	maxHistory = 4
 )
 
-// groupProblems makes the incidents. own are the problems between luci and the cluster.
+// groupProblems fills s.Incidents. The cluster has grouped its problems already. own are those that luci has found
+// itself, such as a node that it cannot reach. Each of them becomes an effect of the incident that explains it, or
+// else an incident of its own.
 func (s *snapshot) groupProblems(own []problem) {
 	for i, group := range s.status.Incidents() {
 		switch {
@@ -49,7 +51,7 @@ func (s *snapshot) groupProblems(own []problem) {
 			continue
 		case i < maxProblems:
 			s.Incidents = append(s.Incidents, s.describeIncident(group))
-		default:
+		default: // To bound the memory, the rest get no text. They remain as entries so that pages can count them.
 			s.Incidents = append(s.Incidents, incident{problem: problem{Level: idle, Text: "…", What: "…"}})
 		}
 	}
@@ -127,7 +129,7 @@ func (r buttonMaker) incidents(n int) (out []incident) {
 	if r.FormValue("needs") == "all" {
 		n = maxProblems
 	}
-	// The box of its task says the same, on every page.
+	// Leave out the failed setups of nodes. Every page already shows them in its list of tasks.
 	unfinished := func(x incident) bool { return x.kind == kindUnfinished }
 	all := slices.DeleteFunc(slices.Clone(r.scope.state.Incidents), unfinished)
 	for i, x := range all {
@@ -159,7 +161,7 @@ func (r buttonMaker) forUser(x incident) incident {
 	x.Safe, x.Others = r.incidentButtons(x)
 	x.Advice = withButtons(x.Advice, slices.Concat(x.Safe, x.Others))
 	visible := api.LastErrors{x.group.LastError}
-	r.scope.withhold(&visible)
+	r.scope.withhold(&visible) // This empties the list if the user may not see the output of that service.
 	if len(visible) > 0 && visible[0].Text != "" {
 		x.What = r.scope.redact(x.group.Title())
 		x.Effects = slices.Concat([]string{r.scope.redact(x.group.Cause.Text)}, x.Effects)
@@ -171,7 +173,8 @@ func (r buttonMaker) forUser(x incident) incident {
 func (r *clusterScope) addHistory(all []incident) []incident {
 	marks := sync.OnceValues(r.marks)
 	for i, x := range all {
-		if x.Level != bad || r.state.row(x.object).Name == "" {
+		isAboutService := r.state.row(x.object).Name != ""
+		if x.Level != bad || !isAboutService {
 			continue
 		}
 		events, _ := marks() // The incident is useful without them.

@@ -41,6 +41,9 @@ const (
 
 // startJob runs work, which must not use a request. t needs its Title, its User and at least one of its Steps. The
 // caller then calls either collect or detach, unless work itself calls finishTask.
+//
+// It fails if the task is refused, or if the cluster's context has ended; c.store then does not call its function. If
+// only the write to the disk fails, the job runs all the same, and a restart of luci would forget its task.
 func (c *cluster) startJob(t task, work func(context.Context, *job) error) (*job, error) {
 	t.ID, t.Began = rand.Text(), c.s.now()
 	var j *job
@@ -83,7 +86,7 @@ func (j *job) begin(step int) {
 	}
 }
 
-// progress shows what the work is doing.
+// progress shows what the work is doing. Pages do not get the lines of a private task, which only administrators run.
 func (j *job) progress(line string) {
 	line = j.c.forAllUsers(line)
 	if !j.task.private {
@@ -102,7 +105,8 @@ func (j *job) collect() error {
 	return j.err
 }
 
-// detach leaves the result to the audit log. A failure also stays on the pages.
+// detach leaves the result to the audit log. A failure also stays on the pages. If luci is stopping, or the cluster
+// has been removed, detach starts no goroutine, because finishTask would do nothing.
 func (j *job) detach() {
 	j.c.update(func() {
 		if j.c.ctx.Err() == nil {

@@ -53,6 +53,7 @@ type (
 		State cell
 		Cells []matrixCell
 	}
+	// In a matrixCell, Class is for the style sheet, and Choice is the node's rank for the service, such as "2nd".
 	matrixCell struct{ Class, Text, Choice, Label, Href string }
 )
 
@@ -119,7 +120,8 @@ func (r overviewPages) matrixView(p *page, moves map[string]plannedMove) *matrix
 	rows := r.matchingRows(m)
 	troubled := slices.DeleteFunc(slices.Clone(rows), func(row explain.Row) bool {
 		_, moving := moves[row.Name]
-		return !moving && r.scope.state.serviceState(row.Name).Level.urgency() < 0
+		isFine := r.scope.state.serviceState(row.Name).Level.urgency() < busy.urgency()
+		return !moving && isFine
 	})
 	only := "Only Problems"
 	if len(moves) > 0 {
@@ -203,7 +205,8 @@ func (r overviewPages) matchingRows(m *explain.Matrix) []explain.Row {
 	})
 }
 
-// sortRows sorts as the user has chosen. By urgency, a service that only starts or stops keeps its place.
+// sortRows sorts as the user has chosen; the lowest rank comes first. By urgency, a busy service ranks like a healthy
+// one, so that its row keeps its place while it starts or stops.
 func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map[string]plannedMove) {
 	rank, order := make(map[string]int, len(rows)), r.FormValue("sort")
 	for _, row := range rows {
@@ -216,7 +219,7 @@ func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map
 			// In a long list, the services that would move come first, even before those that have failed.
 			rank[row.Name] = -bad.urgency() - 1
 		default:
-			rank[row.Name] = -max(0, r.scope.state.serviceState(row.Name).Level.urgency())
+			rank[row.Name] = -max(busy.urgency(), r.scope.state.serviceState(row.Name).Level.urgency())
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b explain.Row) int {
@@ -246,6 +249,8 @@ func ordinal(n int) string {
 	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
 }
 
+// matrixRow makes the row of a service group. A cell shows the service's state on a node, or what the what-if would
+// change there. The cell of a node that could take the service leads to the what-if for that move.
 func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[string]plannedMove) matrixRow {
 	v, state, move := r.scope.state.services[row.Name], r.scope.state.serviceState(row.Name), moves[row.Name]
 	out := matrixRow{
@@ -262,7 +267,7 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 	}
 	word := cmp.Or(state.Brief, state.Text)
 	for i, place := range row.Cells {
-		if r.isTooLarge() {
+		if r.isTooLarge() { // The user gets an error in place of this page, so do not finish it.
 			break
 		}
 		node := m.Columns[i].Name
@@ -287,15 +292,20 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 			out.State.Text = word + " on " + m.Columns[i].Short
 		}
 		if m.Compact {
-			// "2nd" becomes "2".
-			c.Choice = strings.TrimRight(c.Choice, "stndrh")
-			if c.Text != "" {
-				what = strings.ToLower(c.Text) + ", " + what
-				c.Text, c.Choice = "", ""
-			}
+			c, what = compactCell(c, what)
 		}
 		c.Label = r.chargePage(row.Name + " on " + node + ": " + what)
 		out.Cells = append(out.Cells, c)
 	}
 	return out
+}
+
+// compactCell takes the words out of a cell. Its text moves into what, from which the caller makes the cell's label.
+func compactCell(c matrixCell, what string) (matrixCell, string) {
+	c.Choice = strings.TrimRight(c.Choice, "stndrh") // "2nd" becomes "2".
+	if c.Text != "" {
+		what = strings.ToLower(c.Text) + ", " + what
+		c.Text, c.Choice = "", ""
+	}
+	return c, what
 }

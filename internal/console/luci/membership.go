@@ -63,6 +63,7 @@ func (r memberPages) submitNodes(b basis, doc *xmldoc.Document) error {
 		options: api.ApplyOptions{Force: force, Reason: "luci: " + r.action}})
 }
 
+// deleteNodes removes the selected nodes. To remove all nodes is to destroy the cluster.
 func (r memberPages) deleteNodes() error {
 	names, err := r.scope.selectedNodes()
 	switch {
@@ -127,8 +128,9 @@ func (r memberPages) removeNodes(names []string) error {
 			r.finishRemoval(out.Node, by, out)
 		}
 	}
+	// press runs the removals in a goroutine, which calls ended after each. It then calls finish for each success.
 	// A removal may take the node out of the cluster, but leave steps undone. press treats that as a failure and does
-	// not call finish, so the result is kept here. One place is enough, because press stops at the first failure.
+	// not call finish, so the result is kept here. One slot is enough, because press stops at the first failure.
 	incomplete := make(chan lifecycle.Retirement, 1)
 	err = press(r.scope, lifecycle.RemoveNode, order[lifecycle.Retirement]{
 		title: "Remove nodes " + strings.Join(names, ", ") + withForce(force), doing: "removing", button: "Remove",
@@ -162,6 +164,7 @@ func (r memberPages) finishRemoval(name string, by *peer, removal lifecycle.Reti
 	if p := r.scope.state.peer(name); p != nil {
 		r.dismissMachine(p, by, len(removal.Wiped) > 0)
 	}
+	// dismissMachine sets r.failure if a node may still trust the removed one.
 	if r.failure == nil && len(removal.Left) == 0 {
 		r.notify(good, "All members have revoked their trust in %s.", name)
 	}
@@ -179,7 +182,7 @@ func (r memberPages) finishRemoval(name string, by *peer, removal lifecycle.Reti
 
 // dismissMachine completes the removal of node p, which the member by has carried out. If the members could not wipe
 // p, luci does so, because it reaches ricci even where the cluster is stopped. It then has the members revoke those
-// certificates of p that they still trust.
+// certificates of p that they still trust. If that fails, even in part, it tells the user and sets r.failure.
 func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 	ids := []string{p.Fingerprint}
 	if !wiped && p.reachable() == nil {

@@ -1,4 +1,8 @@
 // This file has the parts that pages are made of, and renders them.
+//
+// A hostile cluster must not be able to make a page use up luci's memory. So texts that a page repeats, such as links,
+// go through chargePage, which counts their bytes and returns "" beyond a limit. Tables have a limit too. show asks
+// takeOverflow whether a limit was passed, and then returns an error in place of the incomplete page.
 
 package luci
 
@@ -71,7 +75,7 @@ func levelOf(l api.Level) level {
 	return bad
 }
 
-// urgency sorts levels: the higher, the sooner a person should look.
+// urgency sorts levels: the higher, the sooner a person should look. It is -1 for good and idle.
 func (l level) urgency() int { return slices.Index([]level{busy, unknown, bad}, l) }
 
 type notice struct {
@@ -122,7 +126,7 @@ type card struct {
 // line is a line of a card, such as one of cluster.conf.
 type line = confchange.Line
 
-// add adds a row. show refuses a table that has more than maxTableRows.
+// add adds a row. It keeps at most one row beyond maxTableRows, by which show knows that the table is too long.
 func (c *card) add(cells ...cell) {
 	if len(c.Rows) <= maxTableRows {
 		c.Rows = append(c.Rows, cells)
@@ -231,6 +235,7 @@ func tabs(prefix, current string, all []option) (out []button) {
 	return out
 }
 
+// show sends a page as HTML. A call of the API gets it as an answer of the API, and a live page as an update.
 func (r *request) show(p *page) error {
 	if r.api != nil {
 		return r.forAPI().answerWith(p)
@@ -250,7 +255,7 @@ func (r *request) show(p *page) error {
 	if err := r.s.templates.ExecuteTemplate(&out, "frame", f); err != nil {
 		return err
 	}
-	// A slow browser must not keep its place in the cluster's admission for long.
+	// Only a few requests for a cluster are served at a time, so a slow browser must not hold up the others for long.
 	_ = http.NewResponseController(r.w).SetWriteDeadline(r.s.now().Add(writeLimit))
 	isLiveUpdate := r.isBackground() && r.user != nil
 	if isLiveUpdate && r.status == http.StatusOK {

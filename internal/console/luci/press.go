@@ -77,7 +77,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 		}
 		t.Steps = append(t.Steps, strings.TrimSpace(o.doing+" "+quoted(status.Short(targetOf(in)), maxQuoted)))
 	}
-	// The field is missing in the first request, which begins at step 0.
+	// The field is missing in the first request, which begins at step 0. A forged value only skips inputs.
 	t.Step, _ = strconv.Atoi(r.PostForm.Get(doneField))
 	if t.Step < 0 || t.Step >= len(inputs) {
 		return errNotFound
@@ -97,6 +97,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 			}
 			out, err := op.Run(ctx, c.endpoint(rpc.Spec(op), on, inputs[i]), inputs[i],
 				rpc.Dialog{User: t.User, Answers: answers.Answers, Progress: j.progress, Ask: answers.ask})
+			// An operation that has stopped at a question has no result yet.
 			if o.ended != nil && answers.open == nil {
 				o.ended(out, err)
 			}
@@ -110,7 +111,8 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	if err != nil {
 		return err
 	}
-	// Wait here for the first part of longWait, even if the browser has left. awaitJob adds pageWait.
+	// Wait here for the first part of longWait, even if the browser has left: the context of a POST outlives its
+	// connection. awaitJob adds pageWait.
 	if o.lasting {
 		r.leaveTurn()
 		r.s.await(r.Context(), j.ended, longWait-pageWait)
@@ -128,7 +130,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	switch {
 	case answers.open != nil:
 		if results == nil {
-			// Nothing was done yet, so the audit log notes only a question.
+			// Nothing was done yet. Without an action, the audit log notes that the request has only asked.
 			r.action = ""
 		}
 		r.PostForm.Set(doneField, strconv.Itoa(j.task.Step))
@@ -172,6 +174,9 @@ const waitForResult = true
 // awaitJob waits for a job, and reports whether it has ended. If not, it detaches the job. A patient caller waits up
 // to limit, and a call of the API up to longWait. Any other waits only for briefWait after the node's first line of
 // progress. Before that line, the node may still ask a question or refuse, and the user should see that at once.
+//
+// Only a few requests for a cluster are served at a time, so a request that waits first lets the next one in, by
+// leaveTurn. A second call of leaveTurn does nothing.
 func (r *clusterScope) awaitJob(j *job, limit time.Duration, patient bool) bool {
 	r.leaveTurn()
 	begun := j.lines

@@ -167,7 +167,8 @@ func resourceSection(rule *resource.Rule, e *xmldoc.Element) *section {
 }
 
 // asAttributes returns a copy of a resourceSection in which the netmask and the other
-// parameter have become attributes.
+// parameter have become attributes. A section may lack these fields. get then returns a new, empty field that is
+// not in the section, so the assignments have no effect.
 func asAttributes(typed *section) *section {
 	s := &section{at: typed.at, Fields: slices.Clone(typed.Fields)}
 	// The form has separate fields for an address and its netmask, and cluster.conf has ADDRESS/BITS. If the agent has
@@ -179,7 +180,7 @@ func asAttributes(typed *section) *section {
 	return s
 }
 
-// primary is the field that names a resource.
+// primary is the field that names a resource: "ref" for a reference, and otherwise the first parameter of its rule.
 func primary(rule *resource.Rule, s *section) *field {
 	hasParams := rule != nil && len(rule.Params) > 0
 	if s.get("ref").on() || !hasParams {
@@ -273,6 +274,7 @@ func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, 
 		s := asAttributes(typed)
 		name := primary(rule, s).Value
 		mountsDevice := resource.TraitsOf(kind).FileSystem && resource.TraitsOf(kind).SharedDisk
+		// NFS clients recognize an exported file system by this ID, so it must be the same on every node.
 		if id := s.get("fsid"); mountsDevice && !id.on() {
 			id.Value = freeFSID(root, name)
 		}
@@ -293,7 +295,7 @@ func (r servicePages) fillInDefaults(kind string, s *section) {
 	for attr, value := range found.Values[kind] {
 		s.get(attr).Value = value
 	}
-	if len(found.Values[kind]) > 0 {
+	if len(found.Values[kind]) > 0 { // The contact has answered, so it is not nil.
 		s.Help = fmt.Sprintf("%s The paths are those of %s (%.80s).",
 			strings.TrimSuffix(s.Help, ".")+".", r.scope.state.contact.Name, cmp.Or(found.System, "as installed"))
 	}

@@ -93,7 +93,7 @@ func (s *snapshot) roleOver(group string) statuspage.ServiceRow {
 // canSwitchOver reports whether a role could move to the node of an instance now.
 func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Instance) bool {
 	f := role.Failover
-	if f == nil || len(f.To) == 0 {
+	if f == nil || len(f.To) == 0 { // f.To has the nodes that could take over after a failure.
 		return false
 	}
 	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
@@ -198,7 +198,9 @@ func (r servicePages) promoteButton(name, node string) []button {
 		Post: r.scope.url("promote", "name", name, "node", node, "back", r.buttons.here())}}
 }
 
-// promoteAction shows what is known of the data. If some may be lost, the node asks once more.
+// promoteAction shows what is known of the data, and promotes after a confirmation. AcceptLoss does not skip a
+// question. It makes the node ask, where it would otherwise refuse, if acknowledged data may be lost. The user must
+// then type the name of the node.
 func (r servicePages) promoteAction() error {
 	name, node := r.FormValue("name"), r.FormValue("node")
 	title := quoted("Promote "+name+" on "+node, maxQuoted)
@@ -260,7 +262,9 @@ func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	return d, nil
 }
 
-// removePromoted removes the service groups whose PostgreSQL only a role that is being removed could promote.
+// removePromoted goes with the removal of a role: it also removes each PostgreSQL clone that the role promotes. Such a
+// clone is not valid without a role, and cluster.conf allows it no second one. The user sees both removals in the
+// review.
 func (e *editor) removePromoted(role *xmldoc.Element) {
 	for _, x := range descendants(role) {
 		group := findService(e.doc, status.Short(cmp.Or(x.Get("ref"), x.Get("service"))))

@@ -38,7 +38,7 @@ func grantable(doc *xmldoc.Document) map[string]bool {
 // servicesAttr marks the field that withServices adds.
 const servicesAttr = "services"
 
-// serviceList reads that field.
+// serviceList returns the names in the value of the field that withServices adds.
 func serviceList(text string) (names []string) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		names = append(names, strings.TrimPrefix(word, "service:"))
@@ -73,7 +73,8 @@ func (s *Server) withServices(to *section, has []access.Permission) *section {
 	return to
 }
 
-// grantServices is grant for that field. Names that the administrator has not touched stay as they are now.
+// grantServices applies the field of withServices to the permissions has, and adds each change to r.action for the
+// audit log. Names that the administrator has not touched stay as they are now.
 func (r accountPages) grantServices(f field, has []access.Permission) []access.Permission {
 	was, now := serviceList(f.Was), serviceList(f.Value)
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(was, now)))) {
@@ -92,6 +93,10 @@ func (r accountPages) grantServices(f field, has []access.Permission) []access.P
 
 // endServiceGrants takes away the permissions for service groups that doc removes, before luci uses doc. It
 // does the same for those that doc adds: such a permission is left over from an earlier group of that name.
+//
+// A failure goes to the log and the audit log, but does not keep luci from using doc, which the cluster has already.
+// A permission that survives the removal of its group allows nothing on a service, and luci tries again to end it
+// when a group of that name is added.
 func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
 	c.mu.Lock()
 	old := c.conf.Doc
@@ -114,6 +119,7 @@ func (s *accountStore) endGrants(cluster, why string, ends func(access.Permissio
 		if damaged != nil || !slices.ContainsFunc(u.Clusters[cluster], ends) {
 			continue // a damaged file permits nothing
 		}
+		// This spoils only u, a private copy. updateUser reads the file again.
 		ended := slices.DeleteFunc(u.Clusters[cluster], func(p access.Permission) bool { return !ends(p) })
 		failed := s.updateUser(name, mustExist, func(u *user) error {
 			u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends)

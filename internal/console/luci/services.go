@@ -55,7 +55,8 @@ func (r buttonMaker) serviceButtons(name, node string, verbs ...string) (out []b
 	return out
 }
 
-// repeatsStop reports whether a verb begins by repeating the stop of a failed service.
+// repeatsStop reports whether a verb begins by repeating the stop of a failed service. Such a service may still hold
+// its resources, so the button is marked as dangerous.
 func (s *snapshot) repeatsStop(verb, name string) bool {
 	return slices.Contains([]string{"start", "move", "stop"}, verb) && s.row(name).State == "failed"
 }
@@ -258,13 +259,15 @@ func (r servicePages) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *c
 	return c
 }
 
-// numberStarts counts as rgmanager starts: types with a start level first, by level.
+// numberStarts numbers a tree of resources in the order in which rgmanager starts them. A parent comes before its
+// children. The parent's rule gives types of children a start level; the lowest level starts first.
 func numberStarts(n *resource.Node, order map[*xmldoc.Element]int) {
+	const noLevel = resource.MaxLevel + 1 // Children without a level start last.
 	order[n.Elem] = len(order)
-	for level := 1; level <= resource.MaxLevel+1; level++ {
+	for level := 1; level <= noLevel; level++ {
 		for _, child := range n.Children {
 			declared := cmp.Or(n.Resource.Rule.Child(child.Elem.Name), &resource.Child{})
-			if cmp.Or(declared.Start, resource.MaxLevel+1) == level {
+			if cmp.Or(declared.Start, noLevel) == level {
 				numberStarts(child, order)
 			}
 		}
@@ -273,7 +276,7 @@ func numberStarts(n *resource.Node, order map[*xmldoc.Element]int) {
 
 func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
 	for _, e := range parent.Elements() {
-		if r.isTooLarge() {
+		if r.isTooLarge() { // The user gets an error in place of this page, so do not finish it.
 			break
 		}
 		if e.Name == resource.HealthCheckElement {
@@ -322,6 +325,7 @@ func healthSection(service *xmldoc.Element) *section {
 }
 
 // updateHealth writes a healthSection. The other attributes of the check stay, as far as they still apply.
+// service is nil if its addition has failed; e.err is set then.
 func (e *editor) updateHealth(service *xmldoc.Element, s *section) {
 	url := s.Fields[0]
 	if e.err != nil || !url.changed() {

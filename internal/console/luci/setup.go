@@ -145,12 +145,13 @@ func (s *snapshot) settingUp(node string) bool {
 func (c *cluster) dropFinishedSetups() {
 	state := c.snapshot()
 	for _, t := range state.unfinished() {
-		if state.member(t.Node) {
+		joined, removed := state.member(t.Node), state.peer(t.Node) == nil
+		if joined {
 			c.s.audit(auditEntry{Cluster: c.name, Action: "Finished outside luci: " + t.Title}, nil)
-		} else if state.peer(t.Node) != nil {
-			continue
 		}
-		c.s.warn("forget a task", c.dropTask(t.ID))
+		if joined || removed {
+			c.s.warn("forget a task", c.dropTask(t.ID))
+		}
 	}
 }
 
@@ -166,7 +167,10 @@ func (r buttonMaker) setupButtons(t task) []button {
 		r.offer("Change the Inputs", "setup", only...), r.giveUpButton(t))
 }
 
-// giveUpButton deletes a cluster that has never run. Of one that runs, it deletes the node.
+// giveUpButton returns the button that undoes a failed setup. It does one of three things:
+//   - If the cluster has never run, it deletes the cluster (giveUp).
+//   - If the node is not in cluster.conf yet, it only makes luci forget the machine (giveUpNode).
+//   - Otherwise it removes the node from the cluster.
 func (r buttonMaker) giveUpButton(t task) []button {
 	hasNeverRun := r.scope.state.Joined == 0 && r.scope.state.canBeGivenUp()
 	if hasNeverRun && r.may(access.ChangeNodes) {
@@ -290,7 +294,7 @@ func (r memberPages) giveUp() error {
 			names = append(names, t.Node)
 		}
 	}
-	if r.scope.state.Joined > 0 {
+	if r.scope.state.Joined > 0 { // The cluster is running, so a click is not enough: the user must type its name.
 		word = r.scope.c.name
 	}
 	if !r.confirmed(word) {
@@ -303,6 +307,7 @@ func (r memberPages) giveUp() error {
 	if err := r.record("its nodes are " + list(names)); err != nil {
 		return err
 	}
+	// canBeGivenUp has made sure that there is a failed setup.
 	in := createInputs{Name: r.scope.c.name, Setup: *r.scope.state.unfinished()[0].Setup}
 	for _, p := range r.scope.state.peers {
 		in.Nodes = append(in.Nodes, Node{Name: p.Name, Host: p.Host, Port: p.Port})

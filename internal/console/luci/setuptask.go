@@ -1,5 +1,8 @@
 // This file makes a machine a node. ricci installs the packages and reboots it. The rest is what "haobox init" does on
 // the first node, and "haobox node invite" and "haobox join" do for each further one.
+//
+// A setup is a stored task with steps. All but the last one prepare the machine; ricci runs them as one batch, which
+// survives a reboot. The last step is the join. A peer is a node that luci is connected to.
 
 package luci
 
@@ -57,6 +60,7 @@ func (j *job) prepare(ctx context.Context, p *peer) (err error) {
 		}
 		j.c.s.warn("keep a task", j.c.store(func(rec *record) { rec.replaceTask(j.task) }))
 	}
+	// Poll until the batch has ended. The pause grows by a quarter each time, up to retryPause.
 	for pause := firstPoll; j.c.s.await(ctx, nil, pause); pause = min(pause*5/4, retryPause) {
 		progress, err := p.client.Progress(ctx, j.task.Batch)
 		overdue := !progress.Done && j.c.s.now().Sub(j.task.Began) > taskLimit
@@ -75,8 +79,8 @@ func (j *job) prepare(ctx context.Context, p *peer) (err error) {
 	return ctx.Err()
 }
 
-// awaitTurn waits until all earlier setups have ended, so the nodes get their numbers in the order of the form. Each
-// of those has its limits.
+// awaitTurn waits until all earlier setups have ended, so the nodes get their numbers in the order of the form. The
+// wait needs no time limit, because each step of an earlier setup has one.
 func (j *job) awaitTurn(ctx context.Context) error {
 	for awaited := ""; ; {
 		_, change := j.c.changes.peek()
@@ -140,6 +144,7 @@ func (j *job) chooseInviter() (*peer, error) {
 	if p := state.peer(founder); p != nil {
 		return p, err
 	}
+	// Without a founder, err does not matter, because no node creates a cluster on this path.
 	for _, p := range state.peers { // A node that is already in cluster.conf can be invited without quorum.
 		if p.Name != j.task.Node && p.hasConfig() {
 			return p, nil

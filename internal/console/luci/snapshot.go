@@ -24,9 +24,11 @@ import (
 type snapshot struct {
 	summary
 	// count is the number of the cluster's changes so far. A live page uses it to find out whether it is outdated.
-	count   int
-	conf    *config.Config
+	count int
+	conf  *config.Config
+	// confKey identifies the file from which conf was read. It is "" until a node has sent one.
 	confKey string
+	// refused describes a cluster.conf that luci has refused for its size.
 	refused refusedConf
 	peers   []*peer
 	// contact is the node with the best view, which gets luci's questions. It is nil if none answers.
@@ -97,6 +99,7 @@ func (c *cluster) snapshot() *snapshot {
 	return s
 }
 
+// summarize fills in s.summary and s.services, before anybody else sees the snapshot.
 func (s *snapshot) summarize(name string) {
 	s.summary = summary{
 		Name: name, Href: clusterURL(name), Level: levelOf(s.status.Level), Status: "Quorate", words: []string{name},
@@ -125,7 +128,7 @@ func (s *snapshot) summarize(name string) {
 		s.Services++
 		s.words = append(s.words, nameOf(e))
 	}
-	var unfenced []string
+	var withoutFencing []string
 	for _, n := range s.conf.Nodes {
 		state := s.nodeState(n.Name)
 		s.Nodes = append(s.Nodes, notice{state.Level, fmt.Sprintf("%.64s: %s", n.Name, state.Text)})
@@ -135,16 +138,16 @@ func (s *snapshot) summarize(name string) {
 		}
 		s.checkContact(n.Name)
 		if !canBeFenced(&n) {
-			unfenced = append(unfenced, n.Name)
+			withoutFencing = append(withoutFencing, n.Name)
 		}
 	}
 	// The cluster reports missing fencing only while its daemons run, so luci does it for a stopped one.
 	isSetUp := s.conf.Version > 0 && !s.settingUp("")
-	unreported := len(unfenced) > 0 && s.countProblems(statuspage.KindFencingMissing) == 0
+	unreported := len(withoutFencing) > 0 && s.countProblems(statuspage.KindFencingMissing) == 0
 	if isSetUp && unreported {
-		s.addProblem(busy, statuspage.KindFencingMissing, unfenced[0],
+		s.addProblem(busy, statuspage.KindFencingMissing, withoutFencing[0],
 			"There is no fencing for %s, so services cannot fail over from there. "+
-				"Add a fence device, then a fence method on each node's page.", list(unfenced))
+				"Add a fence device, then a fence method on each node's page.", list(withoutFencing))
 	}
 	s.groupProblems(s.Problems)
 	s.adoptProblems()
@@ -155,7 +158,7 @@ func (s *snapshot) adoptProblems() {
 	own := s.Problems
 	s.Problems = nil
 	for i, p := range s.status.Problems {
-		if i >= maxProblems {
+		if i >= maxProblems { // To bound the memory, the rest get no text. They still count, and keep their level.
 			p.Text, p.Remedy = "…", ""
 		}
 		if !s.explainedBySetup(p) {
@@ -168,7 +171,8 @@ func (s *snapshot) adoptProblems() {
 	})
 }
 
-// explainedBySetup reports whether a setup says better than the node itself why it has no cluster.conf.
+// explainedBySetup reports whether p only says that the cluster is down on a node that luci is still setting up. The
+// task of that setup tells the user more. p must come from s.status, which has problems only if there is a contact.
 func (s *snapshot) explainedBySetup(p api.Problem) bool {
 	return p.Kind == statuspage.KindEngineDown && s.settingUp(s.contact.Name)
 }
@@ -189,6 +193,7 @@ func (s *snapshot) addProblem(l level, kind api.ProblemKind, object, format stri
 	s.add(problem{Level: l, Text: text, What: text, kind: kind, object: object})
 }
 
+// add adds a problem, and raises the level of the cluster to that of the problem.
 func (s *snapshot) add(p problem) {
 	s.Problems = append(s.Problems, p)
 	if p.Level.urgency() > s.Level.urgency() {
@@ -351,7 +356,7 @@ func (s *snapshot) serviceState(name string) cell {
 		c.Note = "Primary on " + list(primaries)
 	}
 	if strings.Contains(v.Remedy, `"haobox `) {
-		v.Remedy = "" // Its incident has that advice, with buttons.
+		v.Remedy = "" // This keeps the command out of v.Why below. The service's incident offers it as a button.
 	}
 	if why := v.Why(); why != "" {
 		c.Note = s.conf.Redactor().Text(why)

@@ -1,4 +1,5 @@
-// This file has the page Timeline, which shows the cluster's events as a diagram and as a list.
+// This file has the page Timeline, which shows the cluster's events as a diagram and as a list. The diagram has a
+// row (lane) for each node, and a column for each moment. Related events are folded into one entry, shown as a mark.
 
 package luci
 
@@ -68,11 +69,12 @@ func (r overviewPages) timelinePage() error {
 		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
 	}))
 	from, to := r.pageRange(p, len(entries))
+	// entries has the oldest first, but the first page shows the newest. So count from the end.
 	entries = entries[len(entries)-to : len(entries)-from]
 	marks, ids := make([]mark, len(entries)), map[string]bool{}
 	for i, e := range entries {
 		marks[i] = entryMark(e)
-		for ids[marks[i].ID] {
+		for ids[marks[i].ID] { // The ID of an HTML element must be unique.
 			marks[i].ID += "x"
 		}
 		ids[marks[i].ID] = true
@@ -120,13 +122,14 @@ func entryMark(e status.Entry) mark {
 	return m
 }
 
-// diagram arranges marks by node and time. In a large cluster, only the nodes with the latest events have a lane.
-func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []string, moments []*moment) {
+// nodeLanes returns the nodes that get a lane, in the order of cluster.conf. In a large cluster, these are the nodes
+// with the latest events. Events of a node itself are considered first, and then those of its services.
+func (r overviewPages) nodeLanes(entries []status.Entry, marks []mark) (lanes []string) {
 	nodes := nodeNames(r.scope.state.conf.Doc)
 	if len(nodes) <= maxLanes {
 		lanes = slices.Clone(nodes)
 	}
-	for _, ofNode := range []bool{true, false} { // what happened to a node itself matters more
+	for _, ofNode := range []bool{true, false} {
 		for i, m := range slices.Backward(marks) {
 			isOfNode := entries[i].Service == ""
 			if isOfNode != ofNode {
@@ -138,7 +141,13 @@ func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []st
 			}
 		}
 	}
-	lanes = slices.DeleteFunc(nodes, func(n string) bool { return !slices.Contains(lanes, n) })
+	return slices.DeleteFunc(nodes, func(n string) bool { return !slices.Contains(lanes, n) })
+}
+
+// diagram arranges marks by node and time. marks[i] shows entries[i], and the oldest comes first. The marks of a node
+// without a lane go into clusterLane.
+func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []string, moments []*moment) {
+	lanes = r.nodeLanes(entries, marks)
 	last := &moment{}
 	for i, m := range marks {
 		e := entries[i]
@@ -150,6 +159,7 @@ func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []st
 				began: e.Time,
 			}
 			moments = append(moments, last)
+			// The heading has the time since the previous moment. The first one, or one after an hour, keeps the day.
 			if gap < time.Minute {
 				last.After = fmt.Sprintf("+%.1f s", gap.Seconds())
 			} else if gap < time.Hour {

@@ -63,7 +63,8 @@ type token struct {
 
 // tokenState is what luci remembers of tokens until it ends.
 type tokenState struct {
-	// mu is held while a token is checked, made or ended.
+	// mu guards uses. It is also held while a secret is checked, and while a token is counted and saved. To end a
+	// token needs no lock, because that only removes its file.
 	mu sync.Mutex
 	// uses are by ID.
 	uses map[string]tokenUse
@@ -440,7 +441,7 @@ func (s *accountStore) Tokens() (all []webapi.Token) {
 	return all
 }
 
-// RevokeToken removes a token. The tokens that it has made then end too, because whyEnded misses their parent.
+// RevokeToken removes a token. The tokens that it has made then end too, because whyEnded cannot find their parent.
 func (s *accountStore) RevokeToken(id string) error {
 	t, err := s.token(id)
 	if errors.Is(err, fs.ErrNotExist) {

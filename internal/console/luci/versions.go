@@ -17,9 +17,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file shows the cluster's history. luci keeps only the cluster.conf that it has seen last.
+// This file shows the history of cluster.conf, and restores old versions (revisions). The nodes keep that history.
+// luci stores only the file that it has seen last. The contact is the node to which luci puts its questions.
 
-// lastSeen is that file. Pages show it until a node answers.
+// lastSeen is the cluster.conf that luci has seen last. Pages show it until a node answers.
 type lastSeen struct {
 	Text string `json:"text"`
 }
@@ -31,7 +32,7 @@ func lastSeenFolder(cluster string) string { return "versions/" + url.PathEscape
 func (s *commonState) readLastSeen(cluster string) (*xmldoc.Document, error) {
 	newest := 0
 	for _, name := range s.stored(lastSeenFolder(cluster)) {
-		n, _ := strconv.Atoi(name)
+		n, _ := strconv.Atoi(name) // A name that is no number gives 0.
 		newest = max(newest, n)
 	}
 	var seen lastSeen
@@ -39,7 +40,8 @@ func (s *commonState) readLastSeen(cluster string) (*xmldoc.Document, error) {
 	return parseAnswer([]byte(seen.Text), err)
 }
 
-// lastKnown returns the file that luci has seen last, or else one that only names the nodes.
+// lastKnown returns the file that luci has seen last, or else one that only names the nodes. It is called while
+// the cluster is opened, before another goroutine has it, and so reads c.record without the lock.
 func (c *cluster) lastKnown() *xmldoc.Document {
 	if doc, err := c.s.readLastSeen(c.name); err == nil {
 		return doc
@@ -102,7 +104,8 @@ func (r *clusterScope) history() ([]api.Revision, error) {
 	return askContact(r, clusterops.GetHistory, none{})
 }
 
-// revision returns a version of the history. If the node lacks the one that pages show, it returns that.
+// revision gets version n from the contact. If that fails, and n is the version that luci's pages show, it returns
+// luci's own copy.
 func (r *clusterScope) revision(n int) (*xmldoc.Document, error) {
 	doc, err := r.state.contact.config(r.Context(), n)
 	isShown := n > 0 && n == r.state.conf.Version
@@ -114,7 +117,7 @@ func (r *clusterScope) revision(n int) (*xmldoc.Document, error) {
 
 // namedRevision returns the version in the address.
 func (r *clusterScope) namedRevision() (n int, doc *xmldoc.Document, err error) {
-	n, _ = strconv.Atoi(r.PathValue("name"))
+	n, _ = strconv.Atoi(r.PathValue("name")) // A name that is no number gives 0.
 	if n < 1 {
 		return n, nil, errNotFound
 	}

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file has "haobox cluster luci enable" and "haobox cluster luci disable".
+// This file has "haobox cluster luci enable" and "haobox cluster luci disable". luci is the web console, and ricci is
+// its agent on each node. luci has two certificates: it shows one to ricci, and host.pem to browsers. To admit luci is
+// to have the ricci of each member trust the first of these.
 
 package lucihost
 
@@ -157,6 +159,8 @@ func (o OnNode) publish(ctx context.Context, node string, out *Enabled) {
 	}
 }
 
+// openFirewall opens a port in the zones of the host name. The methods of c return no errors: c keeps the first one,
+// and firewall.With returns it.
 func (o OnNode) openFirewall(ctx context.Context, name, port string) error {
 	ctx, cancel := context.WithTimeout(ctx, firewallLimit)
 	defer cancel()

@@ -52,6 +52,8 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 	if err != nil {
 		return nil, err
 	}
+	// lock takes the lock, or changes its kind. It never waits. The advice in its error depends on how, not on kind: a
+	// restore is kept out by a running luci, and anybody else by a restore.
 	lock := func(kind int) error {
 		switch err := syscall.Flock(int(f.Fd()), kind|syscall.LOCK_NB); {
 		case err != syscall.EWOULDBLOCK:
@@ -63,6 +65,7 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 	}
 	err = lock(how)
 	if err == nil && restoreUnfinished(dir) {
+		// Finishing needs the exclusive lock. Afterwards, go back to the kind that the caller wants.
 		err = lock(syscall.LOCK_EX)
 		if err == nil {
 			env.Log.Warn("finishing a restore that was interrupted")
@@ -127,17 +130,7 @@ func Restore(env platform.Env, dir, file string) error {
 // prepareRestore writes the new state beside the present one, and then decides for it in one step.
 func prepareRestore(env platform.Env, folder string, all files) error {
 	dir := env.FS.Path(folder)
-	entries, err := os.ReadDir(dir)
-	logs := files{}
-	for _, e := range entries {
-		name := dir + "/" + e.Name()
-		isStateFolder := e.IsDir() && isState(e.Name())
-		if err == nil && isLog(e.Name()) {
-			logs[e.Name()], err = os.ReadFile(name)
-		} else if isStateFolder && unix.Access(name, unix.W_OK) != nil {
-			return fmt.Errorf("cannot move %s away; give it to the owner of the state directory", name)
-		}
-	}
+	logs, err := inspectState(dir)
 	if err != nil {
 		return err
 	}
@@ -148,22 +141,45 @@ func prepareRestore(env platform.Env, folder string, all files) error {
 		return err
 	}
 	all.mergeLogs(logs)
-	for name, text := range all {
-		name = folder + unpacked + "/" + name
-		if err == nil {
-			err = env.FS.MkdirAll(path.Dir(name), 0o700)
-			if err == nil {
-				err = env.FS.WriteFile(name, text, 0o600)
-			}
-		}
-	}
+	err = all.writeTo(env.FS, folder+unpacked)
 	if err == nil {
 		err = advance(dir, unpacked, decided)
 	}
 	if err != nil {
-		_ = os.RemoveAll(dir + workDir) // The next restore does it.
+		_ = os.RemoveAll(dir + workDir) // If this fails too, the next restore removes the folder.
 	}
 	return err
+}
+
+// inspectState returns the files of the present audit log. It fails if a folder of the present state could not be
+// moved, so that the restore is refused before it is decided.
+func inspectState(dir string) (logs files, err error) {
+	entries, err := os.ReadDir(dir)
+	logs = files{}
+	for _, e := range entries {
+		name := dir + "/" + e.Name()
+		isStateFolder := e.IsDir() && isState(e.Name())
+		if err == nil && isLog(e.Name()) {
+			logs[e.Name()], err = os.ReadFile(name)
+		} else if isStateFolder && unix.Access(name, unix.W_OK) != nil {
+			return nil, fmt.Errorf("cannot move %s away; give it to the owner of the state directory", name)
+		}
+	}
+	return logs, err
+}
+
+// writeTo writes the files below a folder.
+func (all files) writeTo(fsys platform.FS, folder string) error {
+	for name, text := range all {
+		name = folder + "/" + name
+		if err := fsys.MkdirAll(path.Dir(name), 0o700); err != nil {
+			return err
+		}
+		if err := fsys.WriteFile(name, text, 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // mergeLogs adds the present audit log, after those lines of the backup's log that it does not have.

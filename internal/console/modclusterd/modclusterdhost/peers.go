@@ -29,7 +29,8 @@ type peerGroup struct {
 	// identity is made of the key and the names of the nodes. When it changes, the group is made again.
 	identity string
 	tls      *tls.Config
-	room     gate.Room
+	// room bounds the incoming connections, so that strangers cannot push out those of other nodes.
+	room gate.Room
 	// own are the addresses at which this node listens.
 	own []netip.Addr
 	// outbox has the next message for each other node.
@@ -37,7 +38,9 @@ type peerGroup struct {
 	stop   context.CancelFunc
 	all    sync.WaitGroup
 
-	mu        sync.Mutex
+	mu sync.Mutex
+	// addresses has those of each other node. dial resolves them, so a node is refused until this one has tried to
+	// send to it. That node then connects again with its next message.
 	addresses map[string][]netip.Addr
 }
 
@@ -69,7 +72,8 @@ func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.No
 	return c
 }
 
-// open listens at the addresses of this node's name, and nowhere else.
+// open listens at the addresses of this node's name, and nowhere else. One address that works is enough. After an
+// error, nothing is left running, and close must not be called.
 func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []string) (err error) {
 	switch {
 	case b.Local == "" || len(others) == 0:
@@ -138,8 +142,9 @@ func (c *peerGroup) receiveFrom(_ context.Context, raw net.Conn) {
 	conn := tls.Server(place, c.tls)
 	_ = conn.SetDeadline(m.env.Clock.Now().Add(sendLimit))
 	err := conn.Handshake()
-	for in := ricci.NewConn(conn); err == nil; {
-		place.Known(names[0])
+	in := ricci.NewConn(conn)
+	for err == nil {
+		place.Known(names[0]) // The sender has the key, so the room no longer treats it as a stranger.
 		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modclusterd.SilenceLimit))
 		err = m.receive(in, names)
 	}

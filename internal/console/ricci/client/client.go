@@ -160,7 +160,8 @@ func (c *Client) withAddress(err error) error {
 // Greet returns the node's greeting and the fingerprint of its certificate. It
 // sends no request.
 func (c *Client) Greet(ctx context.Context) (hello ricci.Hello, fingerprint string, err error) {
-	conn, err := c.open(ctx, c.Fingerprint != "")
+	pinned := c.Fingerprint != ""
+	conn, err := c.open(ctx, pinned)
 	if err != nil {
 		return hello, "", c.withAddress(err)
 	}
@@ -188,7 +189,7 @@ func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) 
 	return c.queue(ctx, c.calls, limit, r)
 }
 
-// takeSlot waits for one of the slots. Viewers have their own.
+// takeSlot waits for one of the slots. A viewer, a user who may only look at the cluster, gets one of c.viewing.
 func (c *Client) takeSlot(ctx context.Context, slots chan struct{}) (release func(), err error) {
 	if isViewer(ctx) {
 		slots = c.viewing
@@ -223,6 +224,7 @@ func (c *Client) queue(
 // inSlot waits for a free slot, and calls send in it. If the caller gives up, inSlot returns at once. A question or a
 // viewer's request then continues in the background and keeps its slot, because the node is still working on it.
 // Otherwise a user who reloads a page could pile up work on the node. Any other request is cancelled.
+// In the background, limit no longer applies, so send must have a time limit of its own.
 func inSlot[T any](
 	ctx context.Context, c *Client, slots chan struct{}, limit time.Duration, send func(context.Context) (T, error),
 ) (none T, err error) {
@@ -232,8 +234,8 @@ func inSlot[T any](
 	if err != nil {
 		return none, err
 	}
-	life := ctx
-	if slots != c.calls || isViewer(ctx) {
+	life, isQuestion := ctx, slots != c.calls
+	if isQuestion || isViewer(ctx) {
 		life = context.WithoutCancel(ctx)
 	}
 	var a T

@@ -19,7 +19,8 @@ import (
 
 // Config returns the node's cluster.conf, or nil if it has none.
 func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
-	vars, err := c.call(ctx, askLimit, ricci.Run("cluster", "get_cluster.conf")) // an edit waits for this
+	// This is a call and not an ask, so that an edit does not have to wait behind the questions of pages.
+	vars, err := c.call(ctx, askLimit, ricci.Run("cluster", "get_cluster.conf"))
 	if hasCode(err, ricci.CodeNoConfig) {
 		return nil, nil
 	} else if err != nil {
@@ -77,6 +78,9 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 	const maxClauses, maxClause = 32, 300 // clauses; bytes
 	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"),
 		ricci.String(LogWords, fold.Short(words, maxClause)))
+	if err != nil {
+		return log, err
+	}
 	if err := c.budget("log").fit(vars.Elements("log_entries")); err != nil {
 		return log, c.withAddress(err)
 	}
@@ -88,13 +92,13 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 	now := c.Clock.Now()
 	for _, e := range vars.Elements("log_entries") {
 		at, err := time.Parse(time.RFC3339Nano, e.Get("haobox_time"))
-		if err != nil {
+		if err != nil { // The ricci of RHEL 6 sends only the age. A line without either gets the present time.
 			seconds, _ := strconv.Atoi(e.Get("age"))
 			at = now.Add(-time.Duration(seconds) * time.Second).Truncate(time.Second)
 		}
 		log.Lines = append(log.Lines, LogLine{at, e.Get("domain"), e.Get("msg")})
 	}
-	return log, err
+	return log, nil
 }
 
 // Daemon is an installed daemon, by the name of its old init script. Enabled means
@@ -108,14 +112,16 @@ type Daemon struct {
 func (c *Client) Daemons(ctx context.Context) (all []Daemon, err error) {
 	vars, err := c.ask(ctx, "service", "list", ricci.Bool("description", true))
 	for _, e := range vars.Elements("services") {
-		if e.Name == "service" && e.Get("description") != "" { // the others no longer need a daemon
+		// The description is the systemd unit. It is empty for an init script that no daemon has replaced.
+		if e.Name == "service" && e.Get("description") != "" {
 			all = append(all, Daemon{e.Get("name"), e.Get("running") == "true", e.Get("enabled") == "true"})
 		}
 	}
 	return all, err
 }
 
-// Rules returns our resource types, and those that are installed on the node.
+// Rules returns our resource types, and those that are installed on the node. It leaves out an agent whose metadata is
+// invalid or too large. From a node that is too old to list its agents, it returns only ours.
 func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
 	metadata, err := Ask(ctx, c, nodeview.ResourceAgents, rpc.None{})
 	if err != nil && !errors.Is(err, ErrUnsupported) {

@@ -1,3 +1,6 @@
+// This file has a node carry out a list of steps, which ricci calls a batch. A console uses it to install packages on
+// a new machine, to reboot it, and to stop the cluster there.
+
 package client
 
 import (
@@ -19,8 +22,8 @@ func step(text, module, function string, in ...ricci.Var) Step {
 	return Step{text, ricci.Task(module, function, in...)}
 }
 
-func batch(steps []Step, async bool) *ricci.Request {
-	r := &ricci.Request{Function: ricci.ProcessBatch, Async: async, Batch: &ricci.Batch{}}
+func batch(steps []Step) *ricci.Request {
+	r := &ricci.Request{Function: ricci.ProcessBatch, Batch: &ricci.Batch{}}
 	for _, s := range steps {
 		r.Batch.Modules = append(r.Batch.Modules, s.Module)
 	}
@@ -29,13 +32,15 @@ func batch(steps []Step, async bool) *ricci.Request {
 
 // Run has the node do the steps in order, and waits. The first failure ends it.
 func (c *Client) Run(ctx context.Context, steps ...Step) error {
-	_, err := c.call(ctx, runLimit, batch(steps, false))
+	_, err := c.call(ctx, runLimit, batch(steps))
 	return err
 }
 
 // Start is Run without the wait. The node continues after a reboot.
 func (c *Client) Start(ctx context.Context, steps ...Step) (id int, err error) {
-	a, err := c.do(ctx, askLimit, batch(steps, true))
+	r := batch(steps)
+	r.Async = true
+	a, err := c.do(ctx, askLimit, r)
 	if err != nil {
 		return 0, err
 	}
@@ -87,7 +92,9 @@ func Reboot() Step { return step("rebooting", "reboot", "reboot_now") }
 
 // NewConfig returns version 1 of a cluster with one vote for each node.
 func NewConfig(cluster string, nodes []string) *xmldoc.Document {
-	doc := edit.Create("cluster.conf", cluster, len(nodes), len(nodes) == 2, "")
+	const noFenceAgent = ""
+	twoNode := len(nodes) == 2
+	doc := edit.Create("cluster.conf", cluster, len(nodes), twoNode, noFenceAgent)
 	for i, e := range doc.Root.Child("clusternodes").Elements() {
 		e.SetAttr("name", nodes[i])
 	}

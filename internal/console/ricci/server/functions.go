@@ -39,7 +39,7 @@ const (
 	idempotent
 	// atMostOnce is not run again, because it would have its effect twice.
 	atMostOnce
-	// reboots is the reboot.
+	// reboots is for the reboot, which has no handler. Worker.reboot stores it as done before it begins.
 	reboots
 )
 
@@ -98,8 +98,8 @@ func functions() []function {
 		{"service", "stop", idempotent, serviceLimit, units("stop")},
 		{"service", "restart", atMostOnce, serviceLimit, units("restart")},
 		{"log", "get", readOnly, shortLimit, (*Worker).log},
-		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(true)},
-		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(false)},
+		{"storage", "enable_clustered_lvm", idempotent, shortLimit, lvmlockd(switchOn)},
+		{"storage", "disable_clustered_lvm", idempotent, shortLimit, lvmlockd(switchOff)},
 		{"reboot", "reboot_now", reboots, rebootLimit, nil},
 	}
 }
@@ -295,15 +295,18 @@ func (w *Worker) activateEmbedded(
 ) (everywhere bool, err error) {
 	version := config.Decode(doc).Version
 	running, err := config.Load(w.Env.FS, config.RunningPath)
-	if err == nil && running.Version < version {
+	if err == nil && running.Version < version { // Apply needs an older running version as its base.
 		outcome, err := w.ConfigApply.Apply(ctx, doc, confchange.Request{Base: running.Version, Origin: origin}, nil)
+		// The result is final if the file has come into force, or if the checks on the nodes have refused it. After
+		// any other error, the reload below is tried, and its result counts.
 		if outcome.Activated || outcome.Problems != nil {
 			return true, err
 		}
 	}
 	origin.Time = w.Env.Clock.Now().UTC()
 	r := confchange.Revision{Version: version, Origin: origin}
-	_ = revision.Announce(w.Env.FS, revision.Announcement{Revision: r}) // It is only for the history.
+	// Leave a note of who has asked, which the daemons put into the history of cluster.conf.
+	_ = revision.Announce(w.Env.FS, revision.Announcement{Revision: r}) // The reload works without it.
 	defer revision.Withdraw(w.Env.FS)
 	daemons := w.daemons(QuestionLimit)
 	fencedErr := daemons.Reload(ctx, api.Fenced)
@@ -385,7 +388,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 	}
 	if purge, _ := in.Bool("purge_conf"); purge {
 		if w.ReleaseDatabases != nil {
-			w.ReleaseDatabases(w.Env) // The answer has no place for notes.
+			w.ReleaseDatabases(w.Env) // Its notes for the user are dropped: the answer has no place for them.
 		}
 		if err := w.Env.FS.Remove(config.Target(w.Env.FS, config.Path)); err != nil &&
 			!errors.Is(err, fs.ErrNotExist) {

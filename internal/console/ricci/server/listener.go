@@ -119,7 +119,7 @@ type session struct {
 	from netip.Addr
 	// place is the connection as the Room knows it.
 	place *gate.Conn
-	// noted writes the client's certificate to seenFile.
+	// noted makes sure that the client's certificate is written to seenFile only once.
 	noted sync.Once
 	conn  *tls.Conn
 	c     *ricci.Conn
@@ -127,7 +127,8 @@ type session struct {
 	certs []*x509.Certificate
 	// trusted says that the client may use all functions. Only setTrusted changes it.
 	trusted bool
-	// trustedByCertificate is false for a client that only the cluster's key lets in.
+	// trustedByCertificate is false for a client that only the cluster's key lets in. refreshTrust sets it. The
+	// goroutine of untilRevoked reads it, and closes the connection when that certificate is revoked.
 	trustedByCertificate atomic.Bool
 	// wrongPasswords counts the passwords of this connection that were refused.
 	wrongPasswords int
@@ -242,6 +243,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 		a = s.authenticate(ctx, r)
 	case r.Function == ricci.Unauthenticate:
 		s.logRequest(r)
+		// The client gives up its own trust. Keep untilRevoked from closing the connection before the answer is sent.
 		s.trustedByCertificate.Store(false)
 		if err := s.l.Clients.Remove(s.certs[0].Raw); err != nil {
 			s.l.Log.Warnf("%v: %v", s.from, err)
@@ -251,7 +253,7 @@ func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 		}
 	case !s.trusted:
 		a.Code = ricci.AuthenticationRequired
-	case code == ricci.OK:
+	case code == ricci.OK: // With any other code, the answer only has that code.
 		return s.unlessRevoked(ctx, r, s.forward(ctx, r))
 	}
 	a.Hello = s.hello(ctx)
@@ -310,6 +312,7 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 		_ = s.l.Clock.Sleep(ctx, wrongPause)
 		return &ricci.Answer{Code: code}
 	}
+	// The guess stays charged: the worker may have checked the password before its answer was lost.
 	s.l.Log.Warnf("%v: the password could not be checked: %v", s.from, err)
 	return &ricci.Answer{Code: ricci.InternalError}
 }

@@ -97,7 +97,7 @@ func units(verb string) handler {
 					return nil, err
 				}
 				if !s.installed && e.Name == "service" {
-					known = false
+					known = false // The client has named this very service, so it gets an error below.
 				}
 				hasUnit := s.installed && u.unit != ""
 				if hasUnit && !slices.Contains(todo, u.unit) {
@@ -111,6 +111,7 @@ func units(verb string) handler {
 		if len(todo) == 0 {
 			return nil, nil
 		}
+		// checkStop refuses if services would keep running on this node without the cluster.
 		affectsCluster := slices.Contains(todo, target) || slices.Contains(todo, corosync)
 		if verb == "stop" && affectsCluster {
 			if err := w.checkStop(ctx); err != nil {
@@ -125,12 +126,12 @@ func units(verb string) handler {
 // "search". The two name their result differently.
 func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	search := in.Elements("search")
-	result := "result"
-	if search == nil {
+	listsAll, result := search == nil, "result"
+	if listsAll {
 		result = "services"
 	}
 	wanted := func(kind, name string) bool {
-		return result == "services" ||
+		return listsAll ||
 			slices.ContainsFunc(search, func(e *xmldoc.Element) bool {
 				return e.Name == kind && e.Get("name") == name
 			})
@@ -172,6 +173,9 @@ func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 
 // lvmConf overrides lvm.conf, see lvm.conf(5).
 const lvmConf = "/etc/lvm/lvmlocal.conf"
+
+// These are the values for the argument of lvmlockd.
+const switchOn, switchOff = true, false
 
 // lvmlockd returns the handler that switches the locks for shared volume groups on or off.
 func lvmlockd(on bool) handler {

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file starts ricci's listener, the process that faces the network. It opens the port, gives up root's rights,
+// and passes each connection to a server.Listener. Whatever needs root is done by a second process, the worker.
+
 package riccihost
 
 import (
@@ -88,8 +91,11 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 	ready()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	// Exit when there is nothing to do; systemd starts ricci again at the next connection. If systemd does not hold
+	// the port, openPort has switched this off.
 	go whenIdle(ctx, stop)
 	defer context.AfterFunc(ctx, func() { l.Close() })()
+	// The Room bounds the connections, so that strangers cannot push out trusted clients.
 	srv.Room.Places.Known = server.MaxClients
 	door := srv.Room.Listener(systemd.OpenWatchdog(env.Getenv).Listener(l))
 	var all sync.WaitGroup
@@ -153,7 +159,7 @@ func leaveRoot(env platform.Env, uid, gid int) error {
 	return nil
 }
 
-// account returns the IDs of a user. A number needs no account.
+// account returns the IDs of a user. A number that is the name of no account serves as both IDs.
 func account(ctx context.Context, env platform.Env, name string) (uid, gid int, err error) {
 	u, err := nss.FindUser(ctx, env, name, nss.Recent)
 	if !errors.Is(err, nss.ErrNotFound) {
