@@ -1,6 +1,9 @@
 // This file switches a partition of IBM Z off and on. The HMC runs each operation as an asynchronous job, but only the
 // partition's status counts as proof. A machine (CPC) in classic mode has the operations deactivate, activate and
 // load; one with Dynamic Partition Manager (DPM) has stop and start. A "plug" names one partition.
+//
+// The "ledger" records the requests to switch a partition off whose outcome is unknown, also those of earlier runs.
+// The agent does not switch a partition on while such a request may still switch it off again.
 
 package hmc
 
@@ -42,6 +45,8 @@ func (r *request) power(ctx context.Context) (already bool, err error) {
 		}
 		return nil
 	}
+	// After an error, ask runs this function again at the next HMC. That is safe, because switchOff and switchOn first
+	// read the status. A reboot returns no error once all plugs were off, so it never stops a new boot.
 	err = r.ask(ctx, func(s *session) error {
 		if r.action == agentproto.On {
 			return each(s, (*session).switchOn)
@@ -238,12 +243,13 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 	// An "off" that gets no answer may still be executed, and could hit the partition's next boot. So it stays open in
 	// the ledger, which delays the next "on". An "off" that was accepted needs no such entry, because the HMC refuses
 	// other operations until its job ends.
-	end := func(open bool) {}
+	end := func(staysOpen bool) {}
 	if slices.Contains(op.to, off) {
 		end = s.ledger.Begin(agentproto.Off, p.plug().String(), s.limit("read_timeout"))
 	}
 	err := s.call(ctx, "POST", p.URI+"/operations/"+op.name, body, &answer)
-	end(errors.Is(err, errNoAnswer))
+	staysOpen := errors.Is(err, errNoAnswer)
+	end(staysOpen)
 	followsJob := !op.detach && s.values.Duration("operation_timeout") > 0
 	if err == nil && followsJob {
 		err = s.awaitJob(ctx, answer.Job)
@@ -251,7 +257,7 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", op.name, p.plug(), err)
 	}
-	return s.env.Clock.Sleep(ctx, s.values.Duration("power_wait"))
+	return s.env.Clock.Sleep(ctx, s.values.Duration("power_wait")) // It fails only if the agent is interrupted.
 }
 
 // awaitJob waits for the end of a job, and returns its error.

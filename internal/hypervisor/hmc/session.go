@@ -1,3 +1,7 @@
+// This file sends requests to the Web Services API of an HMC. A fence device may name several HMCs ("consoles") that
+// manage the same machines, and the agent uses them in turn until one succeeds. Errors tell a request that was never
+// sent from one that got no answer, because the HMC may have executed the latter.
+
 package hmc
 
 import (
@@ -83,6 +87,9 @@ type session struct {
 
 // ask runs do in a session. If that fails, it tries the next HMC, which may still reach the machine. It stops at a
 // refused password: the HMCs may share their users, and disable a user after several wrong passwords.
+//
+// do must be safe to repeat, because it may have failed halfway at another HMC. Only an HMC that took no connection is
+// tried again. There is at least one round and one HMC, because the options were checked.
 func (r *request) ask(ctx context.Context, do func(*session) error) error {
 	errs := make([]error, len(r.consoles))
 	for round := range r.values.Int("connect_retries") + 1 {
@@ -182,7 +189,7 @@ func (s *session) logOn(ctx context.Context) error {
 func (s *session) remove(ctx context.Context, path string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupLimit)
 	defer cancel()
-	_ = s.exchange(ctx, "DELETE", path, nil, nil)
+	_ = s.exchange(ctx, "DELETE", path, nil, nil) // After a failure, the HMC removes it later.
 }
 
 // get asks a question, and repeats it if there is no answer.

@@ -35,6 +35,7 @@ const keyComment = "haobox-fence"
 // prepareAccess gives the cluster a key of its own and the keys of the hosts, so that a node that joins needs nothing
 // in ~/.ssh. Files that a URI names stay as they are: each node needs its own.
 func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a driver.Access, err error) {
+	// Without these two options, h.keyFile and h.knownHosts are set only if the URI itself names a file.
 	hosts, err := hostsOfDevice(r.Options.With("identity_file", "").With("known_hosts", ""))
 	if err != nil {
 		return a, err
@@ -65,6 +66,7 @@ func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a d
 		if h.keyFile != "" {
 			continue
 		}
+		// All hosts get the same key, so each of them stores the same text. The call tests that this host accepts it.
 		a.Options = a.Options.With("identity_file", config.FenceKeyFile)
 		a.Files[config.FenceKeyFile], err = h.acceptedKey(ctx, env, r.Options.Get("identity_file"), hostKey)
 		if err != nil {
@@ -110,6 +112,8 @@ func (h Host) runOver(tcp net.Conn, client *ssh.ClientConfig, script string) err
 // confirmHostKey returns the host's key, if this machine knows it already or the person confirms it.
 func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Request) (ssh.PublicKey, error) {
 	h.knownHosts = cmp.Or(h.knownHosts, r.Options.Get("known_hosts"))
+	// unknownErr means that no key of the host is known. That is an error if the person has named a file with host
+	// keys. Otherwise the person is asked to confirm the key.
 	checkKey, algorithms, unknownErr := h.hostKeys(env.FS, "/root/.ssh", &net.TCPAddr{})
 	if unknownErr != nil && h.knownHosts != "" {
 		return nil, fmt.Errorf("connect to %s: %w", h.URI, unknownErr)
@@ -171,16 +175,23 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 	user := cmp.Or(h.user, "root")
 	err = h.handshake(ctx, &ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(key)},
 		HostKeyCallback: ssh.FixedHostKey(hostKey), HostKeyAlgorithms: algorithms})
-	if err != nil && strings.Contains(err.Error(), "unable to authenticate") {
+	if isKeyRefused(err) {
 		name, port, _ := net.SplitHostPort(h.address) // parseURI has joined it.
-		words := []string{"ssh-copy-id", "-i", file, "-p", port, user + "@" + name}
-		if port == "22" {
-			words = slices.Delete(words, 3, 5)
+		words := []string{"ssh-copy-id", "-i", file}
+		if port != "22" {
+			words = append(words, "-p", port)
 		}
+		words = append(words, user+"@"+name)
 		return nil, fmt.Errorf("%s does not accept the key %s yet: run %q and then this command again%s",
 			name, file, strings.Join(words, " "), otherwise)
 	}
 	return text, err
+}
+
+// isKeyRefused reports whether a login has failed because the host accepts none of the keys. Package ssh has no
+// error value for that, only this text.
+func isKeyRefused(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "unable to authenticate")
 }
 
 // newKey makes a key for ssh. In FIPS mode, the sshd of RHEL 9 accepts none of Ed25519.

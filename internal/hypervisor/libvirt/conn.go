@@ -1,3 +1,7 @@
+// This file makes the calls to one libvirt daemon. The client library has no time limits, so each call runs in a
+// goroutine that the caller can abandon. A "plug" is the name or the UUID of a guest. A "job" is a long operation of
+// libvirt on a guest, such as a migration.
+
 package libvirt
 
 import (
@@ -261,7 +265,11 @@ func (c *Conn) queryGuest(ctx context.Context, plug string) (hostReport, error) 
 	})
 }
 
-// job returns a job of the guest. flags choose between the present one and the last.
+// presentJob is the value of flags with which job asks for the job that is under way.
+const presentJob = 0
+
+// job returns a job of the guest. flags choose between the present one and the last. The result is zero if libvirt
+// has none to show.
 func (c *Conn) job(ctx context.Context, domain rpc.Domain, flags rpc.DomainGetJobStatsFlags) (transfer, error) {
 	return Ask(ctx, c, func(l *rpc.Libvirt) (t transfer, err error) {
 		_, stats, err := l.DomainGetJobStats(domain, flags)
@@ -276,7 +284,8 @@ func (c *Conn) job(ctx context.Context, domain rpc.Domain, flags rpc.DomainGetJo
 				t.bytes, _ = p.Value.I.(uint64)
 			}
 		}
-		// libvirt before 6.0 cannot show the last job without forgetting it.
+		// A guest that has just stopped has no job. libvirt before 6.0 refuses the flag that keeps the last job. A
+		// missing record never helps to prove that a guest is off.
 		if isOvertaken(err) || hasCode(err, rpc.ErrInvalidArg) {
 			return transfer{}, nil
 		}
@@ -286,7 +295,7 @@ func (c *Conn) job(ctx context.Context, domain rpc.Domain, flags rpc.DomainGetJo
 
 // isLeaving implements [hypervisor].
 func (c *Conn) isLeaving(ctx context.Context, domain rpc.Domain) (bool, error) {
-	t, err := c.job(ctx, domain, 0)
+	t, err := c.job(ctx, domain, presentJob)
 	return t.direction == rpc.DomainJobOperationStrMigrationOut, err
 }
 
@@ -302,6 +311,7 @@ func (c *Conn) hasLockedDisk(ctx context.Context, domain rpc.Domain) (bool, erro
 }
 
 // namesLockedDisk reports whether the definition of a guest has a disk in a file that only this guest may write.
+// A definition that cannot be read has none, so the agent does not rely on a lock.
 func namesLockedDisk(definition string) bool {
 	var domain struct {
 		Disks []struct {
@@ -351,6 +361,7 @@ func (c *Conn) destroy(ctx context.Context, domain rpc.Domain) error {
 func (c *Conn) start(ctx context.Context, domain rpc.Domain, paused bool) error {
 	flags := rpc.DomainStartForceBoot
 	if paused {
+		// The caller is about to destroy this QEMU. If the agent dies first, libvirt does so by itself.
 		flags |= rpc.DomainStartPaused | rpc.DomainStartAutodestroy
 	}
 	return c.order(ctx, "start it", func(l *rpc.Libvirt) error {

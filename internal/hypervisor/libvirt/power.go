@@ -5,6 +5,9 @@
 // libvirt also says "shut off" for a guest that it has lost track of, or that has migrated to an unknown host. The
 // agent settles such a case by starting the guest paused and destroying it. Before it switches off an active or saved
 // guest, it needs a "permit": if fenced has started the agent, it confirms that the node still has to be fenced.
+//
+// The "ledger" records the requests to destroy a guest whose outcome is unknown, so that no agent starts the guest
+// while such a request may still end it.
 
 package libvirt
 
@@ -153,7 +156,7 @@ func (g *guest) switchOff(parent context.Context, limit time.Duration) (changed 
 		}
 		c := v.condition()
 		if c == active || c == saved {
-			stop()
+			stop() // The countdown stands still until the permit has come.
 			if fault := g.awaitPermit(parent); fault != nil {
 				return changed, fault
 			}
@@ -168,10 +171,13 @@ func (g *guest) switchOff(parent context.Context, limit time.Duration) (changed 
 			changed = true
 			err = g.startAndDestroy(ctx, v)
 			g.destroyed = g.destroyed || err == nil
+		// This run has destroyed the guest, and no host has it active or saved now. That is the proof, whatever else
+		// the hosts say: a transient guest is now missing, and an earlier host may still say "migrated".
 		case g.destroyed:
 			return changed, nil
 		// A QEMU may still be running. The paused start tests that. For a guest that may be on another host, the test
-		// works only if that QEMU would hold a lock on one of the disks.
+		// works only if that QEMU would hold a lock on one of the disks. The test destroys only the QEMU that it has
+		// started, so it needs no permit. If it succeeds, the next round finds the guest ended.
 		case c == unexplained, c == untraced && g.hasLockedDisk(ctx, v):
 			err = g.startAndDestroy(ctx, v)
 		default:
@@ -237,7 +243,8 @@ func (g *guest) destroyAt(ctx context.Context, v hostReports, host int) error {
 	end := g.ledger.Begin(agentproto.Off, g.plug, destroyTime)
 	err := g.hosts[host].destroy(ctx, v[host].domain)
 	_, answered := errors.AsType[rpc.Error](err)
-	end(err != nil && !answered)
+	staysOpen := err != nil && !answered
+	end(staysOpen)
 	return err
 }
 

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -164,7 +163,7 @@ func (h Host) runWith(ctx context.Context, env platform.Env, key keyFile, script
 	if err == nil {
 		err = h.logIn(ctx, client, script)
 	}
-	if err != nil && strings.Contains(err.Error(), "unable to authenticate") {
+	if isKeyRefused(err) {
 		return errKeyRefused
 	}
 	return err

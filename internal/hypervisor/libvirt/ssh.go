@@ -42,7 +42,7 @@ func (h Host) overSSH(env platform.Env, tcp net.Conn) (net.Conn, error) {
 		return nil, fmt.Errorf("the host's key is not the one in %s; if the host has a new key, replace that line",
 			changed.Want[0].Filename)
 	}
-	if err != nil && strings.Contains(err.Error(), "unable to authenticate") {
+	if isKeyRefused(err) {
 		return nil, fmt.Errorf("the host does not accept the key; add it to authorized_keys of %s there", config.User)
 	}
 	if err != nil {

@@ -49,7 +49,8 @@ type Driver struct{}
 // Account returns nil, because the agent sends no password.
 func (Driver) Account(context.Context, platform.Env, string, []byte) *guestwatch.Account { return nil }
 
-// Watch keeps a connection to each host of the fence devices in conf, and turns its events into votes.
+// Watch keeps a connection to each host of the fence devices in conf, and turns its events into votes. Without
+// subscribe, it connects to no host, and the watcher knows no devices.
 func (Driver) Watch(
 	ctx context.Context, host guestwatch.Host, conf *config.Config, subscribe bool,
 ) guestwatch.Watcher {
@@ -130,7 +131,7 @@ func (w *watcher) warnNoEvents(device string, err error) {
 }
 
 // CanProveOff implements [guestwatch.Watcher]. It is false for a transient guest, which leaves no trace when it is
-// switched off, and while a host does not answer.
+// switched off, and while a host does not answer. It is true for a node that no watched device fences.
 func (w *watcher) CanProveOff(ctx context.Context, node cluster.NodeID, voter string) bool {
 	for _, dev := range w.devices {
 		for _, t := range dev.guests {
@@ -147,6 +148,8 @@ func (w *watcher) CanProveOff(ctx context.Context, node cluster.NodeID, voter st
 	return true
 }
 
+// checkProvable fails if a host is not connected, or has the guest as a transient one. A host that does not know the
+// guest is no obstacle.
 func (w *watcher) checkProvable(ctx context.Context, dev *watchedDevice, plug string) error {
 	w.mu.Lock()
 	conns := slices.Clone(dev.conns)
@@ -156,7 +159,7 @@ func (w *watcher) checkProvable(ctx context.Context, dev *watchedDevice, plug st
 	}
 	_, err := each(conns, func(c *Conn) (any, error) {
 		return Ask(ctx, c, func(l *rpc.Libvirt) (any, error) {
-			persistent := int32(1)
+			var persistent int32
 			domain, err := Lookup(l, plug)
 			if err == nil {
 				persistent, err = l.DomainIsPersistent(domain)
@@ -268,7 +271,7 @@ func (l *listener) follow(ctx context.Context) error {
 	defer c.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	events, err := subscribe(ctx, c)
+	events, err := subscribeEvents(ctx, c)
 	if err == nil {
 		err = l.lookAtAll(ctx, c, stateAndJob)
 	}
@@ -297,8 +300,9 @@ func (l *listener) follow(ctx context.Context) error {
 	return err
 }
 
-// subscribe returns the events of all guests, until ctx ends: their changes of state, and the passes of migrations.
-func subscribe(ctx context.Context, c *Conn) (<-chan any, error) {
+// subscribeEvents returns the events of all guests, until ctx ends: their changes of state, and the passes of
+// migrations.
+func subscribeEvents(ctx context.Context, c *Conn) (<-chan any, error) {
 	all := make(chan any)
 	for _, kind := range []rpc.DomainEventID{rpc.DomainEventIDLifecycle, rpc.DomainEventIDMigrationIteration} {
 		_, err := Ask(ctx, c, func(l *rpc.Libvirt) (any, error) {
@@ -411,6 +415,7 @@ func (l *listener) lookAt(ctx context.Context, c *Conn, t *tracker, askJob bool)
 	if err != nil {
 		return err
 	}
+	// p is what this host has of the guest: no QEMU (absent), one end of a migration (moving), or else a QEMU.
 	p := present
 	switch {
 	case s.condition() != active:

@@ -284,6 +284,7 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 
 // limits returns the limits of one connect, one exchange and one change of
 // state.
+// With disable_timeout, they are unlimitedExchange and unlimitedPower.
 func (r *request) limits(env platform.Env) (login, shell, power time.Duration) {
 	v := r.values
 	if !agentproto.Unlimited(env, v) {
@@ -363,9 +364,8 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 	p := Plan{
 		Action: r.action, Members: r.names, Cycle: v.Text("method") == "cycle", Console: v.Bool("console"),
 		ForceTime: strings.ToUpper(v.Text("force_time")), MissingAsOff: v.Bool("missing_as_off"),
-		// A refused connection is tried again for as long as an exchange may
-		// take, also when the caller has taken over the limits: it has other
-		// devices to try.
+		// A refused connection is tried again for this long. The limit comes from the options, and not from login and
+		// shell, so that disable_timeout does not lengthen it: the agent's caller may have other devices to try.
 		FirstAnswerLimit: v.Limit("login_timeout") + v.Limit("shell_timeout"),
 		CallLimit:        login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
@@ -376,6 +376,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 	if r.action == agentproto.On {
 		p.OnAttempts++ // the first one and retry_on more
 	}
+	// The remaining value, "auto", is the zero value VerifyAuto.
 	switch v.Text("verify_plug") {
 	case "1":
 		p.Verify = VerifyAlways

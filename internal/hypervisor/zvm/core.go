@@ -114,7 +114,8 @@ type Call struct {
 	Param string
 	// Limit bounds the call; it ends before the core's own deadline does.
 	Limit time.Duration
-	// Repeats says that z/VM has accepted an earlier order, which has shown no effect.
+	// Repeats says that z/VM has accepted an earlier order, which has shown no effect. If z/VM accepts this one too,
+	// one of the two may hit the next boot, so the request stays open in the ledger.
 	Repeats bool
 }
 
@@ -134,7 +135,7 @@ type Answer struct {
 // Actions are what the shell does after a Step.
 type Actions struct {
 	Calls []Call
-	// Wake is when to call Step again without an answer; zero for never.
+	// Wake is when to call Step again without an answer. It is zero only when the operation has ended.
 	Wake time.Time
 	// Warnings and Notices are for the log, one line each.
 	Warnings []string
@@ -242,7 +243,11 @@ type Core struct {
 	lastID int
 	// begunAt is the time of the first Step.
 	begunAt time.Time
-	// deadline ends the stage.
+	// deadline is when the core stops waiting. What it bounds depends on the stage:
+	//   - In stageOff, it bounds the first answer and then the logoff. It moves while an open logon is waited for, and
+	//     it allows one more call for the SSI_Query about silent members, and for the round after they are excused.
+	//   - In stageVerify, it bounds one question, or the pause before that is repeated.
+	//   - In stageOn, it bounds one attempt. It moves while an open logoff is waited for.
 	deadline time.Time
 	// seenOn says that the guest was seen on.
 	seenOn bool
@@ -301,6 +306,7 @@ func (c *Core) Step(now time.Time, a *Answer) Actions {
 		if c.stage == stageOn {
 			c.onSince = now
 		}
+		// A status needs one more call after the first answer. The other actions must wait for the guest.
 		c.deadline = now.Add(c.plan.FirstAnswerLimit + c.plan.CallLimit)
 		if c.plan.Action != agentproto.Status {
 			c.deadline = now.Add(c.plan.FirstAnswerLimit + c.plan.PowerTimeout)
@@ -464,6 +470,7 @@ func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 		return
 	}
 	// The guest is on. If this member was excused, the core has wrongly assumed that the guest does not run there.
+	// The run fails then. The lines after that still record the answer, but Step sends nothing more.
 	if m.excused && !c.activated {
 		c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
 			Detail: c.prefix(i) + "reported late that guest " + c.plan.Guest + " is logged on there; try again"})
@@ -581,6 +588,7 @@ func (c *Core) nextWake(now time.Time) time.Time {
 		if polled {
 			wakeAt(m.nextCallAt)
 		}
+		// A power request that has no answer by then is set aside, so that polling can go on.
 		if due := m.sentAt.Add(resendAfter); m.pending.powerAction() != "" && due.Before(at) {
 			at = due
 		}
@@ -707,6 +715,7 @@ func (c *Core) needsNoOthers() bool { return c.plan.Unreachable == UnreachableDo
 // member is left to ask, it begins the verification, or decides on the members that gave no proof.
 func (c *Core) advanceOff(now time.Time, acts *Actions) {
 	awaitsSSI := c.ssiAsked && c.query.ID != 0
+	// excuse has sent an SSI_Query, and its time is over. The silent members are judged without its answer.
 	if awaitsSSI && !now.Before(c.deadline) {
 		c.answer(now, &Answer{ID: c.query.ID, Err: smapi.ErrTimeout})
 	}
@@ -729,6 +738,7 @@ func (c *Core) advanceOff(now time.Time, acts *Actions) {
 			}
 		}
 	}
+	// If z/VM already reports the silent members as down, the proof need not wait until they are given up.
 	mayAskEarly := c.plan.Unreachable == UnreachableDown && !c.ssiAskedEarly
 	if mayAskEarly && c.onlySilent(now) {
 		c.ssiAskedEarly = true

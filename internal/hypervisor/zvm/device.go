@@ -82,9 +82,11 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 		}
 		for _, call := range acts.Calls {
 			calls.Go(func() {
-				a := Answer{ID: call.ID, Err: withheld} // An order without a permit fails without being sent.
+				var a Answer
 				if withheld == nil || !call.IsOrder() {
 					a = d.send(ctx, call)
+				} else {
+					a = Answer{ID: call.ID, Err: withheld} // An order without a permit fails without being sent.
 				}
 				select {
 				case answers <- a:
@@ -166,7 +168,8 @@ func AnswerOf(id int, req smapi.Request, resp smapi.Response, err error) Answer 
 	return a
 }
 
-// do sends a request to a member, and logs the exchange.
+// do sends a request to a member, and logs the exchange. id becomes the ID of the answer. It is 0 for a request that
+// is not a call of the core.
 func (d *device) do(ctx context.Context, id, member int, req smapi.Request) Answer {
 	return d.doWith(ctx, d.clients[member], id, member, req)
 }
@@ -209,6 +212,7 @@ const (
 // list returns all guests of the directory and those that are active, each with
 // on, off or unknown. A member that does not answer fully is an error unless it is
 // excused: a list with holes looks like guests that do not exist.
+// withStates says that the caller prints the states, and so needs a warning if "off" is not proven.
 func (d *device) list(ctx context.Context, withStates bool) (map[string]string, error) {
 	active := map[string]bool{} // It has a key for each guest, which is true if some member runs that guest.
 	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (a Answer, err error) {

@@ -24,8 +24,8 @@ const (
 	// memberConnectLimit is how long one of several SSI members gets to accept a connection. Ours: three members
 	// that are down fit into [driver.CheckLimit].
 	memberConnectLimit = 3 * time.Second
-	// maxDirectoryDelay is how long a directory manager may take. Our choice: with its sleep of 2 minutes it is a
-	// minute on average, without a few seconds.
+	// maxDirectoryDelay is how long a directory manager may take. Our choice: a DirMaint that sleeps for 2 minutes
+	// between requests takes a minute on average, and one that is set up well takes a few seconds.
 	maxDirectoryDelay = 10 * time.Second
 )
 
@@ -73,7 +73,7 @@ func FirstClient(
 		if client == nil {
 			client = firstReachable(ctx, clients)
 		}
-		guests[use.node] = plugs[0]
+		guests[use.node] = plugs[0] // Clients fails without a guest or an address.
 	}
 	return client, guests, nil
 }
@@ -96,9 +96,9 @@ func firstReachable(ctx context.Context, members []*smapi.Client) *smapi.Client 
 
 // examineDirectory checks how long z/VM's directory manager takes to answer.
 func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (driver.Findings, error) {
-	client, _, _ := FirstClient(ctx, env, n.Conf)
+	client, _, _ := FirstClient(ctx, env, n.Conf) // After an error, client is nil.
 	if client == nil {
-		return nil, nil // The check "fencing" says what is wrong.
+		return nil, nil // There is no z/VM device, or the check "fencing" reports its invalid options.
 	}
 	client.ExchangeLimit = driver.CheckLimit
 	begin := env.Clock.Now()
@@ -128,7 +128,7 @@ func checkDirectoryDelay(took time.Duration) (f driver.Findings) {
 func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, err error) {
 	var asked, summaries []string
 	for use := range deviceUses(n.Conf) {
-		addresses, _, _ := use.agent.Names(env, use.input)
+		addresses, _, _ := use.agent.Names(env, use.input) // QueryTopology fails for the same options.
 		key := use.device + " " + strings.Join(addresses, ",")
 		if slices.Contains(asked, key) {
 			continue

@@ -98,7 +98,8 @@ type Listener struct {
 	Options []byte
 	Server  int
 	// Guard calls login, which makes one request with the client, when it is safe to send
-	// the password. It returns the error of login, or ErrWithheld.
+	// the password. It returns the error of login, or ErrWithheld. With api.UrgeRoutine, it may wait for this node's
+	// turn in the cluster. With api.UrgeReport, it waits for nothing.
 	Guard func(ctx context.Context, c *smapi.Client, urge api.LoginUrge, login func() error) error
 	// OnAlive is called whenever the subscription has shown that it works.
 	OnAlive func()
@@ -110,6 +111,8 @@ type Listener struct {
 	// ErrWithheld, ErrNoHeartbeat, a fault of the options, or an error of package smapi.
 	OnBroken func(err error, advice string)
 
+	// Listen owns these fields. The goroutine of heartbeat also writes pause and aliveSince, but only while subscribe
+	// is running, and subscribe waits for its end. Provable reads standalone from any goroutine.
 	pause          time.Duration // It comes before the next subscription.
 	unreachable    bool          // The last subscription got no connection.
 	aliveSince     time.Time     // The last subscription has worked since then. It is zero if it never did.
@@ -300,6 +303,9 @@ func (l *Listener) report(e smapi.Event) {
 // error ends it.
 func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 	clients, _, err := l.Agent.Clients(ctx, l.Env, l.Options)
+	if err != nil {
+		return false, err
+	}
 	for _, c := range clients {
 		active := false
 		err := l.Guard(ctx, c, api.UrgeReport, func() error {
@@ -316,7 +322,7 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 			return false, err
 		}
 	}
-	return err == nil, err
+	return true, nil
 }
 
 // checkMembers refuses a device that does not name all running members of its SSI cluster. After an event, fenced may

@@ -30,6 +30,9 @@ const (
 // is the harder case: it takes an answer of every system that can run the guest, and a sign that the guest exists.
 // One error names all that is missing. The plan need not name a guest.
 func (d *device) monitor(ctx context.Context, p Plan) error {
+	// Agents take turns at the directory manager. The monitor has its own turn, so that it never delays a fencing.
+	// Each run of the agent has its own device and one action, so the link need not be set back.
+	d.directoryLink = monitorLink
 	member := 0 // It is one that answers.
 	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (Answer, error) {
 		a, err := d.login(ctx, i)
@@ -63,6 +66,7 @@ func (d *device) monitor(ctx context.Context, p Plan) error {
 
 // statusAdvice says what to do if the user may not ask for the status of a guest, or returns "". Pacemaker names no
 // guest. A refusal then only gives a warning, because the AUTHLIST may be limited to the guests of the cluster.
+// Any other failure of the query says nothing about the authority, and the member has just answered the login.
 func (d *device) statusAdvice(ctx context.Context, member int, guest string) string {
 	a := d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: cmp.Or(guest, d.self)})
 	switch {
@@ -78,8 +82,6 @@ func (d *device) statusAdvice(ctx context.Context, member int, guest string) str
 // findsGuests reports whether a member tells a guest that is off from a misspelt name. A directory manager that is
 // only slow counts: Pacemaker gives up a device whose monitor fails.
 func (d *device) findsGuests(ctx context.Context, member int) bool {
-	// Agents take turns at the directory manager. The monitor has its own turn, so that it never delays a fencing.
-	d.directoryLink = monitorLink
 	brief, cancel := platform.WithLimit(ctx, monitorDirectoryLimit)
 	defer cancel()
 	a := d.do(brief, 0, member, smapi.Request{Function: smapi.ImageNameQueryDM, Target: d.self})
@@ -92,7 +94,8 @@ func (d *device) findsGuests(ctx context.Context, member int) bool {
 		return true
 	}
 	// The directory query was refused. Image_Recycle also recognises an unknown name, so try it on one. First make
-	// sure that no guest of that name is logged on, because the call would reboot it.
+	// sure that no guest of that name is logged on, because the call would reboot it. A query without an answer has
+	// the codes 0/0, and so counts as "logged on".
 	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: nobody})
 	status := result{smapi.ImageStatusQuery, a.Return, a.Reason}
 	if !status.inactive() && !status.is(codeNoSuchGuest) {

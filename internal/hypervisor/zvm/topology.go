@@ -133,6 +133,11 @@ func (d *device) queryTopology(
 			if first < 0 {
 				first = i
 			}
+		// These failures end the query, because the member does not count as silent:
+		//   - It has answered with a refusal, which is an error without a.Err.
+		//   - The error will stay, as with a certificate that is not trusted.
+		//   - It is the only member, so nobody could excuse it.
+		//   - Silent members would be ignored, and this one has not failed to connect, so it may be running.
 		case a.Err == nil, permanent(a.Err), len(d.clients) == 1,
 			d.unreachable == UnreachableIgnored && !errors.Is(a.Err, smapi.ErrConnect):
 			return c, err
@@ -145,6 +150,7 @@ func (d *device) queryTopology(
 			Fault: c.silent[0].Fault, Detail: "no member of the SSI cluster answers: " + c.silent[0].Detail,
 		}
 	}
+	// Without an answer, a.SSI is empty. Then no member counts as down, and only all_systems makes the systems known.
 	a := d.do(ctx, 0, first, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
 	c.SSI = a.SSI
 	c.Forbidden = smapi.Classify(smapi.SSIQuery, a.Return, a.Reason) == smapi.Privilege
@@ -166,6 +172,7 @@ func (d *device) queryTopology(
 // member, for members that are down and have no address, and with warnOfGaps for systems that the device may lack.
 func (d *device) report(c Topology, warnOfGaps bool) error {
 	advice := gapAdvice(c)
+	// gapAdvice has a text for each kind of gap, except for a silent member.
 	if c.Gap != nil && advice == "" {
 		return c.Gap
 	}

@@ -69,7 +69,8 @@ type watchedDevice struct {
 	moves         moves
 }
 
-// Watch subscribes to the events of every SMAPI server in conf, and follows the members of SSI clusters.
+// Watch subscribes to the events of every SMAPI server in conf, and follows the members of SSI clusters. Without
+// subscribe, it only follows the members.
 func (Driver) Watch(
 	ctx context.Context, host guestwatch.Host, conf *config.Config, subscribe bool,
 ) guestwatch.Watcher {
@@ -307,6 +308,8 @@ func (w *watcher) CanProveOff(ctx context.Context, node cluster.NodeID, voter st
 	return true
 }
 
+// deviceCanProveOff is CanProveOff for one device. A device that does not fence the node is no obstacle. A device
+// without a listener is not asked, and does not hold the report back either.
 func (w *watcher) deviceCanProveOff(ctx context.Context, dev *watchedDevice, node cluster.NodeID, voter string) bool {
 	l := dev.listener.Load()
 	if l == nil || !slices.Contains(slices.Collect(maps.Values(dev.nodes)), node) {

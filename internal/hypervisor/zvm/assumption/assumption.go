@@ -97,12 +97,23 @@ type answer struct {
 	took     time.Duration
 }
 
-func (a answer) is(ret, reason int) bool { return a.Return == ret && a.Reason == reason }
+// code is a return code with its reason code.
+type code struct{ ret, reason int }
+
+// The codes that the assumptions are about.
+var (
+	codeStatusInactive = code{0, 12}
+	codeNotSSIMember   = code{4, 3008}
+	codeNotInAuthlist  = code{100, 16}
+	codeNotActive      = code{200, 12}
+)
+
+func (a answer) is(c code) bool { return a.Return == c.ret && a.Reason == c.reason }
 
 func (a answer) class() smapi.Class { return smapi.Classify(a.function, a.Return, a.Reason) }
 
 // inactive reports whether it is one of the answers that the fence agents take for "not active".
-func (a answer) inactive() bool { return a.is(0, 12) || a.is(200, 12) }
+func (a answer) inactive() bool { return a.is(codeStatusInactive) || a.is(codeNotActive) }
 
 func (a answer) String() string {
 	name, _ := smapi.Describe(a.function, a.Return, a.Reason)
@@ -118,7 +129,10 @@ func (r *run) elapsed(at time.Time) float64 { return seconds(at.Sub(r.began)) }
 func seconds(d time.Duration) float64 { return float64(d.Milliseconds()) / 1000 }
 
 // ask makes a request and records it. granted is false if it got no further than the checks of password and
-// authority; the findings that depend on it then say so.
+// authority. A request without an answer sets r.err, and has the codes 0/0.
+//
+// findings names the assumptions that the request is about. Each of them that has no evidence yet shows the answer,
+// until the caller adds some.
 func (r *run) ask(ctx context.Context, req smapi.Request, findings ...string) (a answer, granted bool) {
 	if r.err != nil {
 		return a, false
@@ -168,7 +182,7 @@ func (r *run) status(ctx context.Context, guest string, findings ...string) (ans
 
 func (r *run) login(ctx context.Context) {
 	a, _ := r.ask(ctx, smapi.Request{Function: smapi.CheckAuthentication})
-	if a.is(100, 16) {
+	if a.is(codeNotInAuthlist) {
 		r.report.addEvidence(checkEntry, true, "it was refused with %v", a)
 	}
 }
@@ -214,7 +228,7 @@ func (r *run) askMembers(ctx context.Context) {
 		return
 	}
 	if a.Return != 0 {
-		r.report.addEvidence(ssi, a.is(4, 3008), "it answers %v", a)
+		r.report.addEvidence(ssi, a.is(codeNotSSIMember), "it answers %v", a)
 		return
 	}
 	cluster, err := smapi.DecodeSSI(a.Data)

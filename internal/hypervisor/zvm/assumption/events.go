@@ -21,6 +21,8 @@ import (
 const (
 	// beatID is the id of the events that a run adds: "HAOT". z/VM reserves those below 1<<24.
 	beatID = 0x48414f54
+	// addedType is the type with which z/VM is assumed to deliver an added event.
+	addedType = 1
 	// margin is added to twice the slowest call, where z/VM confirms nothing. It is ours.
 	margin = time.Second
 	// maxMessages and maxFollowUps bound the report and the logins on a busy system.
@@ -57,6 +59,7 @@ func (r *run) events(ctx context.Context) {
 		}
 		return
 	}
+	// The later tests with beats make sense only if z/VM has taken this beat, and has delivered it.
 	works := r.beat(ctx, heartbeat, "the first subscription", first) && first.heard == r.beats
 	if works {
 		r.secondSubscription(ctx, first)
@@ -116,7 +119,8 @@ func (r *run) subscribe(ctx context.Context) *subscription {
 	return s
 }
 
-// beatData is the data of the last added event. It tells this run from others.
+// beatData is the data of the last added event. The last six digits of the start time tell this run
+// from others.
 func (r *run) beatData() []byte {
 	return fmt.Appendf(nil, "haobox selftest %d %d.", r.began.UnixMilli()%1e6, r.beats)
 }
@@ -185,7 +189,8 @@ func (r *run) recordDelivery(d delivery) {
 	case bytes.HasSuffix(e.Data, r.beatData()):
 		d.from.heard = r.beats
 		m.Data, m.Meaning = hex.EncodeToString(e.Data), "added by this test"
-		r.report.addEvidence(addedEvent, e.Type == 1 && bytes.HasPrefix(e.Data, smapi.AppendInt4(nil, beatID)),
+		asAssumed := e.Type == addedType && bytes.HasPrefix(e.Data, smapi.AppendInt4(nil, beatID))
+		r.report.addEvidence(addedEvent, asAssumed,
 			"it had the type %d, and %d bytes before its data", e.Type, len(e.Data)-len(r.beatData()))
 	}
 	if len(r.report.Messages) == maxMessages {
@@ -215,6 +220,7 @@ func (r *run) takeGuestEvents(e smapi.Event) string {
 	return strings.Join(words, "; ")
 }
 
+// takeGuestEvent judges one event. If the guest has left this system, it queues the event in r.toAsk for followUp.
 func (r *run) takeGuestEvent(g smapi.GuestEvent) {
 	switch g.Kind {
 	case smapi.GuestLogoff:

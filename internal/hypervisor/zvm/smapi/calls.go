@@ -46,6 +46,18 @@ type ImageResult struct {
 	ImageCounts
 }
 
+// The answers that this file does not treat as errors.
+var (
+	errLogoffPending = &ResultError{Return: 200, Reason: 16}
+	errNoRelocation  = &ResultError{Return: 4, Reason: 3001}
+)
+
+// The reason codes of an Image_Status_Query that has succeeded.
+const (
+	reasonActive   = 0
+	reasonInactive = 12
+)
+
 // call does one request and turns any return code but 0 into a *ResultError.
 // The response is returned with that error too.
 func (c *Client) call(ctx context.Context, function, target string, params []byte) (Response, error) {
@@ -70,7 +82,7 @@ func (c *Client) self() string { return cmp.Or(c.User, c.Self, "ALL") }
 func (c *Client) ImageStatus(ctx context.Context, target string) (Power, error) {
 	resp, err := c.call(ctx, ImageStatusQuery, target, nil)
 	switch {
-	case errors.Is(err, &ResultError{Return: 200, Reason: 16}):
+	case errors.Is(err, errLogoffPending):
 		return PowerGoingOff, nil
 	case err != nil:
 		return PowerUnknown, err
@@ -83,9 +95,9 @@ func (c *Client) ImageStatus(ctx context.Context, target string) (Power, error) 
 	// A server may leave the list empty for an active image.
 	omitted := !listed && len(names) > 0
 	switch {
-	case resp.Reason == 0 && !omitted:
+	case resp.Reason == reasonActive && !omitted:
 		return PowerOn, nil
-	case resp.Reason == 12 && !listed:
+	case resp.Reason == reasonInactive && !listed:
 		return PowerOff, nil
 	}
 	return PowerUnknown, malformed(ImageStatusQuery, target,
@@ -151,9 +163,8 @@ func (c *Client) ImageRecycle(ctx context.Context, target string) (ImageResult, 
 	return c.image(ctx, ImageRecycle, target, nil)
 }
 
-// image does one of the three. With a *ResultError the counts are returned as
-// far as the server gave any: an error may come without them or with other
-// data.
+// image calls Image_Activate, Image_Deactivate or Image_Recycle. With a *ResultError the counts are returned as far as
+// the server gave any: an error may come without them or with other data.
 func (c *Client) image(ctx context.Context, function, target string, params []byte) (ImageResult, error) {
 	resp, err := c.call(ctx, function, target, params)
 	res := ImageResult{RequestID: resp.RequestID, Return: resp.Return, Reason: resp.Reason}
@@ -227,8 +238,8 @@ func (c *Client) Relocations(ctx context.Context, target string) ([]Relocation, 
 	}
 	list, err := callAndDecode(ctx, c, VMRelocateStatus, c.self(), []byte("status_target="+which+"\x00"),
 		DecodeRelocations)
-	if errors.Is(err, &ResultError{Return: 4, Reason: 3001}) {
-		return nil, nil // There is no relocation.
+	if errors.Is(err, errNoRelocation) {
+		return nil, nil
 	}
 	return list, err
 }

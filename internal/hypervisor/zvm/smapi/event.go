@@ -64,10 +64,17 @@ const (
 	GuestStaysAway    GuestEventKind = 14
 )
 
+// userIDSize is the length of a name in an event, in bytes.
+const userIDSize = 8
+
+// span is a range of numbers that includes both ends.
+type span struct{ first, last int }
+
+func (s span) has(n int) bool { return n >= s.first && n <= s.last }
+
 // eventLayout is the form of some kinds of events.
 type eventLayout struct {
-	// classes and kinds are the first and the last.
-	classes, kinds [2]int
+	classes, kinds span
 	// size is the number of bytes behind class and kind.
 	size int
 	// meaning is what String returns; "" for the numbers.
@@ -77,32 +84,31 @@ type eventLayout struct {
 // eventLayouts has every kind, because several events come in one message
 // without a length between them.
 var eventLayouts = []eventLayout{
-	{[2]int{0, 0}, [2]int{0, 0}, 8, "logon"},
-	{[2]int{0, 0}, [2]int{1, 1}, 8, "logoff"},
-	{[2]int{0, 1}, [2]int{2, 2}, 9, "cannot run on"},
-	{[2]int{0, 1}, [2]int{3, 3}, 10, "disconnected, will be forced off"},
-	{[2]int{0, 1}, [2]int{4, 4}, 8, "can run again"},
-	{[2]int{0, 0}, [2]int{5, 5}, 8, "runnable"},
-	{[2]int{0, 1}, [2]int{6, 6}, 8, "no longer to be forced off"},
-	{[2]int{0, 1}, [2]int{9, 10}, 16, "relocation started"},
-	{[2]int{0, 0}, [2]int{11, 12}, 16, "relocation complete"},
-	{[2]int{0, 1}, [2]int{13, 14}, 9, "relocation terminated"},
-	{[2]int{0, 1}, [2]int{26, 26}, 9, ""},
-	{[2]int{0, 0}, [2]int{15, 15}, 8, ""},
-	{[2]int{0, 0}, [2]int{27, 27}, 8, ""},
-	{[2]int{2, 3}, [2]int{7, 7}, 10, "SSI member state"},
-	{[2]int{2, 3}, [2]int{8, 8}, 18, "SSI member state"},
-	{[2]int{4, 4}, [2]int{16, 19}, 24, "virtual network"},
-	{[2]int{4, 4}, [2]int{20, 21}, 12, "virtual network"},
-	{[2]int{4, 4}, [2]int{22, 23}, 50, "virtual network"},
-	{[2]int{4, 4}, [2]int{24, 25}, 10, "virtual network"},
+	{classes: span{0, 0}, kinds: span{0, 0}, size: 8, meaning: "logon"},
+	{classes: span{0, 0}, kinds: span{1, 1}, size: 8, meaning: "logoff"},
+	{classes: span{0, 1}, kinds: span{2, 2}, size: 9, meaning: "cannot run on"},
+	{classes: span{0, 1}, kinds: span{3, 3}, size: 10, meaning: "disconnected, will be forced off"},
+	{classes: span{0, 1}, kinds: span{4, 4}, size: 8, meaning: "can run again"},
+	{classes: span{0, 0}, kinds: span{5, 5}, size: 8, meaning: "runnable"},
+	{classes: span{0, 1}, kinds: span{6, 6}, size: 8, meaning: "no longer to be forced off"},
+	{classes: span{0, 1}, kinds: span{9, 10}, size: 16, meaning: "relocation started"},
+	{classes: span{0, 0}, kinds: span{11, 12}, size: 16, meaning: "relocation complete"},
+	{classes: span{0, 1}, kinds: span{13, 14}, size: 9, meaning: "relocation terminated"},
+	{classes: span{0, 1}, kinds: span{26, 26}, size: 9},
+	{classes: span{0, 0}, kinds: span{15, 15}, size: 8},
+	{classes: span{0, 0}, kinds: span{27, 27}, size: 8},
+	{classes: span{2, 3}, kinds: span{7, 7}, size: 10, meaning: "SSI member state"},
+	{classes: span{2, 3}, kinds: span{8, 8}, size: 18, meaning: "SSI member state"},
+	{classes: span{4, 4}, kinds: span{16, 19}, size: 24, meaning: "virtual network"},
+	{classes: span{4, 4}, kinds: span{20, 21}, size: 12, meaning: "virtual network"},
+	{classes: span{4, 4}, kinds: span{22, 23}, size: 50, meaning: "virtual network"},
+	{classes: span{4, 4}, kinds: span{24, 25}, size: 10, meaning: "virtual network"},
 }
 
 // layout finds the form of an event; ok is false if it is not known.
 func (g *GuestEvent) layout() (l eventLayout, ok bool) {
-	within := func(n int, bounds [2]int) bool { return n >= bounds[0] && n <= bounds[1] }
 	for _, l := range eventLayouts {
-		if within(g.Class, l.classes) && within(int(g.Kind), l.kinds) {
+		if l.classes.has(g.Class) && l.kinds.has(int(g.Kind)) {
 			return l, true
 		}
 	}
@@ -164,9 +170,9 @@ const codePage037 = "" +
 	"\x5c\xf7STUVWXYZ\xb2\xd4\xd6\xd2\xd3\xd5" +
 	"0123456789\xb3\xdb\xdc\xd9\xda\x9f"
 
-// appendUserID appends a name of 8 bytes in EBCDIC.
+// appendUserID appends a name of 8 bytes in EBCDIC. codePage037 has all 256 bytes, so each one is found.
 func appendUserID(b []byte, name string) []byte {
-	for i := range 8 {
+	for i := range userIDSize {
 		c := byte(0x40) // a blank in EBCDIC
 		if i < len(name) {
 			c = byte(strings.IndexByte(codePage037, name[i]))
@@ -194,7 +200,7 @@ func DecodeGuestEvents(e Event) ([]GuestEvent, error) {
 		}
 		l, known := g.layout()
 		if !known {
-			if len(d.b) < 8 || len(d.b) > 8+2 { // Most kinds have at most two bytes after the name.
+			if len(d.b) < userIDSize || len(d.b) > userIDSize+2 { // Most kinds have at most two bytes after the name.
 				return list, fmt.Errorf("%w: event of class %d, kind %d has no known length",
 					ErrMalformed, g.Class, g.Kind)
 			}
@@ -204,9 +210,9 @@ func DecodeGuestEvents(e Event) ([]GuestEvent, error) {
 		if d.err != nil {
 			return list, fmt.Errorf("guest event: %w", d.err)
 		}
-		g.Guest, data = decodeUserID(data[:8]), data[8:]
-		if g.relocation() && len(data) >= 8 {
-			g.System, data = decodeUserID(data[:8]), data[8:]
+		g.Guest, data = decodeUserID(data[:userIDSize]), data[userIDSize:]
+		if g.relocation() && len(data) >= userIDSize {
+			g.System, data = decodeUserID(data[:userIDSize]), data[userIDSize:]
 		}
 		if len(data) > 0 {
 			g.Extra = data
@@ -254,6 +260,8 @@ func (c *Client) Subscribe(ctx context.Context, key string, f func(Event) error)
 		}
 		d := decoder{b: body}
 		kind := d.int4()
+		// If the server sends a response at all, that is the first message. It has the request id where an event has
+		// its type.
 		isResponse := first && len(body) == minResponse && kind == x.id
 		if isResponse {
 			// A refusal has the shape of any response.
@@ -271,7 +279,7 @@ func (c *Client) Subscribe(ctx context.Context, key string, f func(Event) error)
 
 // readFrame reads a four-byte length, which must be at least 4, and then that many bytes.
 func readFrame(r io.Reader, limit int) ([]byte, error) {
-	n, err := readRequestID(r)
+	n, err := readRequestID(r) // A length has the same form as a request id.
 	switch {
 	case err == io.EOF:
 		return nil, fmt.Errorf("the server ended the subscription: %w", err)

@@ -152,8 +152,8 @@ func TestDecodeGuestEvents_EveryLayout(t *testing.T) {
 	t.Parallel()
 	var want []GuestEvent
 	for _, l := range eventLayouts {
-		for class := l.classes[0]; class <= l.classes[1]; class++ {
-			for kind := l.kinds[0]; kind <= l.kinds[1]; kind++ {
+		for class := l.classes.first; class <= l.classes.last; class++ {
+			for kind := l.kinds.first; kind <= l.kinds.last; kind++ {
 				g := GuestEvent{Class: class, Kind: GuestEventKind(kind), Guest: "CNODE1"}
 				size := l.size - 8
 				if g.relocation() {

@@ -212,6 +212,7 @@ type SyntaxKind int
 
 // The kinds that this package itself finds.
 const (
+	SyntaxColon    SyntaxKind = 1
 	SyntaxTooLong  SyntaxKind = 13
 	SyntaxTooShort SyntaxKind = 14
 	SyntaxValue    SyntaxKind = 19
@@ -226,7 +227,7 @@ var syntaxKinds = []struct {
 	kind    SyntaxKind
 	meaning string
 }{
-	{1, "starts with a colon, which is not allowed in a list name"},
+	{SyntaxColon, "starts with a colon, which is not allowed in a list name"},
 	{10, "is not a decimal number"},
 	{11, "is not supported"},
 	{SyntaxTooLong, "is too long"},
@@ -271,6 +272,8 @@ const (
 	FieldUser     = 5
 	FieldPassword = 7
 	FieldTarget   = 9
+
+	fieldTargetLength = FieldTarget - 1
 )
 
 // describeSyntax explains the reason code of return code 24.
@@ -279,7 +282,8 @@ func describeSyntax(reason int) string {
 	names := [...]string{
 		1: "total length", 2: "length of the function name", FieldFunction: "function name",
 		4: "length of the user id", FieldUser: "user id",
-		6: "length of the password", FieldPassword: "password", 8: "length of the target", FieldTarget: "target",
+		6: "length of the password", FieldPassword: "password",
+		fieldTargetLength: "length of the target", FieldTarget: "target",
 	}
 	if n > 0 && n < len(names) {
 		return fmt.Sprintf("field %d (%s) %v", n, names[n], k)
@@ -287,8 +291,11 @@ func describeSyntax(reason int) string {
 	return fmt.Sprintf("field %d %v", n, k)
 }
 
+// returnSyntax is the return code for a wrong parameter.
+const returnSyntax = 24
+
 func (r Request) syntax(field int, k SyntaxKind) *ResultError {
-	return &ResultError{Function: r.Function, Return: 24, Reason: SyntaxReason(field, k)}
+	return &ResultError{Function: r.Function, Return: returnSyntax, Reason: SyntaxReason(field, k)}
 }
 
 // checkSendable returns the fault of a request that no server can take: lengths,
@@ -309,7 +316,7 @@ func (r Request) checkSendable() *ResultError {
 	case !known:
 		return nil // Its target may have any shape.
 	case f.Target == NoTarget && len(r.Params) > 0:
-		return r.syntax(FieldTarget-1, SyntaxExtra)
+		return r.syntax(fieldTargetLength, SyntaxExtra)
 	case f.Target == NoTarget:
 		return nil
 	case r.Target == "":
@@ -330,6 +337,8 @@ func printable(s string) bool {
 // Check returns the syntax fault that the simulated server finds in the
 // request, nil if there is none: lengths and characters of user id, password
 // and target. It expects the upper case that Client makes.
+// The client itself uses only the weaker checkSendable. Check is here because it shares the rules and the codes of
+// this file.
 func (r Request) Check() *ResultError {
 	switch {
 	case len(r.User) > MaxUserLength:
@@ -347,7 +356,7 @@ func (r Request) Check() *ResultError {
 	switch f.Target {
 	case NoTarget:
 		if len(r.Params) > 0 {
-			return r.syntax(FieldTarget-1, SyntaxExtra)
+			return r.syntax(fieldTargetLength, SyntaxExtra)
 		}
 		return nil
 	case ListTarget, StatusTarget:
@@ -360,8 +369,8 @@ func (r Request) Check() *ResultError {
 		return r.syntax(FieldTarget, SyntaxTooLong)
 	case f.Target == StatusTarget && r.Target == "*":
 		return nil
-	case strings.HasPrefix(r.Target, ":") && limit == MaxListLength:
-		return r.syntax(FieldTarget, 1)
+	case strings.HasPrefix(r.Target, ":") && class == listNameClass:
+		return r.syntax(FieldTarget, SyntaxColon)
 	case !inClass(r.Target, class):
 		return r.syntax(FieldTarget, kind)
 	}
