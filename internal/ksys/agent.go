@@ -93,6 +93,8 @@ func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int
 		fmt.Fprintf(env.Stderr, "ksys.sh: %v; %s\n", err, SimulatorHint("ksys.sh "+action))
 		return ocfNotInstalled
 	}
+	// An empty variable leaves the value of the configuration. Only the startup monitor acts on the policy, so it
+	// changes no result of this agent.
 	s := NewScript(env, m, "ksys", "policy", env.Getenv("OCF_RESKEY_policy"), "statedir",
 		env.Getenv("OCF_RESKEY_statedir"))
 	code := ExitOK
@@ -121,6 +123,8 @@ func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int
 			return ocfGeneric
 		}
 	}
+	// The scripts reuse exit statuses: StartAbsent equals LongrunProbe, which was handled above. The stop script never
+	// exits with that value.
 	switch code {
 	case ExitOK:
 		return ocfSuccess

@@ -30,8 +30,11 @@ func (g *Gatherer) ask(ctx context.Context, argv ...string) (Output, error) {
 	return g.Commands.Run(ctx, g.queryLimit(), argv...)
 }
 
+// minQueryLimit is the time that a command still gets when the time for the report is over.
+const minQueryLimit = 100 * time.Millisecond
+
 func (g *Gatherer) queryLimit() time.Duration {
-	return max(min(QueryLimit, g.deadline.Sub(g.Env.Clock.Now())), 100*time.Millisecond)
+	return max(min(QueryLimit, g.deadline.Sub(g.Env.Clock.Now())), minQueryLimit)
 }
 
 // viewOf returns the entry for a node, and adds one if there is none.
@@ -75,8 +78,9 @@ func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, instal
 // askDaemon asks the daemon of one node itself. Through clcmd, one that hangs would hide the answers of all.
 func (g *Gatherer) askDaemon(ctx context.Context, v *NodeView) {
 	host := v.Name
-	if g.Self.Is(host, 0) {
-		host = ""
+	const noNodeID = 0
+	if g.Self.Is(host, noNodeID) {
+		host = "" // The daemon of this node is asked without cl_rsh.
 	}
 	limit := min(g.queryLimit(), lookupLimit)
 	err := g.Commands.DaemonAnswers(ctx, limit, host)
@@ -112,7 +116,7 @@ func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
 	case out.Code != 0:
 		o.KsysWhy = cmp.Or(FirstLine(out.Text()), "failed")
 	default:
-		if o.Ksys, err = ParseKsysmgr(out.Stdout); err != nil {
+		if o.Ksys, err = ParseKsysmgr(out.Stdout); err != nil { // The only error is ErrNoKsysCluster.
 			o.KsysWhy = noCluster
 		}
 	}

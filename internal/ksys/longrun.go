@@ -56,6 +56,7 @@ func (m *monitor) check(ctx context.Context) error {
 	// A flag file without an earlier verdict means that the group has just come online. PowerHA has then used none of
 	// its restarts, just as after a long run of good checks.
 	if _, _, err := m.Store.Read(FlagFile); err == nil && m.saved.Verdict == "" {
+		// That many good checks let the monitor count on a restart by PowerHA.
 		m.state.Good = stableChecks
 	}
 	m.remove(FlagFile)
@@ -104,7 +105,8 @@ func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 	if m.reportOnly || !m.noOtherLeader(ctx) {
 		return m.finish(LongrunUnknown, "FAIL", "")
 	}
-	// The stop script fails if the daemon's state is unknown, so PowerHA could not restart it then.
+	// The stop script fails if the daemon's state is unknown, so PowerHA could not restart it then. Otherwise
+	// the call fails only if PowerHA has a restart left, which claimPowerHARestart also records as used.
 	if d.State == DaemonUnknown || !m.claimPowerHARestart(ctx) {
 		return m.finish(ExitOK, "WARN", "other-leader=none")
 	}
@@ -132,7 +134,9 @@ func (m *monitor) finish(code int, verdict, detail string) error {
 		m.state.Good = 0
 		m.saved = m.counter() // A failure is recorded even if another call has written since.
 	}
-	_ = m.save() // The result is the same either way.
+	// save logs a failed write, and errOutdated means that another script has saved a newer state. Neither says
+	// anything about the daemon, so the exit status stays.
+	_ = m.save()
 	text := strings.TrimSpace(m.linePrefix() + " " + detail)
 	return &exitError{code: code, verdict: verdict, text: text, quiet: quiet}
 }

@@ -40,9 +40,11 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 	}
 
 	// With the lock held, stopksys cannot run between the question to PowerHA and the start.
-	switch err := m.lock(ctx, 0); {
-	case m.groupOffline(ctx):
+	const noWait = 0
+	switch err := m.lock(ctx, noWait); {
+	case m.groupOffline(ctx): // PowerHA does not run the group, so the monitor must not start the daemon.
 		return m.finish(code, "FAIL", "")
+	// Another script holds the lock. Without a state directory, there is no lock, and the monitor goes on.
 	case err != nil && !errors.Is(err, errStateDir):
 		return m.finish(ExitOK, "WARN", "restart=postponed lock=held")
 	case gone:
@@ -92,6 +94,7 @@ func (m *monitor) claimPowerHARestart(ctx context.Context) bool {
 		n, _ := strconv.Atoi(value) // A missing attribute counts as 0.
 		return n
 	}
+	// stableChecks good checks span at least one checkSpacing less than their number.
 	return err == nil && number("RESTARTCOUNT") > 0 &&
 		number("RESTARTINTERVAL") < (stableChecks-1)*int(checkSpacing.Seconds())
 }
@@ -106,7 +109,7 @@ func (m *monitor) groupOffline(ctx context.Context) bool {
 // noOtherLeader reports whether the group is online, and it is certain that no other node would accept it. A node
 // that does not answer may lead the other half of a split domain.
 func (m *monitor) noOtherLeader(ctx context.Context) bool {
-	states, _ := m.groupStates(ctx)
+	states, _ := m.groupStates(ctx) // Without an answer, there are none, and the result is false.
 	if !anyInState(states, "ONLINE") || m.leader.Why == domainNotOnline {
 		return false
 	}
@@ -119,6 +122,8 @@ func (m *monitor) noOtherLeader(ctx context.Context) bool {
 			return true
 		}
 		name, id, err := ParseLeader(o.Stdout)
+		// The node would refuse the group only if it knows no leader, or names this node. After any other error, name
+		// is empty, so the node counts as a possible leader.
 		return !errors.Is(err, errNoLeader) && !m.Self.Is(name, id)
 	}
 	return m.leader.Where == LeaderLocal || !slices.ContainsFunc(states, mayLead)

@@ -93,6 +93,8 @@ func (s *Script) start(ctx context.Context) error {
 // leaveToMonitor ends a start in which the old process was stopped, but no new one stays active. While PowerHA
 // acquires the group, a failure would put it in ERROR. So the start passes, and the monitor keeps trying.
 func (s *Script) leaveToMonitor(ctx context.Context, why string) error {
+	// Only a start by PowerHA has a monitor behind it: the group is being acquired, and the startup monitor has made
+	// the flag file. Any other start fails, as does one for which clRGinfo gives no answer.
 	if states, _ := s.groupStates(ctx); !anyInState(states, "ACQUIRING") || s.Flag(ctx).Verdict != FlagFresh {
 		return s.exitFailed(StartNotActive, why)
 	}
@@ -191,7 +193,7 @@ func (s *Script) standBy(ctx context.Context, e exitError) error {
 func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error) {
 	began := s.now()
 	asked := began       // when a start was asked for
-	var active time.Time // since when pid is active
+	var active time.Time // since when pid is active; it is set whenever d is active
 	if d.State == DaemonActive {
 		s.inform("RMC started " + DaemonName + " again by itself")
 		pid, active = d.PID, began

@@ -102,10 +102,15 @@ var (
 
 // stopDaemon stops the daemon d, and returns the state after that. The result is active if RMC has started a new
 // process. Up to respawns new processes are stopped as well. The error is errStuck if a process does not end.
+//
+// It polls the state, and escalates from a normal request to "stopsrc -f" and "stopsrc -c". The times count from the
+// first request, also for a new process.
 func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon, error) {
 	began, pid := s.now(), d.PID
 	var cancelled time.Time
-	silent := false // A daemon that does not take one request will not take a forced one.
+	// request sets silent if stopsrc has timed out. Such a daemon will not take a forced request either, so the next
+	// step is the cancel. Other errors of stopsrc are only logged, because the polled state decides.
+	silent := false
 	request := func(force string) error {
 		err := s.Commands.StopDaemon(ctx, s.limit(RequestLimit), force)
 		silent = errors.Is(err, context.DeadlineExceeded)
@@ -126,14 +131,14 @@ func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon
 		}
 		d = s.Commands.Daemon(ctx, s.limit(QueryLimit))
 		waited := s.now().Sub(began)
-		other := d.State == DaemonActive && d.PID != 0 && d.PID != pid
-		if pid == 0 {
+		respawned := d.State == DaemonActive && d.PID != 0 && d.PID != pid
+		if pid == 0 { // lssrc has not shown the old process so far.
 			pid = d.PID
 		}
 		switch {
-		case d.State == DaemonDown, d.State == DaemonAbsent, other && respawns == 0:
+		case d.State == DaemonDown, d.State == DaemonAbsent, respawned && respawns == 0:
 			return d, nil
-		case other:
+		case respawned:
 			s.warn("RMC started " + DaemonName + " again during the stop")
 			respawns--
 			pid = d.PID

@@ -329,7 +329,8 @@ func explainInDetail(ran CommandResult) string {
 	return why + "\n  " + last + "\nthe completed steps are kept; fix the cause and run it again with --resume"
 }
 
-// add is a step that makes a PowerHA object unless it exists.
+// add is a step that makes a PowerHA object unless it exists. After any failure of the query it tries "clmgr add". If
+// that is refused, the step fails, and a rollback leaves the object alone.
 func (r *creator) add(number int, class, name string, attrs ...string) bool {
 	return r.do(number, "add "+class+" "+name, func() (string, error) {
 		if q := r.query(clmgr, "query", class, name); q.OK() {
@@ -339,13 +340,14 @@ func (r *creator) add(number int, class, name string, attrs ...string) bool {
 	})
 }
 
-// define runs "clmgr add". A rollback runs "clmgr delete" with the class and undo.
-func (r *creator) define(class, name string, attrs []string, undo string) error {
+// define runs "clmgr add". A rollback runs "clmgr delete" with the class and deleteArg, which is the object's name
+// or, for the cluster, "NODES=ALL".
+func (r *creator) define(class, name string, attrs []string, deleteArg string) error {
 	if err := r.apply(addLimit, append([]string{clmgr, "add", class, name}, attrs...)...); err != nil {
 		return err
 	}
 	r.changed = true
-	r.undoCommands = append(r.undoCommands, []string{clmgr, "delete", class, undo})
+	r.undoCommands = append(r.undoCommands, []string{clmgr, "delete", class, deleteArg})
 	return nil
 }
 
@@ -724,6 +726,7 @@ func (r *creator) addObjects() bool {
 			monitor("startup", "startupmonksys")) &&
 		addAloud(8, "application_monitor", ksys.LongrunMonitor, "long running app monitor "+longrun,
 			monitor("longrunning", "longrunmonksys")) &&
+		// FNPN moves the group to the next node of the list after a failure, and NFB never moves it back.
 		r.add(9, "resource_group", ksys.ResourceGroup,
 			append(where, "STARTUP="+o.Startup, "FALLOVER=FNPN", "FALLBACK=NFB", "APPLICATIONS="+ksys.Controller)...)
 }
@@ -826,10 +829,9 @@ func (r *creator) bringOnline() (string, error) {
 	case r.o.mayQuery() && r.stable():
 		return "is online", nil
 	}
-	argv := []string{clmgr, "online", "cluster", "WHEN=now", "MANAGE=auto"}
-	if r.o.PaperOutput {
-		// The paper's script leaves both out, and clmgr says so.
-		argv = argv[:3]
+	argv := []string{clmgr, "online", "cluster"}
+	if !r.o.PaperOutput { // The paper's script leaves both attributes out, and clmgr says so.
+		argv = append(argv, "WHEN=now", "MANAGE=auto")
 	}
 	return "ok", r.apply(longLimit, argv...)
 }

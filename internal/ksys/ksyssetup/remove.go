@@ -104,6 +104,8 @@ func (r *remover) confirm() (code int, sure bool) {
 	return ExitInvalid, false
 }
 
+// takeOffline is step 1. clRGinfo fails on a cluster that is offline, so no answer counts as idle. That alone proves
+// nothing: clmgr must also have called the cluster offline, or have taken it offline.
 func (r *remover) takeOffline() (string, error) {
 	idle := func() bool {
 		for _, g := range r.groupStates() {
@@ -131,7 +133,8 @@ func (r *remover) takeOffline() (string, error) {
 	return "ok", nil
 }
 
-// domainState is the state of the peer domain, "" if there is none.
+// domainState is the state of the peer domain, "" if there is none or if lsrpdomain fails. The domain is then neither
+// started nor stopped. The removal still ends if the host groups cannot be listed or deleted.
 func (r *remover) domainState() string {
 	for _, d := range ksys.ParseDomains(r.query("lsrpdomain").Stdout) {
 		if d.Name == r.name {
@@ -182,7 +185,7 @@ func (r *remover) deleteHostGroups() (string, error) {
 }
 
 // stopDomain is step 4. On a domain that CAA made the command does nothing;
-// that it exits with 0 is enough.
+// that it exits with 0 is enough. CAA is the cluster layer of AIX, which PowerHA builds on.
 func (r *remover) stopDomain() (string, error) {
 	if !r.exists || r.domainState() != "Online" {
 		return "not needed", nil
@@ -207,6 +210,7 @@ func (r *remover) deleteFiles() (string, error) {
 		return "ok", nil
 	}
 	for _, s := range scripts {
+		// A script that cannot be read stays.
 		if text, exists, _ := r.read(scriptPath(s)); exists && text == string(WrapperText(s)) {
 			r.remove(scriptPath(s))
 		}
