@@ -43,6 +43,10 @@ const (
 // disk, and writes its own block with a new timestamp: its heartbeat. The nodes elect a master, whose side of a split
 // gets the disk's votes. To evict a silent node, the master writes an eviction notice into that node's block. TKO is
 // the number of cycles for which a node may be silent.
+//
+// The "score" is the sum of the heuristics that pass. A "pause" is a time of up to Config.MaxPause in which the
+// storage answers no call. fence_qdisk fences a node (the "victim") by its own watchdog, and relies on its "guarantee"
+// that the watchdog is armed. This file has the cycle.
 type Core struct {
 	cfg   Config
 	phase phase
@@ -143,10 +147,10 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		c.handleWrote(ev)
 	case Members:
 		c.ring, c.members, c.haveRing, c.ringAt = ev.Ring, ev.Nodes, true, now.Mono
-		c.computeHold()
+		c.computeHold() // It delays the vote until the votes of nodes that fell silent have run out.
 		c.vote(newRing)
-		c.resetObservers()
-		c.dropBorrowed()
+		c.resetObservers() // The members must offer again to confirm the feedings of this node's watchdog.
+		c.dropBorrowed()   // A guarantee that was learned through another member ends with the ring.
 		c.announceWatchdog(SignalAsk)
 	case Score:
 		c.score, c.maxScore = ev.Score, ev.Max
@@ -158,7 +162,7 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		c.reload(ev.Config)
 	case Stop:
 		if c.cfg.Fencing {
-			c.release()
+			c.release() // It takes the guarantee back first, and then the daemon stops.
 		} else {
 			c.stop()
 		}
@@ -273,7 +277,7 @@ func (c *Core) handleRead(all *Blocks) {
 		return
 	}
 	c.doubtAfterSilence()
-	if c.observeBlocks(all) {
+	if ended := c.observeBlocks(all); ended {
 		return
 	}
 	if !c.cycle.failed {
@@ -302,7 +306,7 @@ func (c *Core) handleRead(all *Blocks) {
 
 // decide runs a cycle of a node that takes part.
 func (c *Core) decide() {
-	if c.checkScore() {
+	if ended := c.checkScore(); ended {
 		return
 	}
 	c.elect()
@@ -331,6 +335,7 @@ func (c *Core) checkOwnBlock(s Status) bool {
 		// The notice may be a write that has arrived late, or may come from a snapshot of the disk. The next
 		// heartbeat overwrites it. A master that really evicts this node then writes the notice again.
 		c.logf(Warning, "Found an eviction notice of node %d, which may be old; rebooting if it returns", s.Updater)
+		// A second notice within twice the eviction timeout counts as real. This cycle does not count as a good one.
 		c.noticeCyclesLeft, c.cycle.failed = 2*c.cfg.TKO, true
 		return false
 	}
@@ -345,8 +350,11 @@ func (c *Core) checkOwnBlock(s Status) bool {
 	return true
 }
 
-// exitFailed is the exit status after a failure (qdiskd(8)).
-const exitFailed = 255
+// The exit statuses of the daemon (qdiskd(8)).
+const (
+	exitStopped = 0 // It was told to stop, or has given up as max_error_cycles asks.
+	exitFailed  = 255
+)
 
 // initialize runs a cycle of the time before this node takes part.
 func (c *Core) initialize() {
@@ -430,7 +438,7 @@ func (c *Core) handleWrote(ev Wrote) {
 	}
 	if c.phase == phaseLeaving {
 		if len(c.io.writes) == 0 && !c.io.reading {
-			c.end(0, "stopped")
+			c.end(exitStopped, "stopped")
 		}
 		return
 	}
@@ -455,7 +463,7 @@ func (c *Core) finishCycle() {
 	}
 	if c.hasTooManyErrors() {
 		c.logf(Alert, "Too many I/O errors; giving up.")
-		c.end(0, "too many I/O errors")
+		c.end(exitStopped, "too many I/O errors")
 		return
 	}
 	c.cycle.idle, c.cycle.nextAt = true, c.cycle.startedAt+c.cfg.Interval
@@ -468,7 +476,8 @@ func (c *Core) finishCycle() {
 	}
 }
 
-// hasTooManyErrors reports whether the daemon gives up because of max_error_cycles.
+// hasTooManyErrors reports whether the daemon gives up because of max_error_cycles. The cycles of the longest
+// pause are allowed in addition. With IOTimeout, checkDiskTimeout reboots the node instead.
 func (c *Core) hasTooManyErrors() bool {
 	if c.cfg.MaxErrorCycles <= 0 || c.cfg.IOTimeout {
 		return false
@@ -555,7 +564,7 @@ func (c *Core) stop() {
 	mayHaveSuccessor := c.cfg.MasterWins || c.anyPeerIsRunning()
 	switch {
 	case c.phase == phaseNew:
-		c.end(0, "stopped before the start")
+		c.end(exitStopped, "stopped before the start")
 	case c.phase != phaseRun:
 		c.logf(Info, "Shutdown request received during initialization")
 		c.leaveDisk()

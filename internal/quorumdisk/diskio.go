@@ -1,3 +1,10 @@
+// This file notices a quorum disk that is "silent": it has not completed a good read or a good write for some time.
+// Two limits apply:
+//   - After evictionTimeout, the others may evict this node, so it withdraws the votes of the disk. It may keep them
+//     while it holds a "lease": its heartbeats have told the others that it would do so (pause.go).
+//   - After silenceLimit, which adds the longest pause of the storage that is tolerated, it reboots if IOTimeout is
+//     set.
+
 package quorumdisk
 
 import "time"
@@ -79,7 +86,7 @@ func (c *Core) checkDiskTimeout() {
 	if c.phase == phaseNew || c.phase == phaseEnd {
 		return
 	}
-	c.outlastPause()
+	c.outlastPause() // It tells the others of the silence, and renews a vote that has a lease.
 	limit, silent := c.cfg.evictionTimeout(), c.io.silentFor(c.now.Mono)
 	hasVote := c.phase == phaseRun && c.ballot.cast
 	votesWithoutDisk := hasVote && silent >= limit
@@ -99,30 +106,43 @@ func (c *Core) checkDiskTimeout() {
 		c.logf(Emergency, "Failed to %s %s (%s) - REBOOTING", what, plural(c.cfg.silenceLimit()), micros(d))
 		c.reboot("the quorum disk is silent")
 	case awaitsSuccessor && silent >= limit:
-		c.end(0, "stopped; the disk is not responding, so the next master is unknown")
+		c.end(exitStopped, "stopped; the disk is not responding, so the next master is unknown")
 	case c.phase == phaseLeaving && c.now.Mono-c.cycle.startedAt >= limit:
-		c.end(0, "the last block could not be written")
+		c.end(exitStopped, "the last block could not be written")
 	default:
 		c.ping()
+		c.checkHungCall()
 		c.emit(SetTimer{c.planWakeUp()})
 	}
 }
 
-// planWakeUp returns when the core has something to do next, if nothing happens before. If a call of the disk has
-// hung for half of the time until eviction, it also reports that call, once in a cycle.
+// hangsAt returns the oldest call of this cycle, and when it counts as hung: after half of the time until eviction, as
+// in the original qdiskd. The call is 0 if there is none, or if this cycle has already reported one.
+func (c *Core) hangsAt() (time.Duration, Call) {
+	if c.cycle.idle || c.cycle.hangReported {
+		return 0, 0
+	}
+	began, call := c.io.pending()
+	return began + c.cfg.evictionTimeout()/2, call
+}
+
+// checkHungCall reports a call of the disk that hangs, once in a cycle.
+func (c *Core) checkHungCall() {
+	if at, call := c.hangsAt(); call != 0 && c.now.Mono >= at {
+		began, _ := c.io.pending()
+		c.cycle.hangReported = true
+		c.reportHungCall(call, c.now.Mono-began)
+	}
+}
+
+// planWakeUp returns when the core has something to do next, if nothing happens before.
 func (c *Core) planWakeUp() time.Duration {
 	now, limit := c.now.Mono, c.cfg.evictionTimeout()
 	next := now + c.cfg.Interval
 	if c.cycle.idle {
 		next = c.cycle.nextAt
-	} else if began, call := c.io.pending(); call != 0 && !c.cycle.hangReported {
-		// Half of the time until eviction (the original's I/O watchdog).
-		if reportAt := began + limit/2; now < reportAt {
-			next = min(next, reportAt)
-		} else {
-			c.cycle.hangReported = true
-			c.reportHungCall(call, now-began)
-		}
+	} else if at, call := c.hangsAt(); call != 0 {
+		next = min(next, at)
 	}
 	for _, at := range []time.Duration{c.io.lastGoodWriteAt + limit, c.io.lastGoodReadAt + limit, c.ballot.holdUntil,
 		c.nextPing(), c.nextAnnouncement(), c.pause.leaseEnd} {

@@ -9,6 +9,10 @@ import "time"
 //  3. The bidder becomes the master when its bid has stood for MasterWait cycles, and all live nodes have accepted.
 //
 // A node takes part only while the score of its heuristics is high enough. It is called fit then.
+//
+// A "ring" is one membership of the cluster, and TKO is the number of heartbeats that a node may miss. A node's
+// "standing" is the part of its rank that prefers the side that had quorum last. A "lease" lets a node keep its role
+// and its votes through a pause of the storage (pause.go).
 
 // election is what a node remembers of the choice of a master.
 type election struct {
@@ -90,7 +94,7 @@ func (c *Core) findMasters() {
 		switch {
 		case id == c.cfg.Node:
 			master = c.own.State == StateMaster
-		case deadMaster && p.misses <= c.cfg.TKO+1:
+		case deadMaster && p.misses <= c.cfg.TKO+1: // Later cycles do not repeat the line.
 			c.logf(Debug, "Node %d is marked master, but is dead.", id)
 		}
 		if master {
@@ -105,10 +109,10 @@ func (c *Core) findMasters() {
 // elect does this cycle's part of the election.
 func (c *Core) elect() {
 	c.findMasters()
-	me, late := c.cfg.Node, c.Unreachable()
-	lostDiskAsMaster := c.own.State == StateMaster && late
+	me, diskLost := c.cfg.Node, c.Unreachable()
+	lostDiskAsMaster := c.own.State == StateMaster && diskLost
 	switch {
-	case c.own.State == StateMaster && c.election.master != me:
+	case c.own.State == StateMaster && c.election.master != me: // Of two masters, the lower node id stays.
 		c.logf(Warning, "Master conflict: abdicating")
 		c.abdicate()
 	case lostDiskAsMaster && !c.leaseHolds():
@@ -127,7 +131,7 @@ func (c *Core) elect() {
 			c.own.Argument = 0
 			c.setMessage(MessageNone)
 		}
-	case c.own.State == StateRunning && !late:
+	case c.own.State == StateRunning && !diskLost:
 		c.runForMaster()
 	}
 	c.noteNewMaster()
@@ -165,6 +169,8 @@ func (c *Core) abdicate() {
 
 // runForMaster runs a cycle without a master: the node with the best rank bids, and the others accept.
 func (c *Core) runForMaster() {
+	// owner is a node outside of this ring that lately had a higher standing. While there is one, this node does not
+	// bid, so that the side of the owner has time to elect the master.
 	bidder, owner := c.betterBidder(), c.reservedFor()
 	mayBid := c.own.Message != MessageBid && c.election.cyclesUntilBid == 0
 	switch {
@@ -215,7 +221,7 @@ func (c *Core) countAcks() {
 	for id := range c.peers {
 		p := &c.peers[id]
 		if !p.countsInElection(c.cfg.TKO) || c.startsBelow(p) {
-			continue
+			continue // The node is gone, or is still initializing with a lower standing and so casts no vote.
 		}
 		answer := p.block.Message
 		aboutThisBid := p.block.Argument == uint32(c.cfg.Node) && p.block.Sequence == c.own.Sequence

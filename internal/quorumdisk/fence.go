@@ -23,6 +23,9 @@ import (
 //   - The victim has not renewed (rewritten) its fence block, so no heartbeat has fed its watchdog.
 //   - The victim has not fed its watchdog by a proof of quorum either. Either such a feeding needs an answer of this
 //     node (ack.go), or this node was in one ring without the victim, and that ring has quorum.
+//
+// A "ring" is one membership of the cluster, and the "engine" is corosync. A "run" identifies one process of qdiskd,
+// and a "boot" one boot of its machine. Guarantees and notices name a run, so they never apply to a later process.
 
 // The reasons why a node cannot be fenced.
 var (
@@ -71,6 +74,7 @@ func (c *Core) handleGuarantee(id int, s Signal) {
 	if j := c.victims[id].job; j != nil && bootsDiffer(j.guarantee.Boot, s.Boot) {
 		c.endFencing(id, nil) // It has booted since.
 	}
+	// The guarantee counts only for the nodes that it names, and only if it was given in the present ring.
 	if s.Ring == c.ring && s.Witnesses.Has(c.cfg.Node) {
 		c.relyOn(id, s, heard)
 	}
@@ -83,7 +87,7 @@ func bootsDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 func (c *Core) relyOn(id int, s Signal, from origin) {
 	v := &c.victims[id]
 	if s.Run != v.evidence.run {
-		c.endFencing(id, errReleased)
+		c.endFencing(id, errReleased) // A new process has replaced the one whose guarantee the job relies on.
 		v.evidence = evidence{run: s.Run, boot: s.Boot, aliveAt: c.now.Mono}
 	}
 	v.guarantee, v.origin = s, from
@@ -178,7 +182,10 @@ func (c *Core) endFencing(id int, err error) {
 // begun a proof that feeds its watchdog.
 func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
 	e := &c.victims[id].evidence
+	// During a lease, which covers a pause of the storage, the victim can feed its watchdog without the disk.
 	since := max(e.aliveAt, c.peers[id].leasedUntil)
+	// With needsAck and needsAllNodes, this node hears of each feeding by a proof of quorum. Otherwise the victim may
+	// have fed its watchdog unnoticed until the present ring began.
 	if !e.needsAck || !j.needsAllNodes {
 		since = max(since, c.ringAt)
 	}
@@ -189,9 +196,11 @@ func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
 // request.
 func (c *Core) hasRebooted(id int, j *fenceJob) bool {
 	e := &c.victims[id].evidence
+	// contested means that the disk may have given its votes to another ring, which the new boot may have been in.
 	if !e.rebooted || e.contested {
 		return false
 	}
+	// Either no ring has a quorum of nodes without this node, or a read after the request still found the old run.
 	return j.needsAllNodes || j.boundAt != 0
 }
 
@@ -203,11 +212,11 @@ func (c *Core) missingProof(id int, j *fenceJob) error {
 		return errUnsteady
 	case !d.verified:
 		return errNoNotice
-	case j.boundAt < d.writtenAt:
+	case j.boundAt < d.writtenAt: // No read has found the guarantee since the notice was written.
 		return errNoBlock
 	case c.members.Has(id):
 		return errMember
-	case d.readAt < c.provenAt(id, j):
+	case d.readAt < c.provenAt(id, j): // Only a read after the wait shows that there was no renewal during it.
 		return errUnsteady
 	}
 	return nil

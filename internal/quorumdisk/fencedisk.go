@@ -9,6 +9,8 @@ import (
 // own block. That holds its notices, which tell other nodes to reboot, and its release, which says that its watchdog
 // may be disarmed. A heartbeat may feed the watchdog only after this node has written its block, read it back, and
 // found no notice for itself. So a node that can no longer see a notice cannot keep running on heartbeats.
+//
+// A "run" identifies one process of qdiskd. A notice is the run that must go down.
 
 // fenceDisk is this node's use of the fence blocks. One call is under way at most.
 //
@@ -91,6 +93,7 @@ func (c *Core) handleFenceWrote(ev FenceWrote) {
 		c.fault(faultOfFence, "Error writing the fence block: %v", ev.Err)
 		d.written, d.verified = false, false
 	case !d.written:
+		// If a notice or the release was added to want during the write, the disk does not have it yet.
 		d.written, d.writtenAt = d.writing == d.want, c.now.Mono
 	}
 }
@@ -112,24 +115,30 @@ func (c *Core) handleFenceRead(ev FenceRead) {
 		}
 	}
 	own := ev.Blocks[c.cfg.Node-1]
+	// This is the first read, so the block is that of this node's previous daemon.
 	if d.blocks == nil {
 		d.former, d.want.FormerBoot = own, own.bootBefore(c.cfg.Boot)
 	}
+	// The disk returns exactly what this daemon has last written, so that write counts as read back.
 	intact := own.Run != 0 && own == d.writing
 	if intact {
 		d.renewed, d.renewedAt = own.Sequence, d.writingAt
 	}
+	// The last heartbeat may have been unable to feed the watchdog for lack of this read. It does so now, if both the
+	// renewal and the heartbeat are recent enough.
 	mayFeed := c.heartbeatFeeds() && c.proofIsTimely(c.io.lastGoodWriteAt)
 	if d.urgent && mayFeed {
 		d.urgent = false
 		c.feed(d.renewedAt)
 	}
+	// After a lost write or a long gap between two reads, the disk may have come back from a snapshot. Another node's
+	// unchanged block then does not show that the node is dead.
 	unbroken := intact && c.now.Mono-d.readAt <= c.cfg.evictionTimeout()
 	d.blocks, d.readAt = ev.Blocks, d.calledAt
 	d.verified = d.written && own == d.want
 	if !d.verified {
 		d.scheduleWrite()
 	}
-	c.adoptGuarantees()
+	c.adoptGuarantees() // The blocks list the guarantees of absent nodes: see absent.go.
 	c.observeFenceBlocks(unbroken)
 }

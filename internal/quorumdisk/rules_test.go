@@ -577,7 +577,7 @@ func TestRules_DoubtAfterSilence(t *testing.T) {
 func TestRules_NoCallNoHang(t *testing.T) {
 	t.Parallel()
 	c := voter()
-	c.planWakeUp()
+	c.checkHungCall()
 	if len(c.out) > 0 {
 		t.Errorf("without a call of the disk, it does %v", c.out)
 	}
