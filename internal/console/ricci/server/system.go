@@ -113,7 +113,8 @@ func units(verb string) handler {
 		}
 		// checkStop refuses if services would keep running on this node without the cluster.
 		affectsCluster := slices.Contains(todo, target) || slices.Contains(todo, corosync)
-		if verb == "stop" && affectsCluster {
+		stops := verb == "stop" || verb == "restart"
+		if stops && affectsCluster {
 			if err := w.checkStop(ctx); err != nil {
 				return nil, err
 			}

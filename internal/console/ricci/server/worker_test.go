@@ -130,6 +130,21 @@ func TestWorker_UnknownElement(t *testing.T) {
 	}
 }
 
+// A restart takes the node out of the cluster as a stop does, so it must not leave a frozen service behind either.
+func TestWorker_ChecksStopOfCluster(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	env.Runner.Programs = map[string]platformtest.Program{"systemctl": {Stdout: "LoadState=loaded\n"}}
+	w, frozen := newWorker(t, env), errors.New("web is frozen")
+	w.CheckStop = func(context.Context) error { return frozen }
+	in := ricci.Vars{ricci.Elements("services", xmldoc.NewElement("service", "name", "cman"))}
+	for _, verb := range []string{"stop", "restart"} {
+		if _, err := units(verb)(w, t.Context(), in); !errors.Is(err, frozen) {
+			t.Errorf("%s: got %v, want %v", verb, err, frozen)
+		}
+	}
+}
+
 // TestWorker_Install gives each package manager what luci asks for when it creates a
 // cluster: what haobox does itself is left out, and nothing else can be installed.
 func TestWorker_Install(t *testing.T) {
