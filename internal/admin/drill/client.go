@@ -23,6 +23,12 @@ const (
 	noticeable = 250 * time.Millisecond
 )
 
+// These are the types of the echo messages of ICMP.
+const (
+	echoRequest4, echoReply4 byte = 8, 0
+	echoRequest6, echoReply6 byte = 128, 129
+)
+
 // ping sends one echo request (RFC 792, RFC 4443), and waits for its reply.
 func ping(ctx context.Context, host string) error {
 	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
@@ -30,9 +36,9 @@ func ping(ctx context.Context, host string) error {
 		return err
 	}
 	a := found[0].Unmap()
-	network, request, reply := "ip4:1", byte(8), byte(0)
+	network, request, reply := "ip4:1", echoRequest4, echoReply4 // 1 is the protocol ICMP, and 58 is ICMPv6.
 	if a.Is6() {
-		network, request, reply = "ip6:58", 128, 129
+		network, request, reply = "ip6:58", echoRequest6, echoReply6
 	}
 	c, err := net.DialIP(network, nil, &net.IPAddr{IP: a.AsSlice(), Zone: a.Zone()})
 	if err != nil {
@@ -40,6 +46,8 @@ func ping(ctx context.Context, host string) error {
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
+	// The message has a byte for the type, one for the code, and two for the checksum. The reply repeats the rest, so
+	// random bytes there tell it apart from the replies to other requests.
 	sent := make([]byte, 16)
 	sent[0] = request
 	rand.Read(sent[4:]) // It never fails.
@@ -70,7 +78,8 @@ type tally struct {
 	requests, lost int
 	// lastAnswer is at first the time at which the client began.
 	lastAnswer time.Time
-	silence    time.Duration
+	// silence is the longest time between two answers.
+	silence time.Duration
 	// lastLost is when the newest request that was lost had been sent, and lastServed that of the newest answer.
 	lastLost, lastServed time.Time
 	lastError            error

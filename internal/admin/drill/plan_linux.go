@@ -263,6 +263,7 @@ func (d *drill) planService(ctx context.Context) error {
 	// there already, it goes to the best other node.
 	d.away = cmp.Or(d.Victim, d.Home)
 	if d.away == d.Home {
+		// There is such a node, because places has at least two.
 		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.Home })]
 	}
 	targets, err := d.listTargets(ctx, d.Home)
@@ -314,6 +315,7 @@ func (d *drill) places(ctx context.Context, st *api.Status) (all []string, err e
 			all = append(all, n.Name)
 		}
 	}
+	// Each other service counts 2, so the 1 for this node only breaks a tie.
 	rank := func(node string) int {
 		if node == d.local {
 			return 2*len(d.bystanders(st, node)) + 1
@@ -335,7 +337,8 @@ func (d *drill) bystanders(st *api.Status, node string) (names []string) {
 	return names
 }
 
-// chooseVictim returns the node whose loss disturbs least. It is never this one, which has to watch.
+// chooseVictim returns the node whose loss disturbs least. It is never this one, which has to watch. places has at
+// least two nodes, so the result is either another node or the reason why the last one must not be fenced.
 func (d *drill) chooseVictim(st *api.Status, page *statuspage.Page, places []string) (string, error) {
 	if name := d.request.Node; name != "" {
 		switch {
@@ -379,6 +382,7 @@ func (d *drill) chooseTarget(ctx context.Context, g *api.Service) (err error) {
 	if d.target != nil {
 		d.URL = d.target.String()
 	}
+	// A ping that cannot show anything is refused first, because it is pointless to repair a ping that has failed.
 	if refusal := d.refusePing(g); refusal != nil {
 		return refusal
 	}

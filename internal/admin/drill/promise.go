@@ -66,6 +66,7 @@ func newSiteLoss(
 }
 
 // needsLostHost reports whether a method proves something about a lost site only if the hypervisor is down too.
+// For a method that the layout lacks it reports true, so that the drill does not claim to test it.
 func needsLostHost(layout whatif.Layout, f whatif.Fencing) bool {
 	for _, n := range layout.Nodes {
 		for _, m := range n.Methods {
@@ -124,7 +125,7 @@ func (s *siteLoss) pending(st *api.Status) error {
 	}
 	for _, was := range s.Before {
 		switch g, e := st.Service(was.Service), s.effect(was.Service); {
-		case e != nil && e.To == "":
+		case e != nil && e.To == "": // It is expected to stop, as an instance of a clone does with its node.
 			continue
 		case g == nil:
 			return fmt.Errorf("rgmanager does not say where %s is running", status.Short(was.Service))
@@ -154,7 +155,8 @@ func (s *siteLoss) fenced(attempts []api.FenceOp) (done bool, err error) {
 	return true, nil
 }
 
-// outcome says in clauses what has happened.
+// outcome says in clauses what has happened. Each single service that was running has a new node in the promise:
+// otherwise the cluster would not count as surviving the loss, and the drill would have been refused.
 func (s *siteLoss) outcome(st *api.Status) (clauses []string) {
 	for _, f := range s.Promise.Fencings {
 		if s.Only[f.Node] != "" {

@@ -148,7 +148,7 @@ func Targets(top *resource.Node, h api.ServiceHealth) (all []*Target) {
 	check := top.HealthCheck()
 	configured, page := remoteURL(check.URL, check.Address), remoteURL(h.Page, check.Address)
 	switch {
-	case !check.Peer:
+	case !check.Peer: // With peer="0" in <healthcheck>, other nodes are not meant to reach the service.
 		return nil
 	case configured != "":
 		check.URL = configured
@@ -160,9 +160,12 @@ func Targets(top *resource.Node, h api.ServiceHealth) (all []*Target) {
 		for _, port := range h.Ports {
 			all = append(all, plainTarget("tcp://"+netip.AddrPortFrom(a.WithZone(""), port).String()))
 		}
+		// check.Sockets says that rgmanager watches the listening sockets. Only then does an empty h.Ports mean that
+		// the service has none.
 		onlyPingable := len(h.Ports) == 0 && check.Sockets && !check.Configured()
 		if onlyPingable {
-			all = append(all, plainTarget(remoteURL("ping://:", a)))
+			const withoutHost = "ping://:" // remoteURL fills in the address.
+			all = append(all, plainTarget(remoteURL(withoutHost, a)))
 		}
 	}
 	return all

@@ -52,7 +52,7 @@ type change struct {
 
 // run has the devices try the change before a secret is stored, so that a refusal leaves nothing behind.
 func (c *change) run(ctx context.Context) (api.Change, error) {
-	var only *secrets.Change
+	var only *secrets.Change // It is set if a new value for one secret is all that the edit needs.
 	check := c.Options
 	check.Check = true
 	result, err := clusterops.Change(ctx, c.Cluster, check, func(doc *xmldoc.Document) error {
@@ -84,6 +84,7 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 		return c.store(ctx, doc, passwords)
 	})
 	if err != nil {
+		// If the new file has become active despite the error, the cluster refuses to remove the secrets that it uses.
 		c.created.Discard(ctx, c.Secrets, c.Options.By)
 	}
 	return result, err
@@ -97,7 +98,7 @@ func (c *change) edit(doc *xmldoc.Document) (fresh []password, err error) {
 	}
 	for _, p := range e.passwords {
 		if name, named := secrets.Named(p.old); named && c.Secrets.Value(name) == p.value {
-			p.elem.SetAttr(p.attr, p.old)
+			p.elem.SetAttr(p.attr, p.old) // The old secret has this password already, so keep referring to it.
 		} else {
 			fresh = append(fresh, p)
 		}
@@ -131,6 +132,7 @@ func onlySecret(before, after *xmldoc.Document, passwords []password) *secrets.C
 	if !named || users != 1 {
 		return nil
 	}
+	// p.elem is in after. Put the old reference back for a moment, to see whether anything else differs.
 	p.elem.SetAttr(p.attr, p.old)
 	defer p.elem.SetAttr(p.attr, p.value)
 	if confchange.Differs(before, after) {
@@ -160,7 +162,8 @@ func (p password) secretName(device string) string {
 		words = append(words, p.attr)
 	}
 	name := strings.Trim(regexp.MustCompile(`\W+`).ReplaceAllString(strings.Join(words, "-"), "-"), "-")
-	if secrets.CheckName(name+"-9999") != nil {
+	const longestSuffix = "-9999" // A name that is taken gets a number, and must still be valid then.
+	if secrets.CheckName(name+longestSuffix) != nil {
 		return "fence"
 	}
 	return name

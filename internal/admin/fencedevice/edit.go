@@ -65,6 +65,8 @@ func IsPassword(option string) bool {
 	if config.Password("device", option) {
 		return true
 	}
+	// config.Secret is true for every option with an unknown name, which is too many. Sensitive without Secret leaves
+	// those with a harmless name that the metadata of an agent marks as confidential.
 	return config.Sensitive("device", option) && !config.Secret("device", option)
 }
 

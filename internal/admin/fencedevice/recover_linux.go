@@ -31,6 +31,9 @@ type recovery struct {
 }
 
 // runAnywhere makes the change in the cluster, or only on this machine if that is what keeps it from starting.
+//
+// The usual change, runAndProve, is taken unless this machine is known to differ from its node and corosync does not
+// answer. The usual change also reports a cluster.conf that cannot be read.
 func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
 	env := c.Cluster.Env
 	old, err := localnode.ReadConfig(env, config.Path, localnode.Running)
@@ -48,6 +51,7 @@ func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
 		return DeviceResult{}, err
 	}
 	r := recovery{c, c.Cluster.Node, old, local}
+	// With --force, an edit that changes nothing says that the devices are still right after a move of the machine.
 	confirmsMove := verdict.Moved && c.Options.Force && !confchange.Differs(old.Doc, doc)
 	if confirmsMove {
 		return r.confirmMove(ctx)
@@ -82,6 +86,7 @@ func (r recovery) editFile(ctx context.Context, next *config.Config, fresh []pas
 		return out, nil
 	}
 	r.Secrets = clusterops.MemberSecrets{Node: r.node, MayBeAlone: true}
+	// If a later step fails, the new secrets stay, unused. A repetition of the command takes the same ones.
 	if err := r.store(ctx, next.Doc, fresh); err != nil {
 		return DeviceResult{}, err
 	}

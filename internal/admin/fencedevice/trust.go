@@ -46,7 +46,7 @@ func CheckCanPin(conf *config.Config, name string) error {
 	if err != nil {
 		return err
 	}
-	_, agent := hypervisor.Find(device.Agent)
+	_, agent := hypervisor.Find(device.Agent) // An agent that has no driver gives no options.
 	for _, o := range agent.Options {
 		if o.Name == config.PinnedOption && !o.Ignored {
 			return nil
@@ -84,7 +84,8 @@ func CheckNames(conf *config.Config, name string, c *x509.Certificate) error {
 		}
 	}
 	named := func(address string) bool {
-		e, err := transport.Parse("tls:"+address, transport.Defaults{Port: 1})
+		const anyPort = 1 // Only the host is used.
+		e, err := transport.Parse("tls:"+address, transport.Defaults{Port: anyPort})
 		return err == nil && transport.NamesHost(c, e.Host)
 	}
 	if hosts == nil || slices.ContainsFunc(hosts, named) {
@@ -101,6 +102,8 @@ func CheckNames(conf *config.Config, name string, c *x509.Certificate) error {
 //   - If there are new certificates, and all are confirmed, it returns nil and nil.
 //   - If none is new, the error names a server that is unreachable or has an expired certificate, or else is
 //     ErrNothingToTrust.
+//
+// The device must have passed CheckCanPin. Only the drivers that can pin report the fingerprint of a certificate.
 func Untrusted(
 	ctx context.Context, env platform.Env, conf *config.Config, name string, confirmed []transport.Fingerprint,
 ) (*Certificate, error) {
@@ -110,7 +113,7 @@ func Untrusted(
 	}
 	whyNothingNew, anyNew := ErrNothingToTrust, false
 	for _, c := range found {
-		sums, _ := transport.ParseFingerprints(c.Fingerprint) // The driver has written it.
+		sums, _ := transport.ParseFingerprints(c.Fingerprint) // It has one entry if a certificate was presented.
 		switch {
 		case c.Expires.IsZero(): // The server has presented no certificate.
 			whyNothingNew = fmt.Errorf(`%s could not be reached; "haobox fence check" says why`, c.Address)

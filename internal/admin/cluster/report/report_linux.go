@@ -92,6 +92,7 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 		}()
 		out = f
 	}
+	// An error of pack reaches the reader of the pipe. Run returns it, as a failure to copy the input of gzip.
 	r, w := io.Pipe()
 	var packing sync.WaitGroup
 	packing.Go(func() { w.CloseWithError(c.pack(ctx, w, folder, host, now, k)) })
@@ -154,13 +155,15 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	if err != nil {
 		return nil, err
 	}
-	recorded, _ := secrets.Values(c.env.FS) // The loop over named reports a file that cannot be read.
+	// The record of the named secrets is only a second copy of their values, so a failure to read it is no error. The
+	// next loop reads the file of each secret, and fails if it cannot.
+	recorded, _ := secrets.Values(c.env.FS)
 	for _, value := range recorded {
 		k.redactor.Learn(value)
 	}
 	for _, file := range named {
 		if strings.HasPrefix(path.Base(file), ".") {
-			continue
+			continue // It is the record or a temporary file. No secret has such a name.
 		}
 		text, err := c.readSecret(file)
 		if err := unreadableSecrets(file, err); err != nil {
@@ -176,7 +179,7 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 			return nil, err
 		}
 		if err != nil {
-			continue
+			continue // The file does not exist.
 		}
 		doc, err := config.Parse(file, text)
 		if err != nil {

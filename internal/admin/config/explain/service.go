@@ -299,10 +299,12 @@ func placeFailure(c *config.Config, service string, nodes []string, a whatif.Ans
 	if i := slices.IndexFunc(a.Gaps, func(g whatif.Gap) bool { return g.Service == service }); i >= 0 {
 		return a.Gaps[i].Text
 	}
-	a = whatif.Ask(whatif.Cluster{Layout: c.Layout()}, a.Event) // The gaps of other services do not count here.
+	// The gaps of other services do not count here. So ask again without a schedule, only about quorum and fencing.
+	a = whatif.Ask(whatif.Cluster{Layout: c.Layout()}, a.Event)
 	if !a.Survives {
 		return "it waits for an administrator: " + a.Why()
 	}
+	// The cluster survives only if it can fence each lost node, so there is an entry. The first stands for all.
 	proof := a.Fencings[0]
 	text := "noticed after " + durationText(c.Totem.Token+c.Totem.Consensus) + ", fenced by method " + proof.Method +
 		" (" + proof.Agent + ")"

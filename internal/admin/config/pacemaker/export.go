@@ -207,7 +207,8 @@ func (x *exporter) resources() {
 				}
 				r := x.resource(n, d, *fd, x.switchesOnAgain(m, d.Name))
 				addOnce(&l.devices, r.name)
-				if i == 0 && len(l.devices) == 1 { // once, before the first attempt
+				// fenced waits once, but Pacemaker before each device. So only the very first device gets the delay.
+				if i == 0 && len(l.devices) == 1 {
 					r.host(n.Name).delay = n.FenceDelay
 				}
 			}
@@ -444,7 +445,7 @@ func shellWord(value string) string {
 // all returns the parameters of the resource, with those that say which nodes it fences, and after which delay.
 func (r *stonith) all() []config.Arg {
 	var names, pairs, delays []string
-	plugs := true
+	plugs := true // All hosts have a plug.
 	for _, h := range r.hosts {
 		if h.delay > 0 {
 			delays = append(delays, fmt.Sprintf("%s:%ds", h.node, int(h.delay/time.Second)))
@@ -588,6 +589,7 @@ func (x *exporter) cib() string {
 	b.WriteString("<!--\n")
 	for _, n := range x.comments(
 		"the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read with cibadmin") {
+		// A comment of XML must not contain "--". The first pass leaves one in "---", so a second pass follows.
 		b.WriteString("  " + strings.ReplaceAll(strings.ReplaceAll(n, "--", "- -"), "--", "- -") + "\n")
 	}
 	b.WriteString("-->\n")
@@ -647,10 +649,11 @@ func (x *exporter) comments(where string) []string {
 	return out
 }
 
+// text returns the comments, and then what pcs, crm or dlm has written to x.b.
 func (x *exporter) text() string {
 	where := "the CIB, /var/lib/pacemaker/cib/cib.xml, which every user of the cluster can read, " +
 		"and briefly in the process list"
-	if len(x.all) == 0 {
+	if len(x.all) == 0 { // With pcs and crm, a password implies a stonith resource. So this is the format dlm.
 		where = "/etc/dlm/dlm.conf: make that mode 0600"
 	}
 	var b strings.Builder
@@ -660,7 +663,8 @@ func (x *exporter) text() string {
 	return b.String() + x.b.String()
 }
 
-// dlm writes dlm.conf.
+// dlm writes dlm.conf. There, a line "device NAME AGENT ARGS" defines a fence device, and "connect NAME node=ID ARGS"
+// gives it to a node. dlm_controld has no methods: it tries the devices of a node in the order of the file.
 func (x *exporter) dlm() {
 	d := x.conf.DLM
 	fmt.Fprintf(&x.b, "log_debug=%d\nenable_fencing=%d\nenable_plock=%d\nplock_ownership=%d\n",

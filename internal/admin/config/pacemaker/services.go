@@ -161,7 +161,7 @@ func (t *translation) obstacle(s *service) string {
 			return id + " has nothing to promote"
 		}
 	}
-	if t.scores(s).total >= infinity/2 {
+	if t.scores(s).total >= infinity/2 { // Pacemaker adds further scores, and the sum must stay finite.
 		return "it has more preferences than Pacemaker's scores can rank"
 	}
 	return ""
@@ -261,7 +261,8 @@ func (t *translation) wrap(s *service, p *part) {
 		p.meta.add("target-role", unpromoted)
 	}
 	if s.Priority > 0 {
-		p.meta.add("priority", strconv.Itoa(max(101-s.Priority, 1))) // ours go from 1, the first, to 100
+		// Our priorities go from 1, the most important, to 100. Pacemaker puts the highest number first.
+		p.meta.add("priority", strconv.Itoa(max(101-s.Priority, 1)))
 	}
 	if stay := t.scores(s).stay; stay > 0 {
 		p.meta.add("resource-stickiness", strconv.Itoa(stay))
@@ -296,24 +297,27 @@ func (l limit) meta() (all args) {
 // limit returns the limit of the service, or of one of its resources. Pacemaker leaves a node at the failure that
 // reaches the limit, so the limit is one more than the restarts that cluster.conf allows. A resource without recovery
 // settings of its own has the limit of its parent.
+//
+// An Independent resource is restarted in place, and a NonCritical one is also Independent. The top of a service is
+// neither, so such a resource always has a parent.
 func (s *service) limit(n *resource.Node) (l limit) {
 	restartsService := n.Recovery == resource.RecoverRestart && !n.Independent
 	restartsInPlace := n.Independent && !n.NonCritical
 	switch {
-	case n.Recovery == resource.RecoverRelocate && !n.NonCritical:
+	case n.Recovery == resource.RecoverRelocate && !n.NonCritical: // It moves the service after its own restarts.
 		l.failures = n.MaxRestarts + 1
-	case restartsService && s.Recovery == resource.RecoverRelocate:
+	case restartsService && s.Recovery == resource.RecoverRelocate: // Its own policy overrides that of the service.
 		return s.restartLimit()
 	case restartsInPlace && n.MaxRestarts == 0:
 		return l // it is restarted in place forever
-	case n.NonCritical:
+	case n.NonCritical: // It is given up after its restarts.
 		l.failures = n.MaxRestarts + 1
 	case n.Independent: // One failure of the parent takes MaxRestarts+1 failures of this resource.
 		l.failures = min((n.MaxRestarts+1)*s.limit(n.Parent).failures, infinity)
-	case n != s.Node:
+	case n != s.Node: // The cases below are for the service as a whole.
 		return s.limit(n.Parent)
 	case s.Recovery == resource.RecoverRelocate && s.Instances != 0, s.isSensor():
-		return limit{1, retryAfter}
+		return limit{1, retryAfter} // The instance stops at its first failure, and is tried again later.
 	case s.Recovery == resource.RecoverRelocate:
 		return limit{failures: 1}
 	default:
@@ -380,7 +384,7 @@ func (t *translation) primitive(s *service, n *resource.Node, in *part) *primiti
 	var actions []string
 	switch typ := n.Resource.Rule.Type; {
 	case typ == "ocf":
-		a, _ := resource.ParseOCFAgent(get("agent"))
+		a, _ := resource.ParseOCFAgent(get("agent")) // A malformed one starts neither here nor under Pacemaker.
 		p.agent, p.params = "ocf:"+a.Provider+":"+a.Type, ocfParams(n)
 		if s.Instances != 0 && t.notifies(a) {
 			in.notify = true

@@ -132,7 +132,7 @@ func (g *migration) faults() {
 		}
 		g.works(c)
 	}
-	set, _ := c.Services(g.machine.Rules)
+	set, _ := c.Services(g.machine.Rules) // The services that it leaves out have their rows from Validate.
 	for _, top := range set.Tree {
 		whole, parts := true, []string{}
 		top.All(func(n *resource.Node) {
@@ -149,8 +149,9 @@ func (g *migration) faults() {
 
 // works reports members, votes and fencing.
 func (g *migration) works(c *config.Config) {
+	const present = 0 // Then the quorum follows from the expected votes alone.
 	votes := fmt.Sprintf("%s; quorum is %d of %s",
-		phrase.Count(len(c.Nodes), "node"), c.Quorum(0), phrase.Count(c.NodeVotes()+c.DeviceVotes(), "vote"))
+		phrase.Count(len(c.Nodes), "node"), c.Quorum(present), phrase.Count(c.NodeVotes()+c.DeviceVotes(), "vote"))
 	g.addRow(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
 	if q := c.Quorumd; q != nil {
 		g.addRow(Works, q.Elem, "quorumd", "qdiskd uses the disk as it is", "", "")
@@ -174,7 +175,7 @@ func (g *migration) works(c *config.Config) {
 // each line.
 func Text(rows []Row) string {
 	var b strings.Builder
-	line, what := 0, 0
+	line, what := 0, 0 // the widths of these two columns
 	n, corrected := map[Verdict]int{}, 0
 	for _, r := range rows {
 		line, what = max(line, len(strconv.Itoa(r.Line))), max(what, len(r.What))
@@ -183,7 +184,9 @@ func Text(rows []Row) string {
 			corrected++
 		}
 	}
-	what = min(what, 40) // a long path moves its own line alone
+	const widestWhat = 40 // A longer path shifts only its own line.
+	what = min(what, widestWhat)
+	indent := len("CHANGED  line ") + line + len("  ") + what + len("  ") // where the text of a row begins
 	for _, r := range rows {
 		word := strings.ToUpper(string(r.Verdict))
 		if r.Verdict == Works {
@@ -192,7 +195,7 @@ func Text(rows []Row) string {
 		fmt.Fprintf(&b, "%-7s  line %-*d  %-*s  %s\n", word, line, r.Line, what, r.What, r.Text)
 		for _, more := range []struct{ sign, text string }{{"corrected:", r.Corrected}, {"->", r.Fix}} {
 			if more.text != "" {
-				fmt.Fprintf(&b, "%*s%s %s\n", 7+2+5+line+2+what+2, "", more.sign, more.text)
+				fmt.Fprintf(&b, "%*s%s %s\n", indent, "", more.sign, more.text)
 			}
 		}
 	}

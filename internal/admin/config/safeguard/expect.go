@@ -163,7 +163,8 @@ func (e *effect) noteCheck(old, next resource.HealthCheck) {
 
 func short(id string) string { return strings.TrimPrefix(id, "service:") }
 
-// Expect implements configapply.Safeguards.
+// Expect implements configapply.Safeguards. It expects nothing if rgmanager is not running, has no quorum, reports an
+// error, or is in maintenance mode, because then the result of the change cannot be watched.
 func (Checks) Expect(
 	ctx context.Context, env platform.Env, old, next *config.Config,
 ) (all []configapply.Expectation, err error) {
@@ -174,13 +175,14 @@ func (Checks) Expect(
 	st, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).Status(ctx)
 	unknown := err != nil && !api.IsNotRunning(err)
 	switch {
-	case unknown && len(byService) > 0:
+	case unknown && len(byService) > 0: // rgmanager may be running services that the change could break.
 		return nil, fmt.Errorf("find out which services are running: %w", err)
 	case err != nil, !isWorking(st), !st.MaintenanceUntil.IsZero():
 		return nil, nil
 	}
 	donors := confchange.Donors(old.Set(resource.Builtin()), next.Set(resource.Builtin()))
 	for _, s := range st.Services {
+		// A service that the change removes has the zero effect. It may be a donor too, which effects has not marked.
 		e, stays := byService[s.ConfiguredName()]
 		e.needsStop = e.needsStop || slices.Contains(donors, s.ConfiguredName())
 		// rgmanager forgets that a removed service was disabled. Record it, so that a rollback disables it again.
@@ -193,7 +195,7 @@ func (Checks) Expect(
 	}
 	all = append(all, addedWithChecks(old, next)...)
 	if len(byService) == 0 {
-		return all, nil
+		return all, nil // No service stays, so it does not matter whether the status shows all that are running.
 	}
 	return all, checkKnown(st)
 }

@@ -120,13 +120,15 @@ func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate
 	case err == nil && !isWorking(st):
 		return unchecked("rgmanager is not a working member on this node")
 	}
+	// After any other error of the status, the request is still tried, and its own error refuses the change. If it
+	// succeeds, only the two checks below that need st are skipped.
 	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force}
 	result, err := api.NewClient(env.FS).Preflight(ctx, request)
 	if err != nil {
 		return configapply.Findings{Problems: []string{"check the new resources: " + err.Error()}}
 	}
 	problems := append(result.Problems, unmetDependencies(st, c.Old, c.New)...)
-	if result.Steps != nil && startsNothing(st) {
+	if result.Steps != nil && startsNothing(st) { // The steps say what TakeOver would do to units.
 		problems = append(problems, "the cluster cannot take over units while it is not starting services; "+
 			`run "haobox cluster maintenance off" or "haobox cluster start" first`)
 	}
@@ -231,6 +233,7 @@ func unmetDependencies(st *api.Status, old, next *config.Config) (problems []str
 	}
 	before, after := old.Outline(), next.Outline()
 	for _, top := range after.Tree {
+		// was is nil if the old file lacks the service. Relations accepts that.
 		s, was := st.Summary(top.ID()), before.ByID(top.ID())
 		running := s != nil && s.Up()
 		if !running || top.Service().DependMode == resource.DependSoft {

@@ -207,6 +207,8 @@ func (h Handlers) InspectMetrics(ctx context.Context, in PortQuery) (s PortState
 		err = firewall.With(ctx, env, func(c *firewalld.Conn) {
 			for _, t := range firewall.MetricsTraffic(m, firewall.Resolve(ctx, env, firewall.Hosts(conf)...).Own) {
 				_, access := c.Admits(firewalld.Runtime, t)
+				// Senders that an administrator has put into the zone drop or block are kept out on purpose (Bans).
+				// That does not count as a blocked port.
 				if !s.Blocked && access == firewalld.Closed {
 					s.Blocked = !c.Bans(t)
 				}

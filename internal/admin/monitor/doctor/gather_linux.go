@@ -99,6 +99,8 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	sayWaiting := func(checks []string) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
+	// z/VM may revoke a user after a few wrong passwords. So only the question in login.first tries the password at
+	// once. Those in login.after wait for it, and are skipped if the password was refused.
 	login := firstLogin{fenced: api.NewClient(e.env.FS).WithLimit(corosyncLimit), done: make(chan struct{})}
 	f := gather(ctx, base, questions, sayWaiting, append([]question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
@@ -145,6 +147,7 @@ func gather(
 		})
 		defer cancel()
 	}
+	// out shares the maps Unanswered and FromDrivers with base. Only this goroutine uses them: no question reads them.
 	out := *base
 	seen := map[string]bool{}
 	slow := time.NewTimer(progressDelay)
@@ -279,9 +282,10 @@ func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
 	}
 	keys := configapply.KeysOf(e.env, f.Conf)
 	self := configapply.NewPeerState(e.env, localnode.DisplayName(ctx, e.env, f.Conf), f.Conf).Own
-	self.Version = 0
+	self.Version = 0 // Without a version, this process only observes, and offers no file to the others.
 	state := func() configapply.PeerState { return configapply.PeerState{Keys: keys, Own: self} }
-	p, err := configapply.OpenPeers(0, state, nil)
+	const anyPort = 0
+	p, err := configapply.OpenPeers(anyPort, state, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -393,7 +397,7 @@ func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
 	running := false
 	err := firewall.With(ctx, e.env, func(c *firewalld.Conn) {
 		nodes := firewall.Resolve(ctx, e.env, firewall.Hosts(f.Conf)...)
-		running = nodes.Own != nil
+		running = nodes.Own != nil // With calls this only if firewalld runs. It counts only on a node.
 		if nodes.Missing(c, ports) == nil {
 			return
 		}
@@ -511,6 +515,8 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 			errors.New(`skipped, so as not to delay a fencing that is in progress; "haobox status" shows its progress`)
 	}
 	checker := ondemand.NewChecker(e.env, f.Conf, ondemand.CheckOptions{Drivers: hypervisor.Drivers(), NoRecord: true})
+	// The results are valid also with an error. The only other error is that another check is running, and
+	// checkFencing reports the methods without a result as untested in any case.
 	results, err := checker.CheckAll(ctx)
 	stopped := ""
 	switch {

@@ -96,6 +96,8 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 	if err != nil {
 		return err
 	}
+	// If the property is set, the nodes have agreed already, and this node uses the plan that its earlier run has
+	// saved. Without a saved plan, its ID differs from the property, and the wait below fails at once.
 	if c.Properties.Get(mark) == "" {
 		err = r.getReady(ctx, c, importer)
 		if err != nil {
@@ -114,9 +116,10 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 		case unmarked(c, id) != nil:
 			return commandOn("--adopt", unmarked(c, id)), nil
 		}
+		// All nodes have the same plan. Several may set the property at once, but they all write the same ID.
 		return "", r.commit(ctx, c, importer)
 	})
-	if err != nil && r.progress.Node != "" {
+	if err != nil && r.progress.Node != "" { // Without a name, this node has never set its attribute.
 		// Withdraw this node's agreement. If that fails, the other nodes may begin without this one, and then wait
 		// until the command is run here again.
 		_ = r.dropMark(ctx)
@@ -400,6 +403,7 @@ func (r *run) startInMaintenance(ctx context.Context) (api.Plan, error) {
 	// Start the two daemons, and not the target. Undo would have to stop the target, which would stop corosync too.
 	// Only if corosync is not running, as after a boot, is the target needed.
 	start := fencedUnit + " " + rgmanagerUnit
+	// A corosync that does not answer counts as not running.
 	if _, err := localnode.Status(ctx, r.Env); err != nil {
 		start = clusterUnit
 	}

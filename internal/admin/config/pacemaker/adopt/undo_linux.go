@@ -47,6 +47,7 @@ func (r *run) undo(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	// stopDaemons has set stepUndoing. With any other step, Pacemaker has never stopped on this node.
 	if r.progress.Step == stepUndoing {
 		err = r.restorePacemaker(ctx)
 	} else {
@@ -118,6 +119,7 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Forget removes the files that haobox has derived from cluster.conf. It reports a failure only as a notice.
 	r.Forget(configapply.Options{Progress: func(n configapply.Notice) { r.Progress(n.Text) }})
 	files := []string{api.SettingsFile, api.MaintenanceFile, daemon.SavedServicesFile, corosyncconf.KeepPath}
 	revisions, _ := r.Env.FS.ReadDir(revision.Dir) // There are none if the daemons have never started.
@@ -147,13 +149,15 @@ func (r *run) endMaintenance(ctx context.Context) (missing string, err error) {
 	switch {
 	case own == nil || !own.Online:
 		return starting, nil
-	case c.Properties.Get(mark) == "":
+	case c.Properties.Get(mark) == "": // No adoption is open, or another node has just ended the maintenance.
 		return "", nil
 	case own.Transient[mark] != markBack:
 		return starting, r.comeBack(ctx, own)
 	case unmarked(c, markBack) != nil:
 		return commandOn("--undo", unmarked(c, markBack)), nil
 	}
+	// Several nodes may get here at once, which does no harm. The property mark is deleted last, so that an
+	// interrupted command finds the adoption still open.
 	r.Sayf("turning maintenance mode off")
 	return "", r.commands(ctx, awaitIdle,
 		"crm_attribute --name "+maintenance+" --delete", "crm_attribute --name "+mark+" --delete")

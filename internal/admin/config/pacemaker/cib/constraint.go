@@ -64,7 +64,8 @@ type set struct {
 	role       Role
 	action     string
 	sequential bool
-	// elem is the resource_set. Its score, kind and ordering count between its own members.
+	// elem is the resource_set. Its score, kind and ordering count between its own members. It is nil for a side of a
+	// constraint, and then reads as an empty element.
 	elem *xmldoc.Element
 }
 
@@ -148,6 +149,7 @@ func (c *CIB) readLocation(e *xmldoc.Element) {
 	} else if len(sets) == 0 {
 		sets = []set{{members: c.named(e, e.Get("rsc")), role: ParseRole(e.Get("role"))}}
 	}
+	// kinds has one Location for the node and for each rule, so far without a resource. Each resource gets them all.
 	var kinds []Location
 	if node, has := e.Attr("node"); has {
 		named := Rule{Attribute: "#uname", Operation: "eq", Value: node}
@@ -185,12 +187,17 @@ func (c *CIB) matching(e *xmldoc.Element, pattern string) []*Resource {
 	return slices.DeleteFunc(slices.Clone(c.Resources), func(r *Resource) bool { return re.MatchString(r.ID) == not })
 }
 
-// maxRuleDepth bounds the nesting of rules, which references can make endless. Ours: people use two levels.
-const maxRuleDepth = 4
+const (
+	// maxRuleDepth bounds the nesting of rules, which references can make endless. Ours: people use two levels.
+	maxRuleDepth = 4
+	// maxRuleParts bounds the parts of a rule that has nested rules, because references multiply them on each level.
+	maxRuleParts = 16
+)
 
+// readRule reads the rule e of a constraint. e is nil after a broken reference, and then reads as an empty element.
 func (c *CIB) readRule(constraint, e *xmldoc.Element, depth int) Rule {
 	rule := Rule{Any: e.Get("boolean-op") == "or"}
-	mayNest := depth < maxRuleDepth && len(e.Elements()) <= 16
+	mayNest := depth < maxRuleDepth && len(e.Elements()) <= maxRuleParts
 	for _, x := range e.Elements() {
 		switch {
 		case x.Name == "rule" && mayNest:
@@ -241,6 +248,8 @@ func (c *CIB) readColocation(e *xmldoc.Element) {
 			}
 			relate(s, s, members[k:k+1], before, within)
 		}
+		// To be apart, each member must avoid each member of the other set. To be together, it is enough to join the
+		// ends of the two chains.
 		if i > 0 && score < 0 {
 			relate(sets[i-1], s, sets[i-1].members, s.members, score)
 		} else if i > 0 {

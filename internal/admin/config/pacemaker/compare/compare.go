@@ -117,7 +117,7 @@ func (r *Report) Text() string {
 	return b.String()
 }
 
-// question is an event in words.
+// question is an event in words. A fault of the event is a failure of an agent's action.
 type question struct {
 	text string
 	event
@@ -181,6 +181,7 @@ func check(ctx context.Context, env platform.Env, c *cib.CIB, imported *convert.
 // run reaches the state of rest, and the second gives its answer if nothing happens in that state.
 func newExaminer(ctx context.Context, theirs *pacemaker) (*examiner, error) {
 	x := &examiner{theirs: theirs}
+	// The arguments of control are what runs at first, and the places that get an extra point: here none.
 	start, err := theirs.control(theirs.Running, nil).simulate(ctx, event{})
 	if err != nil {
 		return nil, err
@@ -237,13 +238,16 @@ func (x *examiner) compareAnswers(ctx context.Context, q question) (Answer, erro
 	took := clock.Now().Sub(began)
 	c := x.theirs.control(x.rest.runs, nil)
 	theirs, err := x.theirAnswer(ctx, c, q.event)
+	if err != nil {
+		return a, err
+	}
 	if len(q.faults) == 0 {
 		x.theirTime.Add(int64(c.spent))
 		x.ourTime.Add(int64(took))
 	}
 	found := differences(x.theirs.CIB, theirs, ours)
-	if err != nil || len(found) == 0 {
-		return a, err
+	if len(found) == 0 {
+		return a, nil
 	}
 	// If the answers differ only in their nodes, Pacemaker may have chosen among nodes with equal scores. To find out,
 	// ask it again with one extra point for each node that haobox has chosen. That is not tried if the answers run

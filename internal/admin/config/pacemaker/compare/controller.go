@@ -45,6 +45,7 @@ type history struct {
 	dead bool
 }
 
+// operation is one call of an agent. call is its serial number, and got and expected are exit statuses.
 type operation struct {
 	action              string
 	interval            time.Duration
@@ -52,7 +53,7 @@ type operation struct {
 }
 
 // control returns a controller for a cluster without failures, in which the primitives are placed as in runs. favoured
-// may be nil.
+// may be nil. The made-up action that has led to this state has the call number 1, and later actions count from there.
 func (p *pacemaker) control(runs, favoured cib.Placement) *controller {
 	c := &controller{
 		pacemaker: p, world: newWorld(runs), histories: map[instance]*history{}, calls: 1, favoured: favoured,
@@ -74,9 +75,11 @@ func (c *controller) history(s instance) *history {
 	return c.histories[s]
 }
 
-// simulate lets an event happen, and Pacemaker go on until nothing changes.
+// simulate lets an event happen, and Pacemaker go on until nothing changes. Pacemaker may repeat a failing action
+// forever, so the number of rounds is limited. The answer is then the state after the last round.
 func (c *controller) simulate(ctx context.Context, e event) (answer, error) {
 	c.world.begin(e)
+	// A part that the event lacks has the name "", which no node has.
 	c.off[e.down] = true
 	c.standby[e.standby] = true
 	c.standby[e.resumes] = false

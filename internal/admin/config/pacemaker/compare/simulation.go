@@ -18,6 +18,8 @@ const (
 	horizon = 30 * time.Minute
 	// maxSteps bounds what the cores do at one instant, for each resource and node. Ours: a hundred times the usual.
 	maxSteps = 2000
+	// ringStep is how much the number of the ring, which names a membership, grows with each change, as in corosync.
+	ringStep = 4
 )
 
 // errLoop means that haobox has repeated an action without a pause.
@@ -58,6 +60,7 @@ type delivery struct {
 func (h *haobox) newSimulation() (*simulation, error) {
 	r := &simulation{haobox: h, world: newWorld(h.placement(h.rest)), now: time.Unix(h.now, 0),
 		unseen: map[instance]bool{}}
+	// As in a real adoption, the nodes start in maintenance mode, with a date of 1970 so that its end is later.
 	adoption := state.Setting{What: state.SettingMaintenance, On: true, MadeAt: 1, Until: api.AdoptionEnd}
 	var joined []cluster.Change
 	for _, n := range h.rest.Nodes {
@@ -99,6 +102,8 @@ func (r *simulation) simulate(e event) (answer, error) {
 	for _, c := range slices.Clone(r.cores) {
 		for _, f := range e.faults {
 			if m := r.members[f.resource]; f.node == c.name {
+				// Have the resource checked at once. Its service is either single or the local instance of a clone, so
+				// both names are tried.
 				r.enqueue(c, executor.Check{Service: m.Service, Resource: m.Resource})
 				r.enqueue(c, executor.Check{Service: resource.InstanceName(m.Service, c.name), Resource: m.Resource})
 			}
@@ -121,8 +126,9 @@ func (r *simulation) wait() error {
 			return err
 		}
 		next := end
+		withChecks := len(r.unseen) > 0
 		for _, c := range r.cores {
-			if at, due := c.Wake(len(r.unseen) > 0); due && at.Before(next) {
+			if at, due := c.Wake(withChecks); due && at.Before(next) {
 				next = at
 			}
 		}
@@ -171,17 +177,17 @@ func (r *simulation) carryOut(c *core, action executor.Action) {
 	}
 }
 
-// agent passes a call on to the world.
+// agent passes a call on to the world, which plays the agents, and returns the exit status.
 func (r *simulation) agent(call resource.Call, node string) int {
 	s, action := instance{r.ids[call.Node.ID()], node}, call.Action
 	switch action {
 	case resource.CheckParallel, resource.PrepareStart:
-		return 1
+		return 1 // The simulated agents decline these optional actions, which is not a failure.
 	case "status":
 		action = "monitor"
 	case "recover":
 		action = "start"
-	case "migrate":
+	case "migrate": // It is a start on the target and a stop here, and fails if either does.
 		return max(r.world.do("start", instance{s.resource, call.Target}), r.world.do("stop", s))
 	}
 	if s.resource == "" { // the service itself
@@ -207,7 +213,7 @@ func (r *simulation) remove(c *core) {
 
 // newRing announces the present members, with quorum. view has the changes.
 func (r *simulation) newRing(view cluster.View) {
-	r.ring = cluster.RingID{Node: 1, Seq: r.ring.Seq + 4}
+	r.ring = cluster.RingID{Node: 1, Seq: r.ring.Seq + ringStep}
 	view.Group, view.Ring = executor.Group, r.ring
 	members := cluster.Membership{Ring: r.ring}
 	for _, c := range r.cores {

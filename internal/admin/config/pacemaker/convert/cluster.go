@@ -106,11 +106,13 @@ func (m *importer) cluster() *xmldoc.Element {
 			m.reportWatchdogTimeout(v)
 		case fixed:
 			m.reportFixed(option, v)
-		case !slices.Contains(m.ResourceDefaults, v):
+		case !slices.Contains(m.ResourceDefaults, v): // A default of resources is accounted for with them.
 			m.differs(v.Elem, `left out: if an agent reads it, set it with "haobox node attribute set"`)
 		}
 	}
 	list := root.Add("clusternodes")
+	// Very old clusters have words as the IDs of their nodes. Then links takes the numbers from corosync.conf, or
+	// without that file all nodes get new ones.
 	numbered := !slices.ContainsFunc(m.nodes, func(n *cib.Node) bool {
 		number, err := strconv.ParseInt(n.ID, 10, 32)
 		return err != nil || number < 1
@@ -156,9 +158,9 @@ func (m *importer) links(t *xmldoc.Element, n *cib.Node, id corosyncconf.Identit
 	}
 	for k, link := range id.Nodes[i].Links {
 		switch _, err := netip.ParseAddr(link); {
-		case k > 0 && link != "":
+		case k > 0 && link != "": // A further link, by name or by address.
 			t.Add("altname", "name", link)
-		case err == nil:
+		case err == nil: // The first link is an IP address.
 			t.Set("address", link)
 		case link != n.Name:
 			m.differs(n.Elem, "corosync reaches it as %s: put the address of that name into its address", link)
@@ -200,12 +202,16 @@ var nodeStates = map[string]fixedOption{
 		`a node has no maintenance mode: use "haobox service freeze" or "haobox cluster maintenance on"`},
 }
 
+// amountBits is the size of an amount in cluster.conf. It is so small that no sum overflows.
+const amountBits = 40
+
 // amounts returns a utilization. Pacemaker ignores it unless placement-strategy asks for it.
 func (m *importer) amounts(values cib.Values) (all []resource.Amount) {
 	counts := cmp.Or(m.Properties.Get("placement-strategy"), "default") != "default"
 	for _, v := range m.effective(values) {
 		m.kept(v.Elem)
-		if n, _ := strconv.ParseInt(v.Value, 10, 40); counts && n > 0 {
+		// A text that is not a number gives 0, and is left out. One that is too large gives the largest amount.
+		if n, _ := strconv.ParseInt(v.Value, 10, amountBits); counts && n > 0 {
 			all = append(all, resource.Amount{Name: v.Name, Count: n})
 		}
 	}

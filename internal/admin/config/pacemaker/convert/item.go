@@ -81,17 +81,20 @@ func (m *importer) readItems() {
 const maxNested = xmldoc.MaxDepth - 4
 
 // refusal returns why a resource at the top cannot be converted, or "".
+//
+// A clone with globally-unique has instances that differ by their numbers. Package cib sets Numbered for such a clone
+// if it can expand it into one child for each instance.
 func refusal(r *cib.Resource) string {
 	perNode := cib.Score(r.Meta.Get("clone-node-max"))
-	fences := !slices.ContainsFunc(r.Primitives(), func(p *cib.Resource) bool { return !p.IsFenceDevice() })
+	onlyDevices := !slices.ContainsFunc(r.Primitives(), func(p *cib.Resource) bool { return !p.IsFenceDevice() })
 	switch {
 	case r.Kind == cib.Bundle:
 		return "haobox has no bundles: run the container as a systemd unit, or with ocf:heartbeat:podman"
 	case len(r.Primitives()) > maxNested && isChain(r.Primitives()[0].Parent):
 		return "cluster.conf cannot nest so many resources: split the group"
-	case r.Kind != cib.Clone, fences, r.Numbered:
+	case r.Kind != cib.Clone, onlyDevices, r.Numbered:
 		return ""
-	case r.Meta.Bool("globally-unique", false):
+	case r.Meta.Bool("globally-unique", false): // Package cib could not expand it.
 		return "only up to 32 instances of OCF agents without roles can be numbered: make a resource of each"
 	case r.Meta.Bool("globally-unique", perNode > 1): // It is not set, and a node may run several instances.
 		return "Pacemaker 2 and 3 disagree on whether its instances are numbered: set globally-unique"
@@ -128,6 +131,7 @@ func (m *importer) readItem(r *cib.Resource) {
 	}
 	x := m.addItem(&item{res: r, frozen: !r.Meta.Bool("is-managed", true) || r.Meta.Bool("maintenance", false)})
 	x.stopped = cib.ParseRole(r.Meta.Get("target-role")) == cib.Stopped
+	// An instance of a numbered clone is a unit of its own, and runs once. Any other member of a clone has copies.
 	if clone := r.Unit(); clone.Kind == cib.Clone {
 		n := cib.Score(cmp.Or(clone.Meta.Get("clone-max"), "INFINITY"))
 		x.copies = m.copies(n)

@@ -102,7 +102,8 @@ func (m *importer) exclusive() {
 		for i, n := range m.nodes {
 			all, names := only[x.res.Top()], func(l cib.Location) bool { return l.Rule.Holds(n) }
 			unnamed := all != nil && !slices.ContainsFunc(all, names)
-			if n.Elem.Get("type") == "ping" || unnamed {
+			onlyVotes := n.Elem.Get("type") == "ping"
+			if onlyVotes || unnamed {
 				x.scores[i] = -cib.Infinity
 			}
 		}
@@ -244,6 +245,8 @@ func (m *importer) convertSimpleRule(x *item, l cib.Location, rule cib.Rule, nam
 	if !isTestable(name) || slices.ContainsFunc(rule.Attributes(), func(other string) bool { return other != name }) {
 		return false
 	}
+	// The value of the attribute is the score. A permanent one is left to the caller, which adds it to the fixed
+	// scores. For one that changes, the nearest condition is that it is set, with the best score that a node has now.
 	if l.ScoreAttribute != "" {
 		if m.isPermanent(name) {
 			return false
@@ -293,12 +296,13 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 			samples = append(samples, v)
 		}
 	}
-	for _, skipped := range []string{"none", "", "0"} { // The first round, "none", skips neither.
+	const neither, notSet = "none", ""
+	for _, skipped := range []string{neither, notSet, "0"} {
 		for _, value := range candidates {
 			for _, not := range []bool{false, true} {
 				condition := resource.Condition{Not: not, Attribute: name, Value: value}
 				if agrees(condition, rule, samples, skipped) {
-					except = map[string]string{"": "not set", "0": "0"}[skipped]
+					except = map[string]string{notSet: "not set", "0": "0"}[skipped]
 					return condition, except, true
 				}
 			}

@@ -30,6 +30,7 @@ func (m *importer) relate() {
 			m.addLocationRule(x, w)
 		}
 	}
+	// From the strongest to the weakest: mandatory colocations, mandatory orders, other colocations, optional orders.
 	all := m.orders()
 	m.convertMandatoryColocations(all)
 	for _, o := range all {
@@ -75,6 +76,7 @@ func (m *importer) convertMandatoryColocations(all []sequence) {
 // promotion lets a role follow its instances. A <promote> names one service, so it may miss members of a group.
 func (m *importer) promotion(role *item) {
 	members := m.members(role.res)
+	// The roles are related before any constraint between services, so this closes no circle.
 	role.service.tryFollow(members[0].service)
 	for _, x := range members {
 		if x.service != members[0].service {
@@ -265,6 +267,7 @@ type sequence struct {
 	starts, stops, mandatory bool
 }
 
+// isUpward reports whether an action brings a resource up, as opposed to a stop or a demotion.
 func isUpward(action string) bool { return action == "start" || action == "promote" }
 
 func ofRole(action string) bool { return action == "promote" || action == "demote" }
@@ -293,8 +296,12 @@ func (m *importer) orders() []sequence {
 		}
 		// A group starts from its head and stops from its tail. So a start waits for the tail of the first resource,
 		// and delays the head of the second one. For stops it is the other way round.
-		for _, first := range m.named(o.First, ofRole(o.FirstAction), end(!up)) {
-			for _, then := range m.named(o.Then, ofRole(o.ThenAction), end(up)) {
+		firstEnd, thenEnd := tail, head
+		if !up {
+			firstEnd, thenEnd = head, tail
+		}
+		for _, first := range m.named(o.First, ofRole(o.FirstAction), firstEnd) {
+			for _, then := range m.named(o.Then, ofRole(o.ThenAction), thenEnd) {
 				if up {
 					starts = append(starts, sequence{
 						link: link{then, first, o.Elem}, starts: true, stops: o.Symmetrical, mandatory: mandatory,

@@ -1,4 +1,6 @@
-// This file converts location rules that test several node attributes.
+// This file converts location rules that test several node attributes. A rule of Pacemaker is a single test, or an
+// "and" or "or" of rules. It becomes one condition of cluster.conf, for an item: a primitive or a promoted role.
+// m.same and m.differs put the constraint on a list of the import's report.
 
 package convert
 
@@ -44,9 +46,10 @@ func (m *importer) convertCombinedRule(x *item, l cib.Location, rule cib.Rule) b
 }
 
 // combine converts a rule. The tests of one attribute are taken together, if one condition can say them all.
+// found is false if some test has no equivalent condition.
 func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 	names := slices.Compact(slices.Sorted(slices.Values(rule.Attributes())))
-	if len(subjects(rule)) == 0 {
+	if len(subjects(rule)) == 0 { // It tests only what never changes, such as the name of the node.
 		return m.ofNodes(rule), true
 	}
 	if len(names) == 1 && isTestable(names[0]) {
@@ -57,6 +60,7 @@ func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 			return combination{condition: condition}, true
 		}
 	}
+	// A single group would be the same rule again, and the recursion would not end. So take its parts one by one.
 	parts := byAttribute(rule)
 	if len(parts) == 1 {
 		parts = rule.Rules
@@ -72,6 +76,8 @@ func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 		}
 	}
 	if len(conditions) == 0 {
+		// Either all parts are constants that decide nothing, or there are no parts. The latter is a single test for
+		// which no condition was found above.
 		return combination{constant: true, holds: !rule.Any}, len(parts) > 0
 	}
 	c.condition = resource.Combine(!rule.Any, conditions)
