@@ -242,6 +242,25 @@ func TestSystemFailures(t *testing.T) {
 	}
 }
 
+func TestSystemFailures_OtherHostsAreNotCalledZVM(t *testing.T) {
+	t.Parallel()
+	p := page(t, "c", []byte(`<cluster name="c" config_version="1"><cman two_node="1" expected_votes="1"/>
+		<clusternodes><clusternode name="n1" nodeid="1"><fence><method name="1"><device name="z" port="G"/></method>
+		<method name="2"><device name="h" port="C/L"/></method></fence></clusternode>
+		<clusternode name="n2" nodeid="2"><fence><method name="1"><device name="v" port="n2"/></method></fence>
+		</clusternode></clusternodes>
+		<fencedevices><fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>
+		<fencedevice name="h" agent="fence_ibmz_host"/><fencedevice name="v" agent="fence_libvirt"
+		uri="qemu+ssh://b/system"/>
+		</fencedevices><rm><service name="free"/></rm></cluster>`))
+	got := render(t, p, asText)
+	for _, want := range []string{"its z/VM system a fails", "its host b fails"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%q is missing in %s", want, got)
+		}
+	}
+}
+
 func TestHealthCheck(t *testing.T) {
 	t.Parallel()
 	text := render(t, page(t, "c", []byte(`<cluster name="c" config_version="1"><rm><service name="s">`+

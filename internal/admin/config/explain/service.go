@@ -269,19 +269,25 @@ func nodeFailure(c *config.Config, s *Service) string {
 func placeFailures(c *config.Config, service string, nodes []string, disasters []whatif.Answer) (all []Outcome) {
 	for _, kind := range []whatif.Kind{whatif.SiteLoss, whatif.HostLoss} {
 		var out []Outcome
-		place := "its " + string(kind)
+		anyPlace := "its " + string(kind)
+		var places []string
 		for _, a := range disasters {
 			i := slices.IndexFunc(nodes, func(n string) bool { return slices.Contains(a.Event.Nodes, n) })
 			if a.Event.Kind != kind || i < 0 {
 				continue
 			}
+			place := anyPlace
 			if kind == whatif.HostLoss && c.ZVMAddresses(*c.Node(nodes[i])) != nil {
 				place = "its z/VM system"
 			}
+			places = append(places, place)
 			out = append(out, Outcome{place + " " + a.Event.Name + " fails", placeFailure(c, service, nodes, a)})
 		}
 		if len(out) > 0 && !slices.ContainsFunc(out, func(o Outcome) bool { return o.Then != out[0].Then }) {
-			out = []Outcome{{place + " fails", out[0].Then}}
+			if len(slices.Compact(places)) == 1 {
+				anyPlace = places[0]
+			}
+			out = []Outcome{{anyPlace + " fails", out[0].Then}}
 		}
 		all = append(all, out...)
 	}
