@@ -177,6 +177,8 @@ func (t *tool) checkOptions(command *edit.Command) error {
 	return nil
 }
 
+// do runs a command. args are all its operands, and words are those in front of the first name=value. c is nil for a
+// bare --sync.
 func (t *tool) do(c *edit.Command, args []string) error {
 	var words []string
 	if c != nil {
@@ -241,6 +243,8 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 
 // commit saves the result of a command, prints its message, and with --sync distributes the file. With --sync, all
 // nodes are asked first, so that a refusal leaves the file unchanged. c is nil for a bare --sync.
+//
+// old is nil for a new file. --setconf and a bare --sync edit nothing, so they pass one document as both old and now.
 func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, message string) (err error) {
 	var hosts []string
 	if t.has("sync") {
@@ -249,7 +253,8 @@ func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, mess
 		}
 	}
 	if c != nil {
-		if old != nil && old != now {
+		replacesOld := old != nil && old != now
+		if replacesOld {
 			if err := t.backup(old); err != nil {
 				return err
 			}
@@ -270,7 +275,7 @@ func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, mess
 	return nil
 }
 
-// store is where a configuration is.
+// store is where a configuration is kept: a local file, or the cluster.conf of a host.
 type store struct {
 	name string
 	// read returns nil without an error if there is none.
@@ -321,6 +326,7 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 	case sends:
 		p.write = t.send
 	case t.has("host"):
+		p.close()
 		return nil, fail("ccs: use either -f or -h: only --setconf takes both")
 	}
 	return p, nil
@@ -366,7 +372,8 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 	if old != nil && !t.has("ignore") {
 		return nil, fail("ccs: %s already exists: -i replaces it", place)
 	}
-	doc := edit.Create(place, name, 0, false, "")
+	const nodeCount, twoNode, fenceAgent = 0, false, "" // Later commands add the nodes and their fencing.
+	doc := edit.Create(place, name, nodeCount, twoNode, fenceAgent)
 	malformed := func(i config.Issue) bool { return i.Schema }
 	if slices.ContainsFunc(config.Validate(doc, config.Options{}).Issues, malformed) ||
 		utf8.RuneCountInString(name) > config.ShortClusterName {
@@ -404,7 +411,7 @@ func (t *tool) change(
 	}
 	for _, w := range warnings {
 		// A command such as --addnode makes only a part of something, and the next commands add the rest. So after
-		// such a command, only the warnings that have a Rule are printed.
+		// such a command, only the warnings about a known pitfall are printed. Those have a Rule.
 		if w.Rule != "" || !strings.HasPrefix(c.Name, "add") {
 			t.warn("%v", w)
 		}

@@ -32,6 +32,8 @@ func (t *tool) host() string {
 // ricci returns the one client of this call, and points it at the cluster that conf describes. With --usealt, the
 // client also tries the alternate node names in conf. If conf is nil, the client is for the host of -h, whichever
 // cluster that host belongs to.
+//
+// The client is shared, so each call replaces the choice of the call before: use the result at once.
 func (t *tool) ricci(conf *xmldoc.Document) *client.Dialer {
 	c := t.client
 	if c == nil {
@@ -45,6 +47,8 @@ func (t *tool) ricci(conf *xmldoc.Document) *client.Dialer {
 	if conf != nil {
 		c.Cluster = cmp.Or(config.NameOf(conf), "a cluster without a name")
 		if t.source != nil {
+			// conf comes from a host, which could list nodes of another cluster in it. The requests now name that
+			// host, so that such nodes refuse them.
 			c.Follow(t.ctx, t.source, nodes(conf))
 		}
 	}
@@ -152,7 +156,7 @@ func (t *tool) preflight(doc *xmldoc.Document, v configapply.CheckResults) error
 	case problems == nil || !t.has("activate"):
 		t.warnOf(problems)
 	case t.has("ignore"):
-		t.client.Force = true
+		t.client.Force = true // The activation in sync repeats the preflight, and must ignore its problems too.
 		t.warn("warning: %s", strings.Join(problems, "; "))
 	default:
 		return fail("ccs: nothing was changed, because %s; or use -i to activate it anyway",
@@ -204,22 +208,26 @@ func (t *tool) sync(doc *xmldoc.Document, hosts []string) error {
 	unreached := len(conf.Nodes) - len(hosts)
 	failed := t.report(errs) + unreached
 	if !t.has("activate") {
-		return exit.With(min(failed, exitFailed))
+		return exitForHosts(failed)
 	}
 	if failed > 0 && !t.has("ignore") {
 		return fail("ccs: version %d was not activated, because %d of %d nodes do not have it: -i activates it anyway",
 			conf.Version, failed, len(conf.Nodes))
 	}
-	stopped, err := configapply.ActivateOn(t.ctx, t.ricci(doc), stored, conf.Version)
+	// notRunning has an error for each host that was asked in vain, because the cluster is not running there.
+	notRunning, err := configapply.ActivateOn(t.ctx, t.ricci(doc), stored, conf.Version)
 	if err != nil {
 		return fail("ccs: %v", err)
 	}
-	if len(stopped) == len(stored) {
-		t.report(stopped)
+	if len(notRunning) == len(stored) {
+		t.report(notRunning)
 		return fail("ccs: no node activated the new version")
 	}
-	return exit.With(min(failed, exitFailed))
+	return exitForHosts(failed)
 }
+
+// exitForHosts returns nil if no host has failed, and otherwise the exit status 1. report has printed the reasons.
+func exitForHosts(failed int) error { return exit.With(min(failed, exitFailed)) }
 
 // check compares the configuration of all nodes with doc.
 func (t *tool) check(doc *xmldoc.Document) error {
@@ -274,5 +282,5 @@ func (t *tool) startStop(what string, conf *xmldoc.Document) error {
 			fmt.Fprintf(t.env.Stdout, "%s %s\n", done, h)
 		}
 	}
-	return exit.With(min(t.report(errs), exitFailed))
+	return exitForHosts(t.report(errs))
 }

@@ -182,7 +182,11 @@ func (t *validateCmd) checkNewer(c *cli.Context, doc *xmldoc.Document) error {
 	return nil
 }
 
-// writeTemporary leaves what was loaded in a file, if that is wanted.
+// writeTemporary writes the loaded configuration to the file of -t, and removes that again unless -n is given. The
+// validation does not need the file. The original did, and scripts may rely on its options and its exit statuses.
+//
+// The default name in /tmp can be guessed. That is harmless, because FS.WriteFile renames a new file into place, and
+// so never writes through a link that another user has put there.
 func (t *validateCmd) writeTemporary(c *cli.Context, doc *xmldoc.Document) error {
 	tmp := c.String("temp")
 	if tmp == "" && c.Bool("keep") {

@@ -33,7 +33,7 @@ func (t *tool) admin() error {
 	if err := t.refuseDiskMaster(); err != nil {
 		return t.die("can't change the votes: %v", err)
 	}
-	do := e.(cluster.Admin)
+	do := e.(cluster.Admin) // Both corosync and the embedded engine implement it.
 	switch t.command {
 	case "expected":
 		t.warnOfSigns()
@@ -60,6 +60,9 @@ func (t *tool) admin() error {
 // refuseDiskMaster fails if a missing node is still running as the master of the quorum disk. That node's side of a
 // split cluster may be running the services. If "expected" or "votes" gave quorum to this side too, the services could
 // run twice. "kill" cannot give quorum, so it is always allowed.
+//
+// This is only a safeguard for the administrator, who answers for the missing nodes. These commands are the way out
+// when much is broken, so they go on if the state of the cluster or the disk cannot be read.
 func (t *tool) refuseDiskMaster() error {
 	if t.command == "kill" {
 		return nil
@@ -72,7 +75,8 @@ func (t *tool) refuseDiskMaster() error {
 func (t *tool) warnOfSigns() {
 	facts, _ := status.Facts(t.ctx, t.env, localnode.CallLimit) // After an error, no node is awaited.
 	nodes := facts.Awaited()
-	if sign := status.SignsOf(t.ctx, t.env, nodes...).Strongest(nodes...); sign.Liveness != 0 {
+	const noSign = 0
+	if sign := status.SignsOf(t.ctx, t.env, nodes...).Strongest(nodes...); sign.Liveness != noSign {
 		fmt.Fprintf(t.env.Stderr, "cman_tool: warning: %s, so services may be running there\n", sign.Text)
 	}
 }

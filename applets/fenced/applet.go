@@ -32,6 +32,7 @@ var Applet = applet.Applet{
 
 // Limits of fenced(8).
 const (
+	// dumpMax is the length in bytes to which the lines of "fence_tool dump" are cut.
 	dumpMax = 254
 	// minOverride is the least -R in seconds.
 	minOverride = 3
@@ -145,7 +146,7 @@ func checkCompatibility(value string) error {
 	return nil
 }
 
-// addDir is -r.
+// addDir is -r. As fenced(8) says, any -r replaces the default directories. "-r -" does that without naming another.
 func (o *options) addDir(dir string) {
 	o.NoDefaultDirs = true
 	if dir != "-" {

@@ -144,12 +144,13 @@ func (t command) attrdUpdater() *cli.App {
 	}
 }
 
+// updateAttribute is attrd_updater: it prints an attribute, or changes its delay, its value or both.
 func (t command) updateAttribute(c *cli.Context) error {
 	name := c.String("name")
 	writes := c.Bool("delete") || c.IsSet("update") || c.IsSet("update-both")
 	switch {
 	case c.Bool("refresh"):
-		return t.dampen(c.Context, api.Dampen{})
+		return t.dampen(c.Context, api.Dampen{}) // Without a name, this applies the pending changes of all attributes.
 	case name == "":
 		return t.refuse(c.Context, "--name is required")
 	case changesDelay(c) && !c.IsSet("delay"):
@@ -229,6 +230,7 @@ func (t command) printLatest(c *cli.Context, node, name string) error {
 		return err
 	}
 	all = slices.DeleteFunc(all, func(a api.Attribute) bool { return a.Lifetime != api.UntilReboot })
+	// A pending change replaces the value of its node. A pending removal shows as an empty value.
 	for _, x := range d.Waiting {
 		all = append(slices.DeleteFunc(all, func(a api.Attribute) bool { return a.Node == x.Node }),
 			api.Attribute{Node: x.Node, Value: x.Value, Lifetime: api.UntilReboot})
@@ -251,6 +253,7 @@ func (t command) printLatest(c *cli.Context, node, name string) error {
 
 // named returns the attributes of one name.
 func (t command) named(ctx context.Context, name string) (all []api.Attribute, err error) {
+	// Only two attributes are derived from the status. For any other, an empty status saves a call to rgmanager.
 	s := &api.Status{}
 	if name == standby || name == maintenanceMode {
 		s, err = t.status(ctx)
@@ -273,6 +276,7 @@ func (t command) attributes(ctx context.Context, s *api.Status) ([]api.Attribute
 }
 
 // valuesOf returns the values that a node has with one of some lifetimes. Of each name it takes the first.
+// A value from cluster.conf has the lifetime Configured, which Pacemaker does not have. It counts as Forever.
 func valuesOf(all []api.Attribute, node string, lifetimes ...api.Lifetime) (values []config.Arg) {
 	for _, a := range all {
 		if a.Lifetime == api.Configured {
@@ -297,6 +301,8 @@ func valueOf(all []api.Attribute, node string, lifetime api.Lifetime) (value str
 	return "", false
 }
 
+// write sets or removes an attribute. Some names, such as "terminate" and "standby", are orders on which Pacemaker
+// itself would act. Those are not stored: obey fences the node for "terminate", and refuses the others.
 func (t command) write(ctx context.Context, s api.SetAttribute) error {
 	switch {
 	case isOrder(s.Attribute):

@@ -104,9 +104,11 @@ func (t command) primitives(ctx context.Context) (*api.Status, []primitive, erro
 		return nil, nil, cmdline.Fail("%s: read the configuration: %w", t.name, err)
 	}
 	var rules resource.Rules
-	rules.Complete()
-	set, _ := conf.Services(rules)
-	var promoted []string
+	rules.Complete() // These are the built-in resource types, which include <ocf>.
+
+	set, _ := conf.Services(rules) // The second result lists the services that were left out for their faults.
+
+	var promoted []string // the clones of which some service promotes an instance
 	for _, service := range set.Tree {
 		promoted = append(promoted, set.Relations(service).Promotes...)
 	}
@@ -128,7 +130,8 @@ func (t command) primitives(ctx context.Context) (*api.Status, []primitive, erro
 	return s, all, nil
 }
 
-// agentParams returns the parameters that an <ocf> resource has for its agent.
+// agentParams returns the parameters that an <ocf> resource has for its agent. Those are all its attributes except
+// the ones that rgmanager reads itself: the parameters of the type <ocf>, and those like __independent_subtree.
 func agentParams(r *resource.Resource) (all []config.Arg) {
 	own := resource.Builtin().Find("ocf")
 	for _, a := range r.Elem.Attrs {
@@ -156,7 +159,8 @@ func (t command) crmResource() *cli.App {
 func (t command) printResource(c *cli.Context) error {
 	name := c.String("resource")
 	asksNotify := c.Bool("meta") && c.String("get-parameter") == "notify"
-	if name == "" || asksNotify == c.Bool("locate") {
+	asksOneThing := asksNotify != c.Bool("locate")
+	if name == "" || !asksOneThing {
 		return t.refuse(c.Context, "use --resource, and --locate or --meta --get-parameter notify")
 	}
 	_, all, err := t.primitives(c.Context)
@@ -225,6 +229,7 @@ func (s sections) choose(list string, include bool) error {
 
 func (t command) crmMon() *cli.App {
 	chosen := sections{}
+	// The options change chosen in their order. fault is the first mistake in them, which the action reports.
 	fault := chosen.choose("default", true)
 	list := func(name, short string, include bool) cli.Flag {
 		return &cmdline.FuncFlag{Name: name, Aliases: []string{short}, Arg: "SECTIONS",

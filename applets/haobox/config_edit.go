@@ -58,8 +58,10 @@ func (cc configCommands) editConfig(c *cli.Context) error {
 		cc.progress(fmt.Sprintf(`your edits were saved; apply them with "haobox config apply %s"`, e.file))
 		return err
 	}
-	left, _ := cc.env.FS.ReadDir(dir)
-	if !accepted(change, err) && len(left) > 1 {
+	left, _ := cc.env.FS.ReadDir(dir) // After an error, the files that were not listed stay, and so does dir.
+	// Beside the copy, there may be a swap or backup file of the editor, with work that was never saved to the copy.
+	hasEditorFiles := len(left) > 1
+	if !accepted(change, err) && hasEditorFiles {
 		cc.progress("the editor's files were kept in " + dir)
 		return err
 	}

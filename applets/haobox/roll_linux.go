@@ -58,6 +58,7 @@ func (x rollCommand) command() *cli.Command {
 			&cli.BoolFlag{Name: "wait", Usage: "follow the latest rolling update until it ends, and show its result"},
 			&cli.BoolFlag{Name: "resume", Usage: "resume a rolling update that has stopped"},
 			&cli.BoolFlag{Name: "abort", Usage: "abort a rolling update, and take its current node off standby"},
+			// --run is for the systemd unit in which a rolling update runs COMMAND on a node.
 			&cli.BoolFlag{Name: "run", Hidden: true},
 			yesFlag(), jsonFlag(),
 		},
@@ -96,7 +97,9 @@ func (x rollCommand) run() error {
 		}
 		return x.result(c, plan, plan.String()+"\n")
 	}
-	_ = os.Chdir("/") // The present folder may be on a disk that has to move.
+	// The working directory may be on a disk that has to move, and this process would keep it busy. If the call fails,
+	// the update can still work, and it stops by itself at a service that does not move.
+	_ = os.Chdir("/")
 	return x.finish(attend(c, x.connection, x.start))
 }
 
@@ -154,6 +157,7 @@ func (x rollCommand) request() roll.StartRequest {
 func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (roll.Result, error) {
 	r, err := roll.Start.Run(ctx, to, x.request(), d)
 	// The record belongs to this command only if it has the ID of this call. If none does, r and err are the result.
+	// That includes a record that cannot be found or read: o then has no such ID.
 	o, _, _ := roll.Kind.Last(x.env)
 	noFinalResult := r.ID == "" || r.State == api.OperationRunning
 	if o.Call == d.Call && noFinalResult {
@@ -164,7 +168,7 @@ func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (
 
 // finish prints the result of a roll that was followed, and returns its outcome.
 func (x rollCommand) finish(r roll.Result, outcome error) error {
-	if r.ID == "" {
+	if r.ID == "" { // No rolling update has started.
 		return outcome
 	}
 	text := ""
@@ -195,7 +199,7 @@ func rollText(r roll.Result) string {
 	}
 	for _, g := range r.Services {
 		moves, seen := fmt.Sprint(g.Moves), "-\t-\tnone"
-		if g.Name == "" {
+		if g.Name == "" { // This row is for --url, and not for a service.
 			moves = "-"
 		}
 		if g.Client != nil {

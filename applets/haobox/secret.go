@@ -34,6 +34,8 @@ func (sc securityCommands) secret() *cli.Command {
 	}
 }
 
+// changeSecret is "set" and "remove". If only some nodes have failed, it prints what the others have done, and then
+// returns the error.
 func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	verb := c.Command.Name
 	if c.NArg() != 1 { // a value here would be in the list of processes
@@ -55,9 +57,17 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 		done = "set"
 		s, err = call(c, sc.connection, clusterops.SetSecret, in)
 	}
-	if s.Holders == nil {
+	if s.Holders == nil { // No node has reported, so there is nothing to print.
 		return err
 	}
+	if err := sc.result(c, s.Inventory, secretChangeText(s, id, done)); err != nil {
+		return err
+	}
+	return err
+}
+
+// secretChangeText says on which nodes a secret was changed. done is "set" or "removed".
+func secretChangeText(s clusterops.Secrets, id secrets.ID, done string) string {
 	var reached []string
 	text := ""
 	for _, h := range s.Holders {
@@ -67,21 +77,18 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 			reached = append(reached, h.Node)
 		}
 	}
-	if s.Alone {
+	if s.Alone { // The nodes exchange secrets through their fenced.
 		reached = []string{"this node only"}
 		text = "fenced is not running here; the other nodes will be updated once it is running here and there\n"
 	}
-	if verb == "set" && id.Kind == secrets.Secret {
-		text += fmt.Sprintf("refer to it in cluster.conf like this: passwd=\"%s%s\"\n", secrets.Prefix, name.Name)
+	if done == "set" && id.Kind == secrets.Secret {
+		text += fmt.Sprintf("refer to it in cluster.conf like this: passwd=\"%s%s\"\n", secrets.Prefix, id.Name)
 	}
-	text = fmt.Sprintf("%s is %s on %s\n%s", name.Name, done, strings.Join(reached, ", "), text)
-	if err := sc.result(c, s.Inventory, text); err != nil {
-		return err
-	}
-	return err
+	return fmt.Sprintf("%s is %s on %s\n%s", id.Name, done, strings.Join(reached, ", "), text)
 }
 
-// readValue asks for a secret. A file is all of standard input.
+// readValue asks for a secret. The name may also be the path of a file that fence devices need, such as their ssh key.
+// The value is then all of standard input.
 func (sc securityCommands) readValue(c *cli.Context, id secrets.ID) (string, error) {
 	if id.Kind == secrets.Secret {
 		return sc.prompter.Secret(c.Context, sc.env, "value of "+id.Name)
@@ -95,7 +102,7 @@ func (sc securityCommands) listSecrets(c *cli.Context) error {
 		return cmdline.Misuse(c, errors.New("list takes no arguments"))
 	}
 	s, err := call(c, sc.connection, clusterops.ListSecrets, rpc.None{})
-	if s.Holders == nil {
+	if s.Holders == nil { // Otherwise an error only says that a member has not answered, and it is returned last.
 		return err
 	}
 	text, agreed := s.Table()

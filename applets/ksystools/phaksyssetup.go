@@ -29,6 +29,8 @@ const (
 	SetupSummary = "build, check and remove the PowerHA cluster of the KSYS nodes"
 	// lockFile keeps two runs apart.
 	lockFile = "phaksyssetup.lock"
+	// createKind stands for the command without a subcommand, which creates the cluster.
+	createKind = ""
 )
 
 // RunSetup runs the command on a machine.
@@ -37,9 +39,10 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	do := func(kind string) cli.ActionFunc {
 		return func(c *cli.Context) error {
 			if c.NArg() > 0 {
-				return usageError(c, fmt.Errorf("unknown command %q", c.Args().First()), false)
+				const isSubcommand = false
+				return usageError(c, fmt.Errorf("unknown command %q", c.Args().First()), isSubcommand)
 			}
-			if kind == "" && c.Bool("fix-scope") {
+			if kind == createKind && c.Bool("fix-scope") {
 				return perform(c, env, m, "fix-type")
 			}
 			return perform(c, env, m, kind)
@@ -99,7 +102,7 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 	}
 	app := &cli.App{
 		Name: setupName, Usage: SetupSummary, UsageText: setupName + " [options] [plan | remove | fix-type | verify]",
-		Flags: flags, Action: do(""), OnUsageError: usageError,
+		Flags: flags, Action: do(createKind), OnUsageError: usageError,
 		Commands: []*cli.Command{
 			sub("plan", "print the commands as JSON without running them"),
 			sub("remove", "delete the KSYS host groups and the PowerHA cluster"),
@@ -156,7 +159,7 @@ func setupOptions(c *cli.Context) (ksyssetup.Options, error) {
 	return o, nil
 }
 
-// perform runs the subcommand kind. "" creates the cluster.
+// perform runs the subcommand kind, or createKind. If that changes something, it holds the lock meanwhile.
 func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) error {
 	o, err := setupOptions(c)
 	if err != nil {
@@ -173,7 +176,7 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 			return err == nil
 		})
 	}
-	host, _ := env.Hostname()
+	host, _ := env.Hostname() // It is only the default for the node's name in the configuration.
 	o.LocalNode, o.StateDir, o.Root = cmp.Or(cfg.Node, host), cfg.StateDir, m.Root
 	o.HavePHA, o.HaveLspv, o.HaveLslpp, o.HaveRemote = have("clmgr"), have("lspv"), have("lslpp"), have("cl_rsh")
 	o.DryRun = o.DryRun || kind == "plan"
@@ -215,6 +218,7 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	return sequence(c, env, h, o, kind)
 }
 
+// sequence runs the steps of a subcommand. They print their own errors, and return an exit status.
 func sequence(c *cli.Context, env platform.Env, h *ksyssetup.Host, o ksyssetup.Options, kind string) error {
 	var plan []ksyssetup.PlanStep
 	var code int

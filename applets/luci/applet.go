@@ -129,11 +129,7 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 	case o.has("add-cluster") && !mayAddCluster:
 		err = errors.New("--add-cluster needs the nodes of the cluster, and no other command")
 	case o.has("grant") || o.has("revoke"):
-		err = errors.New("--grant and --revoke need permissions, and no other command")
-		onlyCommand := o.has("grant") != o.has("revoke") && !o.has("set-password") && !o.has("add-cluster")
-		if len(words) > 0 && onlyCommand {
-			err = runOnServer(ctx, env, o, words)
-		}
+		err = changeRights(ctx, env, o, words)
 	case !o.has("add-cluster") && len(words) > 0:
 		err = fmt.Errorf("unexpected argument %q; see luci --help", words[0])
 	case o.has("setup-pam"):
@@ -147,6 +143,15 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 		return exit.Errorf(1, "luci: %w", err)
 	}
 	return nil
+}
+
+// changeRights is --grant and --revoke. words are the permissions.
+func changeRights(ctx context.Context, env platform.Env, o options, words []string) error {
+	onlyCommand := o.has("grant") != o.has("revoke") && !o.has("set-password") && !o.has("add-cluster")
+	if len(words) == 0 || !onlyCommand {
+		return errors.New("--grant and --revoke need permissions, and no other command")
+	}
+	return runOnServer(ctx, env, o, words)
 }
 
 // runOnServer opens the state directory, and then runs a command on it or serves.
@@ -169,7 +174,8 @@ func runOnServer(ctx context.Context, env platform.Env, o options, words []strin
 	}
 	switch {
 	case o.has("grant") || o.has("revoke"):
-		return server.Grant(o["grant"]+o["revoke"], words, o.has("grant"))
+		who := cmp.Or(o["grant"], o["revoke"]) // changeRights has checked that only one of them is given.
+		return server.Grant(who, words, o.has("grant"))
 	case o.has("set-password"):
 		password, err := new(prompt.Prompter).Secret(ctx, env, "New password for "+o["set-password"])
 		if err != nil {

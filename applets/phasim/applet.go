@@ -45,6 +45,15 @@ const (
 	signalBase = 128
 )
 
+const (
+	// onDemand is the speed at which simulated time passes only while a command or a script waits.
+	onDemand = 0
+	// msPerSecond converts seconds to the unit of World.Now.
+	msPerSecond = 1000
+	// maxStep bounds "phasim step", in seconds.
+	maxStep = 1e7
+)
+
 // Run runs the command. program returns the program for KSYS nodes of that
 // name, nil if there is none: exec runs it on a simulated node.
 func Run(
@@ -125,7 +134,7 @@ func (t *tool) open(c *cli.Context, speed float64) (*phasim.Dir, error) {
 
 // with opens the simulation and calls f with exclusive access to its World.
 func (t *tool) with(c *cli.Context, f func(*phasim.Dir, *phasim.World) error) error {
-	d, err := t.open(c, 0)
+	d, err := t.open(c, onDemand)
 	if err != nil {
 		return err
 	}
@@ -154,7 +163,7 @@ func (t *tool) init(c *cli.Context) error {
 	if !c.Bool("defined") {
 		return nil
 	}
-	d, err := phasim.OpenDir(t.env, t.machine.OpenStore, dir, 0)
+	d, err := phasim.OpenDir(t.env, t.machine.OpenStore, dir, onDemand)
 	if err != nil {
 		return err
 	}
@@ -171,6 +180,8 @@ func (t *tool) init(c *cli.Context) error {
 	})
 }
 
+// run lets the simulation run. A scenario has its own duration and its own final check. Without one, --until is a
+// number of seconds, or an expression: the run then ends when that holds, or after a simulated day.
 func (t *tool) run(c *cli.Context) error {
 	var sc phasim.Scenario
 	scenario := c.String("scenario")
@@ -194,6 +205,7 @@ func (t *tool) run(c *cli.Context) error {
 	seconds, stop := sc.Until, func(*phasim.World) bool { return false }
 	if sc.Name == "" {
 		if seconds, err = strconv.Atoi(c.String("until")); err != nil {
+			// Trying the expression on an empty world finds its syntax errors, so stop need not look for them.
 			if _, err := phasim.Holds(&phasim.World{}, c.String("until")); err != nil {
 				return exit.Errorf(exitUsage, "%s run: --until: %v", name, err)
 			}
@@ -217,7 +229,8 @@ func (t *tool) run(c *cli.Context) error {
 
 func (t *tool) show(c *cli.Context) error {
 	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error {
-		fmt.Fprintf(t.env.Stdout, "T+%06d\n%s", w.Now/1000, ksys.Judge(w.Observe(), false).Table())
+		const preconfig = false // These are the checks for normal operation, not those before KSYS is configured.
+		fmt.Fprintf(t.env.Stdout, "T+%06d\n%s", w.Now/msPerSecond, ksys.Judge(w.Observe(), preconfig).Table())
 		for _, f := range w.Faults {
 			fmt.Fprintf(t.env.Stdout, "FAULT %s %s %s\n", f.Node, f.What, f.Value)
 		}
@@ -264,11 +277,14 @@ func (t *tool) exec(c *cli.Context) error {
 
 func (t *tool) step(c *cli.Context) error {
 	s, err := strconv.ParseFloat(c.Args().First(), 64)
-	outOfRange := s < 0 || s > 1e7
+	outOfRange := s < 0 || s > maxStep
 	if err != nil || outOfRange {
 		return exit.Errorf(exitUsage, "%s step: %q is not a number of seconds", name, c.Args().First())
 	}
-	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error { w.AdvanceTo(w.Now + int64(s*1000)); return nil })
+	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error {
+		w.AdvanceTo(w.Now + int64(s*msPerSecond))
+		return nil
+	})
 }
 
 func (t *tool) inject(c *cli.Context) error {
@@ -281,6 +297,7 @@ func (t *tool) inject(c *cli.Context) error {
 		if err != nil {
 			return exit.Errorf(exitUsage, "%s: %v", name, err)
 		}
+		// These faults replace the flag file of the KSYS scripts. That is a real file, and not a part of the World.
 		if strings.HasPrefix(i.What, "flag ") {
 			if i.Node == "*" {
 				return exit.Errorf(exitUsage, "%s: inject %s: name one node", name, i.What)

@@ -56,6 +56,7 @@ func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 		CustomAppHelpTemplate: clulogHelp,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "m", Usage: "`name` prefix the message with \"[name] \""},
+			// For a value that it does not know, ParseLevel returns the default.
 			&cmdline.FuncFlag{
 				Name: "s", Aliases: []string{"l"}, Arg: "number",
 				Usage: "the severity, from 0 (emerg) to 7 (debug); the default is 6",
@@ -83,7 +84,7 @@ func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 // line does clulog write it to where the daemon's own lines would go.
 func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text string) {
 	c := api.NewClient(env.FS).WithLimit(handoverLimit)
-	sent := false
+	sent := false // The client writes on this goroutine, so sent needs no lock.
 	dial := c.Dial
 	c.Dial = func(ctx context.Context, d api.Daemon) (net.Conn, error) {
 		conn, err := dial(ctx, d)

@@ -68,10 +68,10 @@ type clusvcadmCmd struct {
 	out io.Writer
 
 	verb     verb
-	service  string
-	member   string
-	byDomain bool
-	force    bool
+	service  string // the value of the verb's option
+	member   string // -m or -n: the node to act on
+	byDomain bool   // -F: the failover domain chooses the node
+	force    bool   // --force
 }
 
 // RunClusvcadm runs the command line args.
@@ -191,6 +191,7 @@ func (t *clusvcadmCmd) request() error {
 		fmt.Fprintln(t.out, attempt(r)+"Could not connect to resource group manager")
 		return t.failWithCause(err)
 	}
+	// Resolve completes the names in r, even if it fails. An unknown node becomes the closest match, if there is one.
 	in, err := r.Resolve(st)
 	if t.member != "" && st.Node(t.member) == nil {
 		fmt.Fprintf(t.out, "'%s' not in membership list\n", t.member)
@@ -204,7 +205,9 @@ func (t *clusvcadmCmd) request() error {
 	}
 	t.warnOfOthers(in, r.Node)
 	io.WriteString(t.out, attempt(r))
-	in.ByDomain, in.Force, in.Lenient = t.byDomain, t.force, true
+	in.ByDomain, in.Force = t.byDomain, t.force
+	// As in the original, the node is only a preference, and a disabled service starts even if its stop has failed.
+	in.Lenient = true
 	stop := t.explainWait(in.Service)
 	a, err := t.client(requestLimit).Request(t.ctx, in)
 	stop()
@@ -215,7 +218,7 @@ func (t *clusvcadmCmd) request() error {
 		return t.failWithCause(err)
 	}
 	err = t.report(st, in, a)
-	if a.Unsaved != "" {
+	if a.Unsaved != "" { // The request is in force, but this node could not write it to its disk.
 		fmt.Fprintln(t.env.Stderr, "clusvcadm:", a.Unsaved)
 		if err == nil {
 			return exit.With(clusvcadmExitError)

@@ -173,13 +173,13 @@ func (t *tool) status(c *cli.Context) error {
 			return err
 		}
 		r := result{Function: smapi.ImageStatusQuery, Guest: guest, State: power.String()}
-		// ImageStatus has turned the codes of SMAPI into a state. Put them back for the output: reason 12 is "image
-		// not active", and 200 with reason 16 is "image being deactivated".
+		// ImageStatus has turned the codes of SMAPI into a state. Put them back for the output.
+		const returnImageError, reasonNotActive, reasonBeingDeactivated = 200, 12, 16
 		switch power {
 		case smapi.PowerOff:
-			r.Reason, r.State = 12, t.stateOfInactive(c)
+			r.Reason, r.State = reasonNotActive, t.stateOfInactive(c)
 		case smapi.PowerGoingOff:
-			r.Return, r.Reason = 200, 16
+			r.Return, r.Reason = returnImageError, reasonBeingDeactivated
 		}
 		return t.reportSuccess(r)
 	})
@@ -196,6 +196,9 @@ func (t *tool) active(c *cli.Context) error {
 // stateOfInactive returns the state to print for a guest that is not active on this system. In an SSI cluster, the
 // guest may be running on another member, so its state is "unknown". The first call asks the server, and prints a
 // warning in that case.
+//
+// A system outside any SSI cluster answers that question with an error, and so does one that does not allow the user
+// to ask. So after any error the state is "off", which then says only that the guest is not active on this system.
 func (t *tool) stateOfInactive(c *cli.Context) string {
 	if t.inactiveState == "" {
 		t.inactiveState = smapi.PowerOff.String()

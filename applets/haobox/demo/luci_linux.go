@@ -1,6 +1,9 @@
 // This file has "haobox demo luci", the playground. It starts three clusters (the showcases) and three free nodes, and
 // leaves them to the user, who works with them in luci. On a separate web page, the "machine room", the user can crash
 // and boot nodes. A file NODE.logon in the demo's folder asks for a boot of that node.
+//
+// "The manual" is the HAO manual, which builds a web cluster step by step in luci. The free nodes have what its steps
+// need, such as a shared disk and a quorum disk.
 
 package demo
 
@@ -38,6 +41,10 @@ const (
 	bootTime = 3 * time.Second
 	// logonPollInterval is the time between two looks for guests that were logged on.
 	logonPollInterval = 200 * time.Millisecond
+	// freeNodes is the number of nodes that belong to no cluster. They are the first in scene.nodes.
+	freeNodes = 3
+	// qdiskBytes is the size of the quorum disk.
+	qdiskBytes = 16 << 20
 	// sharedDisk is the device of the manual's GFS2 file system.
 	sharedDisk = "/dev/mapper/vg_cluster-ha_lv"
 	// mountGFS2 is a helper for mount(8). All nodes share one kernel, so they can
@@ -53,6 +60,7 @@ type playground struct {
 	lifetime context.Context
 	// power is held while a node is booted, crashed or looked at.
 	power sync.Mutex
+	// qdisk says that the nodes have a quorum disk.
 	qdisk bool
 }
 
@@ -60,10 +68,10 @@ type playground struct {
 func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup) error {
 	p := &playground{scene: x, lifetime: lifetime}
 	x.story.heading("haobox demo: three clusters and three free nodes in luci")
-	x.nodes = x.members(3)
+	x.nodes = x.members(freeNodes)
 	slices.SortFunc(x.nodes, func(a, b *member) int { return strings.Compare(a.name, b.name) })
 	free := x.nodes
-	shown := x.showcases()
+	shown := x.showcases() // This appends their nodes to x.nodes.
 	if err := p.prepare(ctx, shown); err != nil {
 		return err
 	}
@@ -75,7 +83,8 @@ func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup
 			return err
 		}
 	}
-	defer p.rebootOnLogon()()
+	stopRebooting := p.rebootOnLogon()
+	defer stopRebooting()
 	for _, s := range shown {
 		if err := p.present(ctx, s); err != nil {
 			return err
@@ -103,7 +112,7 @@ func (p *playground) hints() string {
 	row := func(what, text string) { fmt.Fprintf(&b, "  %-16s  %s\n", what, text) }
 	fmt.Fprintf(&b, "luci: %s\nIts certificate is self-signed, so your browser will warn you.\n\n"+
 		"To build a cluster with a web service:\n", p.console.login())
-	for _, m := range p.nodes[:3] {
+	for _, m := range p.nodes[:freeNodes] {
 		row("node "+m.name, "ricci hostname "+p.ricciAddress(m)+", the same password as above")
 	}
 	row("fence device", "z/VM over TCP/IP at "+p.zvmAddress+", user CMANAGER, password SECRET")
@@ -224,7 +233,7 @@ func (p *playground) makeDisks(ctx context.Context) error {
 	if err := writeFile(file, "", 0o600); err != nil {
 		return err
 	}
-	if err := os.Truncate(file, 16<<20); err != nil {
+	if err := os.Truncate(file, qdiskBytes); err != nil {
 		return err
 	}
 	if _, err := os.Stat(config.Path); err == nil {
@@ -258,7 +267,7 @@ func (t tool) runPlaygroundNode(ctx context.Context, dir, address string) error 
 	}
 	limited, cancel := context.WithTimeout(ctx, actLimit)
 	defer cancel()
-	if at, err := netip.ParsePrefix(address); err == nil {
+	if at, err := netip.ParsePrefix(address); err == nil { // boot passes a valid address, or none.
 		own := t.env.Getenv(nodeVariable)
 		var binds []sandbox.Bind
 		for _, name := range []string{"/etc", "/var", "/usr/sbin"} {
@@ -280,7 +289,8 @@ func (t tool) runPlaygroundNode(ctx context.Context, dir, address string) error 
 	}
 	boot := sandbox.Program{Path: dir + "/bin/systemctl", Args: []string{"systemctl", "default"}, Env: t.env.Environ(),
 		Output: t.env.Getenv(nodeVariable) + "/node.err", Once: true}
-	return sandbox.Init(ctx, append(t.ricciPrograms(self, false), boot))
+	const relocated = false // The mounts above, or else HAOBOX_ROOT, keep the files of ricci in the node's folder.
+	return sandbox.Init(ctx, append(t.ricciPrograms(self, relocated), boot))
 }
 
 // rebootOnLogon boots each node that z/VM has logged on or that wants a reboot, until
@@ -291,7 +301,8 @@ func (p *playground) rebootOnLogon() (stop func()) {
 	for _, m := range p.nodes {
 		all.Go(func() {
 			for p.env.Clock.Sleep(ctx, logonPollInterval) == nil {
-				if os.Remove(p.dir+"/"+m.name+".logon") != nil {
+				bootRequested := os.Remove(p.dir+"/"+m.name+".logon") == nil // Removing the file takes the request.
+				if !bootRequested {
 					continue
 				}
 				p.crash(ctx, m)

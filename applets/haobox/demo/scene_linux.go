@@ -33,6 +33,11 @@ const (
 	// corosyncToken is corosync's token in the story, in ms: its default before
 	// version 3.1, which a machine that is busy keeps.
 	corosyncToken = 1000
+	// freezeToken is the token of the embedded engine: how long a frozen node goes unnoticed, in ms. cman's default
+	// is 10 s.
+	freezeToken = 2500
+	// pageDiskBytes is the size of the file system with the web page.
+	pageDiskBytes = 16 << 20
 	// pollInterval is the time between two looks at the service's state: how exact
 	// "detected after" is.
 	pollInterval = 10 * time.Millisecond
@@ -218,7 +223,7 @@ func (m *member) isAlive() bool {
 func (x *scene) stop() {
 	for _, m := range x.nodes {
 		if m.proc != nil {
-			_ = m.proc.Signal(syscall.SIGKILL)
+			_ = m.proc.Signal(syscall.SIGKILL) // The node may have ended already.
 			<-m.ended
 		}
 	}
@@ -283,6 +288,7 @@ func (x *scene) startVM(ctx context.Context, options ...string) (err error) {
 	if err := os.WriteFile(x.dir+"/hosts", []byte(hosts), 0o644); err != nil {
 		return err
 	}
+	// z/VM runs this hook when it logs the guest $1 off. It ends the processes of that node, if the node is running.
 	off := fmt.Sprintf(`[ ! -e "%[1]s/$1.pid" ] || "%[1]s/bin/haobox" demo service-off "%[1]s" "$1"`, x.dir)
 	x.simulator, err = x.startZVM(ctx, x.self, x.dir, x.zvmAddress, strings.Join(names, ","), x.options.Logoff,
 		append(options, "--on-logoff", off)...)
@@ -299,7 +305,7 @@ func (x *scene) makeDisk(ctx, lifetime context.Context) error {
 	if err := writeFile(file, "", 0o600); err != nil {
 		return err
 	}
-	if err := os.Truncate(file, 16<<20); err != nil {
+	if err := os.Truncate(file, pageDiskBytes); err != nil {
 		return err
 	}
 	mkfs := platform.Cmd{
@@ -342,6 +348,7 @@ func (x *scene) configure(version, nofailback int) error {
 		votes = fmt.Sprintf(`expected_votes="%d"`, len(x.nodes))
 		// cman waits two seconds longer than a token where there are more than
 		// two; the least that corosync takes is 1.2 tokens (corosync.conf(5)).
+		// The embedded engine has no such wait, so the value need not fit its token.
 		totem += fmt.Sprintf(` consensus="%d"`, corosyncToken*12/10)
 	}
 	var nodes, domain strings.Builder
@@ -452,18 +459,18 @@ func (x *scene) eventually(ctx context.Context, what string, look func() bool) e
 // printSummary shows the logs and the table.
 func (x *scene) printSummary(ctx context.Context) error {
 	for _, f := range []struct {
-		name, title string
-		first       []string
-		last        string
+		name  string
+		first []string
+		last  string
 	}{
-		{"fenced", "", nodeRemoved, "receive_complete"},
-		{"rgmanager", "", []string{"CNODE1 DOWN"}, "Service " + demoService + " started"},
+		{"fenced", nodeRemoved, "receive_complete"},
+		{"rgmanager", []string{"CNODE1 DOWN"}, "Service " + demoService + " started"},
 	} {
 		log, err := os.ReadFile(filepath.Join(x.nodes[0].dir, "var/log/cluster", f.name+".log"))
 		if err != nil {
 			return err
 		}
-		x.story.heading("Act 4 in /var/log/cluster/" + f.name + ".log of CNODE2" + f.title)
+		x.story.heading("Act 4 in /var/log/cluster/" + f.name + ".log of CNODE2")
 		x.printLines(string(log), f.first, f.last)
 	}
 	lines, err := x.simulator.log(ctx)
@@ -554,7 +561,7 @@ func (x *scene) awaitService(ctx context.Context, m *member, since time.Time) (l
 	return lost, back, err
 }
 
-// awaitFenceDomain waits until both nodes are in the fence domain.
+// awaitFenceDomain waits until all nodes are in the fence domain.
 func (x *scene) awaitFenceDomain(ctx context.Context, m *member) error {
 	return x.eventually(ctx, fmt.Sprintf("%s sees %d members of the fence domain", m.name, len(x.nodes)), func() bool {
 		in, err := m.daemons.FenceDomain(ctx)
@@ -640,10 +647,6 @@ func (x *scene) writeOnScript() (command string, err error) {
 	file := x.dir + "/on"
 	return x.enter + file, os.WriteFile(file, []byte(script), 0o755)
 }
-
-// freezeToken is how long a frozen node goes unnoticed in the story, in ms;
-// cman's default is 10 s.
-const freezeToken = 2500
 
 // nodeRemoved are the texts that can begin the part of fenced's log about the failed CNODE1. The cluster engine and
 // the process group both report the failure, in no fixed order.

@@ -39,7 +39,7 @@ const (
 	stageAddress = "172.17.16.254/24"
 	// clientHost is the last part of the client's address.
 	clientHost = 100
-	// serviceAddress is that of the manual's figure 1.
+	// serviceAddress is the address of the web service, as in figure 1 of the HAO manual.
 	serviceAddress = "172.17.16.3"
 	// loopbackAddress stands for it where no address can be added.
 	loopbackAddress = "127.17.16.3"
@@ -54,6 +54,10 @@ const (
 	maxParentLength = 107 - 50
 	// mkfsLimit bounds making a file system of 16 MiB.
 	mkfsLimit = 20 * time.Second
+	// exitPause is the time between two checks whether a killed node is gone.
+	exitPause = 20 * time.Millisecond
+	// dumpedLines is how many lines of each log are shown after a failure.
+	dumpedLines = 12
 )
 
 // daemonFolders are where a distribution has corosync.
@@ -70,7 +74,8 @@ func corosyncInstalled() bool {
 // errOnlyByDemo is for a process of a demo that somebody has started by hand, outside the limits of a stage.
 var errOnlyByDemo = exit.Errorf(cmdline.ExitUsage, "haobox demo: only a demo may start this process")
 
-// demoParts are the processes of the story.
+// demoParts returns the hidden commands that are the processes of a demo. Each needs at least args operands. A further
+// one, such as the address of a node, is optional, and arg returns "" for it if it is missing.
 func (t tool) demoParts() []*cli.Command {
 	part := func(name string, args int, run func(ctx context.Context, arg func(int) string) error) *cli.Command {
 		return &cli.Command{Name: name, Hidden: true, Usage: "a process of demo service",
@@ -145,6 +150,8 @@ func freePort(address string) (string, error) {
 
 // member is a node of the story: a process, and what it has started.
 type member struct {
+	// dir has the node's files, and dir/r is its /run. The names are short, because the path of a socket is limited.
+	// port is its interface at the bridge of the stage.
 	name, dir, port, address string
 	engine                   string // "" is that of the scene
 	proc                     platform.Process
@@ -235,6 +242,7 @@ func (x *scene) environ(m *member) []string {
 		out = append(out, nodeVariable+"="+m.dir, ricciVariable+"="+x.ricciAddress(m),
 			"SSL_CERT_FILE="+x.dir+"/zvm.pem")
 	}
+	// In namespaces, mounts put the files of a node at their usual paths. Otherwise, variables lead to its folder.
 	if x.inNamespaces && x.options.Playground {
 		return out
 	}
@@ -291,11 +299,13 @@ func (t tool) runNode(ctx context.Context, dir, name, address string) error {
 			}
 		}
 	}
+	// Without namespaces, HAOBOX_ROOT is set already. With them, only some folders are the node's own.
+	relocateRicci := address != ""
 	err = sandbox.Init(ctx, append([]sandbox.Program{
 		{Path: self, Args: []string{"fenced", "-D", "-q", "--join"}, Env: t.env.Environ(),
 			Output: own + "/fenced.err"},
 		{Path: self, Args: []string{"rgmanager", "-f"}, Env: t.env.Environ(), Output: own + "/rgmanager.err"},
-	}, t.ricciPrograms(self, address != "")...))
+	}, t.ricciPrograms(self, relocateRicci)...))
 	if err != nil {
 		return cmdline.Fail("haobox demo service: %s: %v", name, err)
 	}
@@ -331,7 +341,7 @@ func (t tool) powerOff(ctx context.Context, dir, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	for syscall.Kill(pid, 0) == nil {
-		if t.env.Clock.Sleep(ctx, 20*time.Millisecond) != nil {
+		if t.env.Clock.Sleep(ctx, exitPause) != nil {
 			return fmt.Errorf("waited for %v until %s is gone", phrase.Duration(readyLimit), name)
 		}
 	}
@@ -409,7 +419,7 @@ func (x *scene) dumpLogs(to io.Writer) {
 			"var/log/cluster/corosync.log"} {
 			text, _ := os.ReadFile(filepath.Join(m.dir, f))
 			lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-			for _, l := range lines[max(0, len(lines)-12):] {
+			for _, l := range lines[max(0, len(lines)-dumpedLines):] {
 				if l != "" {
 					fmt.Fprintf(to, "%s %s: %s\n", m.name, f, l)
 				}

@@ -3,6 +3,7 @@
 //   - An enclosed stage has its own namespaces and its own root folder. That needs root.
 //   - A confined stage has no namespaces, and is confined to the demo's folder. It never runs as root.
 // The "whole story" also gives each node its own namespaces. In the "smaller story", the nodes share one network.
+// A confined stage has a "guard": a process that removes its processes and its folder, even if this command is killed.
 
 package demo
 
@@ -74,9 +75,11 @@ func (t tool) runServiceDemo(ctx context.Context, o serviceOptions) error {
 		defer o.luciSocket.Close()
 	}
 	order := stageOrder{serviceOptions: o}
+	// "haobox demo fence" always plays the smaller story, although as root its stage is enclosed.
 	if o.FenceOnly {
 		order.WhySmaller = `"haobox demo service" uses them`
 	}
+	// why says why the stage has no namespaces. It is "" once an enclosed stage has run.
 	why := `they need root, or "unshare -Ur" before the command`
 	if o.Loopback {
 		why = "--loopback was given"
@@ -178,7 +181,7 @@ func (t tool) runStageProcess(ctx context.Context, self string, order stageOrder
 		cmd.Limit = serviceLimit + stopGrace // The stage has that limit too, and can say what it has waited for.
 	}
 	if order.Luci {
-		cmd.Stdin = order.luciSocket
+		cmd.Stdin = order.luciSocket // The stage inherits the listening socket as its standard input.
 	}
 	end.Result, end.err = t.env.Runner.Run(ctx, cmd)
 	end.stderr = strings.TrimSpace(errs.String())
@@ -239,7 +242,7 @@ func (t tool) runStage(ctx context.Context, text string) error {
 	if err := json.Unmarshal([]byte(text), &order); err != nil || order.check() != nil {
 		return errOnlyByDemo
 	}
-	order.luciSocket = os.Stdin
+	order.luciSocket = os.Stdin // See runStageProcess.
 	self, err := os.Executable()
 	if err != nil {
 		return cmdline.Fail("find the running binary: %v", err)
@@ -266,7 +269,8 @@ func (t tool) runStage(ctx context.Context, text string) error {
 
 // enclose cuts the stage off from the real machine, and gives it its own folder and a network bridge.
 func (x *scene) enclose() (err error) {
-	outer, _ := os.Readlink("/proc/self") // its number outside
+	// /proc is still that of the machine, so this is the process ID outside. It only goes into a hint for the user.
+	outer, _ := os.Readlink("/proc/self")
 	x.enter = "nsenter -t " + outer + " -m -p "
 	if x.self, err = sandbox.Enclose(x.self); err != nil {
 		return err
@@ -323,6 +327,7 @@ func (x *scene) chooseRicciNetwork() error {
 	if !x.options.Luci {
 		return nil
 	}
+	// A random /24 lets several demos run at once. It keeps clear of 127.0.0.1 and of loopbackAddress.
 	x.zvmAddress = fmt.Sprintf("127.%d.%d.254", 32+rand.IntN(200), rand.IntN(256))
 	l, err := net.Listen("tcp", net.JoinHostPort(x.zvmAddress, strconv.Itoa(ricci.Port)))
 	if err != nil {

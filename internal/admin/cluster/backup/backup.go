@@ -38,6 +38,8 @@ const (
 	format = 1
 	// maxSize bounds all files of an archive, in bytes. Our choice: the largest cluster.conf, and as much again.
 	maxSize = 2 * xmldoc.MaxSize
+	// allowedModes are the permission bits that are taken from an archive. Only its owner may write a restored file.
+	allowedModes = 0o755
 )
 
 // Summary describes a backup. It contains no secrets.
@@ -84,7 +86,7 @@ func Save(env platform.Env, name string) (Summary, error) {
 	info, err := env.FS.Stat(name)
 	special := err == nil && !info.Mode().IsRegular()
 	switch {
-	case err == nil && info.IsDir():
+	case err == nil && info.IsDir(): // The default name has the time, so only a backup of this second can have it.
 		name = path.Join(name, DefaultName(a.Conf, a.Time.Local()))
 	case name == "-" || special:
 		return Summary{}, fmt.Errorf("%s is not a regular file: name a file or a directory", name)
@@ -177,8 +179,9 @@ func (a *Archive) addRecord(files platform.FS, now time.Time) error {
 	return err
 }
 
+// keyPath returns the path of the cluster key, which corosync uses.
 func keyPath(conf *config.Config) string {
-	name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	name, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{}) // It does not matter whether that is the default.
 	return path.Clean(name)
 }
 
@@ -274,13 +277,13 @@ func read(f io.Reader) (*Archive, error) {
 			return nil, err
 		}
 		if head.Typeflag != tar.TypeReg || head.Size > maxSize {
-			continue
+			continue // If the summary lists this file, its absence is reported below.
 		}
 		data, err := io.ReadAll(r)
 		if err != nil {
 			return nil, err
 		}
-		a.files[path.Join("/", head.Name)] = file{data, fs.FileMode(head.Mode) & 0o755, head.ModTime}
+		a.files[path.Join("/", head.Name)] = file{data, fs.FileMode(head.Mode) & allowedModes, head.ModTime}
 	}
 	_, err = io.Copy(io.Discard, limited) // The checksum is at the end.
 	if err != nil {

@@ -139,7 +139,7 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 		switch {
 		case saved[name] == "":
 			continue // The members say if it is missing.
-		case err != nil:
+		case err != nil: // It is missing, damaged or unreadable here. The notes tell the user before it is replaced.
 			r.missing = append(r.missing, name)
 			notes = append(notes, "the secret "+name+" is restored")
 		case value != saved[name]:

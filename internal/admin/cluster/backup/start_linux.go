@@ -36,7 +36,7 @@ import (
 )
 
 const (
-	// startLimit bounds the wait for corosync and rgmanager. Our choice: corosync first waits 10 s for other nodes.
+	// startLimit bounds the wait for corosync and fenced. Our choice: corosync first waits 10 s for other nodes.
 	startLimit = 2 * time.Minute
 	startEvery = 200 * time.Millisecond
 )
@@ -100,9 +100,12 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 }
 
 // newestOf returns the newer of own and the configuration that this node used last. Both may be missing.
+//
+// A restore is for a node whose files are lost or damaged. So a history that cannot be read counts as missing, as on a
+// bare node. The search and the administrator's confirmation guard against a split brain in either case.
 func (r *Restore) newestOf(own *config.Config) *config.Config {
 	files := r.local.Env.FS
-	all, _ := revision.List(files, r.archive.Conf.Name) // A bare node has none.
+	all, _ := revision.List(files, r.archive.Conf.Name)
 	if len(all) == 0 {
 		return own
 	}
@@ -116,7 +119,8 @@ func (r *Restore) newestOf(own *config.Config) *config.Config {
 	return config.Decode(doc)
 }
 
-// follow takes the configuration of a node that runs.
+// follow takes the configuration of the running nodes. If they have no quorum, the mode stays Rebuild: this node may
+// give them quorum, while silent nodes have it too.
 func (r *Restore) follow(found configapply.Found) {
 	r.doc, r.key, r.running = found.Conf.Doc, found.Key, found.Nodes
 	if found.Quorate {
@@ -267,7 +271,7 @@ func (r *Restore) pollStart(ctx context.Context) (missing string) {
 	if !status.Quorate && r.Mode == Rejoin {
 		return "quorum with the other nodes"
 	}
-	if _, err := r.local.Daemons.Refresh(ctx, string(api.Fenced)); err != nil {
+	if _, err := r.local.Daemons.Refresh(ctx, string(api.Fenced)); err != nil { // fenced loads the configuration.
 		return "fenced"
 	}
 	return ""
