@@ -123,8 +123,12 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 	files := r.local.Env.FS
 	text, _ := files.ReadFile(corosyncconf.Path) // A file that cannot be read is judged like an empty one.
 	present, err := localnode.ReadConfig(r.local.Env, config.RunningPath, localnode.Running)
-	if err != nil || corosyncconf.Foreign(text) {
+	// Each node of ours has a running configuration while corosync runs.
+	if errors.Is(err, fs.ErrNotExist) || corosyncconf.Foreign(text) {
 		return errors.New("corosync is running another cluster on this node: stop that first")
+	}
+	if err != nil {
+		return fmt.Errorf("read the running configuration: %w", err)
 	}
 	if !status.Quorate {
 		return errors.New("this node has no quorum, and other nodes may be running without it: wait for quorum, " +
@@ -215,8 +219,12 @@ func (r *Restore) apply(ctx context.Context) error {
 	r.Version = change.Version
 	for _, name := range r.disable {
 		answer, err := r.local.Request(ctx, api.Request{Service: name, Action: "disable"})
-		if err != nil || answer.Code != api.ResultOK {
-			return fmt.Errorf(`the backup is restored, but %s is not disabled: run "haobox service stop %[1]s"`, name)
+		if err == nil && answer.Code != api.ResultOK {
+			err = errors.New(answer.Refusal())
+		}
+		if err != nil {
+			return fmt.Errorf(`the backup is restored, but %s is not disabled (%w): run "haobox service stop %[1]s"`,
+				name, err)
 		}
 	}
 	return nil
