@@ -158,22 +158,33 @@ func (j job) refuseActive(ctx context.Context, missing []string, signs statuspag
 	return cmp.Or(parallel.Run(len(missing), func(i int) error {
 		name := missing[i]
 		page, err := j.pageOf(ctx, name)
+		if err == nil {
+			return refuseByPage(name, page)
+		}
 		sign := signs.Strongest(name)
+		// A machine that answers with another key may run a cluster, and this node cannot ask it whether it does.
 		if errors.Is(err, peer.ErrOtherSecret) && sign.Liveness == statuspage.Answering {
 			sign = statuspage.Sign{Node: name, Liveness: statuspage.Active, Text: name + " uses a different key"}
 		}
-		switch {
-		case err == nil && page.Quorate:
-			return fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+
-				"and check the network if that fails", name)
-		case err == nil && problemOf(page, statuspage.KindWrongMachine) != "":
-			return fmt.Errorf("no node was fenced, because %s reports: %s", name,
-				problemOf(page, statuspage.KindStaysOut, statuspage.KindWrongMachine))
-		case err != nil && sign.Liveness == statuspage.Active:
+		if sign.Liveness == statuspage.Active {
 			return errors.New("no node was fenced: " + sign.Advice(strings.Join(missing, ", ")))
 		}
 		return nil
 	})...)
+}
+
+// refuseByPage fails if the status page that a missing node has sent forbids its fencing.
+func refuseByPage(name string, page *statuspage.Page) error {
+	wrongMachine := func(p api.Problem) bool { return p.Kind == statuspage.KindWrongMachine }
+	switch {
+	case page.Quorate:
+		return fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+
+			"and check the network if that fails", name)
+	case slices.ContainsFunc(page.Problems, wrongMachine):
+		return fmt.Errorf("no node was fenced, because %s reports: %s", name,
+			problemOf(page, statuspage.KindStaysOut, statuspage.KindWrongMachine))
+	}
+	return nil
 }
 
 // awaited returns the other nodes that must be known to be off. With quorum, these are the nodes that fenced has yet

@@ -223,7 +223,8 @@ func absence(page *statuspage.Page, name string) string {
 	return problemOf(page, statuspage.KindStaysOut, statuspage.KindEngineDown, statuspage.KindNoQuorum)
 }
 
-// problemOf returns the first problem that has one of the kinds, with its remedy.
+// problemOf returns the first problem that has one of the kinds, with its remedy. If the page has none, it says that
+// the daemons are starting. So the result is never "", and does not tell whether the page has such a problem.
 func problemOf(page *statuspage.Page, kinds ...api.ProblemKind) string {
 	for _, kind := range kinds {
 		for _, p := range page.Problems {

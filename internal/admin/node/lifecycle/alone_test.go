@@ -1,0 +1,31 @@
+//go:build linux
+
+package lifecycle
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/statuspage"
+)
+
+func TestRefuseByPage(t *testing.T) {
+	t.Parallel()
+	with := func(kind api.ProblemKind) *statuspage.Page {
+		return &statuspage.Page{Problems: []api.Problem{{Kind: kind}}}
+	}
+	for _, tt := range []struct {
+		name    string
+		page    *statuspage.Page
+		refused bool
+	}{
+		{"stopped", with(statuspage.KindEngineDown), false},
+		{"without quorum", with(statuspage.KindNoQuorum), false},
+		{"wrong machine", with(statuspage.KindWrongMachine), true},
+		{"quorate", &statuspage.Page{Quorate: true}, true},
+	} {
+		if err := refuseByPage("n2", tt.page); (err != nil) != tt.refused {
+			t.Errorf("%s: got %v, want a refusal: %v", tt.name, err, tt.refused)
+		}
+	}
+}
