@@ -101,18 +101,15 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 		if !there && p.Complete {
 			r.Since = time.Time{}
 		}
-		// A problem that becomes less urgent, as on a node that is put on standby, has not ended.
-		stillBusy := x.Level == api.LevelBusy && alerted
-		urgent := x.Level == api.LevelBad || stillBusy
-		due := there && urgent && !HasOwnAlert(x.Kind)
+		due := there && r.deservesAlert(x)
 		endIsUncertain := !due && !fencedAnswers
-		switch {
 		// An alert is sent only when due and alerted have differed for AlertDelay without a break.
-		case due == alerted, !mayAlert, endIsUncertain:
+		switch {
+		case due == alerted, !mayAlert, endIsUncertain: // No alert is owed, or none may be sent.
 			r.OutdatedSince = time.Time{}
-		case r.OutdatedSince.IsZero():
+		case r.OutdatedSince.IsZero(): // The delay begins.
 			r.OutdatedSince = f.Now
-		case f.Now.Sub(r.OutdatedSince).Abs() >= AlertDelay:
+		case f.Now.Sub(r.OutdatedSince).Abs() >= AlertDelay: // The delay is over, or the clock was set back.
 			e := r.flip(due, x)
 			e.Time = f.Now
 			e.Reporter = f.Status.SendsAlerts || visibleOnlyLocally(r.Kind)
@@ -122,6 +119,14 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	next = slices.DeleteFunc(next, func(r Remembered) bool { return r.Since.IsZero() && r.AlertedText == "" })
 	next.date(p.Problems)
 	return next, events
+}
+
+// deservesAlert reports whether x, the present form of the remembered problem, is a reason for an open alert.
+func (r *Remembered) deservesAlert(x api.Problem) bool {
+	// A problem that becomes less urgent, as on a node that is put on standby, has not ended.
+	stillBusy := x.Level == api.LevelBusy && r.AlertedText != ""
+	urgent := x.Level == api.LevelBad || stillBusy
+	return urgent && !HasOwnAlert(x.Kind)
 }
 
 // flip notes that x has begun, or that the remembered problem has ended, and returns the event for that.
@@ -178,15 +183,17 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 		case r.Kind == KindFencingBroken || r.Kind == KindFencingMissing: // Other nodes see these.
 			return unfenced[r.Object]
 		case slices.Contains([]api.ProblemKind{KindLinkDown, KindLinkLossy, KindLinkMTU}, r.Kind):
+			// The link may lead to the node that is offline.
 			return anyOffline
 		case r.Kind == KindNoRedundancy && i >= 0: // judgeUnexplained is silent while there are worse problems.
 			if slices.Contains(p.CanLose, r.Object) {
 				return false
 			}
 			return anyBad || f.obstacle() != ""
-		case i >= 0 && slices.Contains(silencing, r.Kind):
+		case i >= 0 && slices.Contains(silencing, r.Kind): // The daemons of a node are judged only while it is online.
 			return p.Nodes[i].State != "online"
 		}
+		// Any other problem is hidden if its node cannot report, or if its service is not known to serve.
 		return silent[r.Object] || unproven[r.Object]
 	}
 }

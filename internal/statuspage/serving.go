@@ -1,4 +1,8 @@
 // This file judges whether a service serves its clients, from api.ServiceHealth.
+//
+// The owner, which is the node that runs the service, repeats its health check. A peer is another node, which tests
+// whether it can reach the service's address. In an outage, a resource such as a link is down, and the owner waits for
+// it instead of moving the service.
 
 package statuspage
 
@@ -55,7 +59,7 @@ func ServingOf(g *api.Service) Serving {
 		s.State, s.Text = api.HealthFailing, withDetail("is not serving", h.Text)
 	case h.State == api.HealthFailing:
 		s.State, s.Text = api.HealthFailing, withDetail("is failing its health check", h.Text)
-	case h.Recovering:
+	case h.Recovering: // State may be pending again after a restart.
 		s.State, s.Text = api.HealthFailing, withDetail("failed its health check, and has not passed it since", h.Text)
 	case h.State == api.HealthPending && h.Check == "":
 		s.State, s.Text = api.HealthPending, withDetail("is not serving yet", h.Text)
@@ -88,19 +92,19 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 	switch {
 	case row.Health.State == api.HealthPending:
 		x.Level, x.Kind, x.Remedy = api.LevelBusy, KindHealthPending, ""
-	case h.State == api.HealthPassing:
+	case h.State == api.HealthPassing: // The owner's check passes, so the doubt comes from a peer.
 		x.Kind = KindUnreachable
 		x.Remedy = "check the firewall of each node, and the network; " +
 			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of ` + name
-	case h.Requested:
+	case h.Requested: // Somebody has caused an outage by asking systemd to stop or restart the unit.
 		x.Remedy = `to end the wait, start the unit with systemctl on ` + row.Node + `; to keep it stopped, run ` +
 			`"haobox service stop ` + name + `", or "haobox service freeze ` + name + `" to keep its disks mounted`
 	case h.Outage:
 		x.Remedy = "it waits for that on " + row.Node + ", because no other node could do better; repair it there"
-	case h.ReportOnly:
+	case h.ReportOnly: // The check fails, but the application answers.
 		x.Remedy = h.ReportOnlyReason() + `, so it is not restarted; check what it depends on, or run ` +
 			`"haobox service restart ` + row.Name + `"; ` + x.Remedy
-	case h.Everywhere:
+	case h.Everywhere: // The check fails, and recovery has run out of nodes.
 		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
 			"on; " + x.Remedy
 	case h.BackingOff:
@@ -109,7 +113,7 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 	case h.Check == "":
 		x.Remedy += `; without a health check it is not recovered, but "haobox service restart ` + row.Name +
 			`" restarts it`
-		if h.PageOK && h.Rejected {
+		if h.PageOK && h.Rejected { // A web page that used to work now answers with an error.
 			x.Remedy += "; if that answer is intended, stop the service and start it again"
 		}
 	}

@@ -107,13 +107,17 @@ const (
 	// of 512 bytes (lvm.conf(5), "label_scan").
 	lvmLabel = "LABELONE"
 	lvmType  = "LVM2 001"
+	// lvmSector and lvmSectors bound that search. A label has lvmLabel at its start, and lvmType at lvmTypeAt.
+	lvmSector  = 512
+	lvmSectors = 4
+	lvmTypeAt  = 24
 	// mdMagic starts an md superblock (linux/raid/md_p.h, MD_SB_MAGIC).
 	mdMagic = 0xa92b4efc
 )
 
 // signature looks for what LVM and md leave on a member.
 func signature(d *Device) (string, error) {
-	const head = 8192
+	const head = 8192 // These first bytes hold LVM's label, and the md superblocks 1.1 and 1.2.
 	// read returns the bytes from the offset at on. It reads whole sectors, and less than n at the end of the device.
 	read := func(at int64, n int) ([]byte, error) {
 		unit := int64(d.sector)
@@ -132,18 +136,16 @@ func signature(d *Device) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for at := 0; at+32 <= len(b) && at < 2048; at += 512 {
-		if string(b[at:at+8]) == lvmLabel && string(b[at+24:at+32]) == lvmType {
-			return "an LVM physical volume", nil
-		}
+	if hasLVMLabel(b) {
+		return "an LVM physical volume", nil
 	}
-	if hasMDMagic(b, 0) || hasMDMagic(b, 4096) { // superblocks 1.1 and 1.2
+	if hasMDMagic(b, 0) || hasMDMagic(b, 4096) { // Superblock 1.1 is at the start, and 1.2 at 4 KiB.
 		return "a member of a RAID array", nil
 	}
 	// Superblock 1.0 is 8 KiB before the end at a multiple of 4 KiB, 0.90 in
 	// the last whole 64 KiB.
 	for _, at := range []int64{(d.size - 8192) &^ 4095, d.size&^65535 - 65536} {
-		if at < head {
+		if at < head { // The device is too small to have one there.
 			continue
 		}
 		b, err := read(at, 512)
@@ -155,6 +157,18 @@ func signature(d *Device) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// hasLVMLabel reports whether the first bytes of a device have the label of a physical volume.
+func hasLVMLabel(b []byte) bool {
+	const size = lvmTypeAt + len(lvmType)
+	for at := 0; at+size <= len(b) && at < lvmSectors*lvmSector; at += lvmSector {
+		label := string(b[at : at+size])
+		if strings.HasPrefix(label, lvmLabel) && label[lvmTypeAt:] == lvmType {
+			return true
+		}
+	}
+	return false
 }
 
 // hasMDMagic reports whether an md superblock of either byte order starts at an offset of b.

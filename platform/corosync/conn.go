@@ -110,7 +110,7 @@ func abstractName(name string) string {
 type Conn struct {
 	service string
 	limit   time.Duration
-	queue   int
+	queue   int // the limit for queued
 	maxMsg  int
 	sock    *net.UnixConn
 	pid     int
@@ -120,15 +120,17 @@ type Conn struct {
 	// caller gave up and its answer is still to come.
 	call          chan struct{}
 	answerPending bool
-	dead          atomic.Bool
-	done          chan struct{}
-	idle          sync.WaitGroup
-	once          sync.Once
+
+	// When the connection ends, dead is set for those who poll, and done is closed for those who wait.
+	dead atomic.Bool
+	done chan struct{}
+	idle sync.WaitGroup // waits for the goroutine that reads the events
+	once sync.Once      // frees the channels
 
 	mu     sync.Mutex // guards the fields below
 	err    error
 	events [][]byte
-	queued int
+	queued int           // the bytes in events
 	ready  chan struct{} // one element: there may be something to read
 }
 
@@ -380,6 +382,7 @@ func (c *Conn) read() {
 	err := recoverFault(func() error { return c.ch.run(c.put) })
 	closed := c.dead.Load()
 	c.fail(err)
+	// A daemon that has died cannot remove the files of this connection, so they would fill /dev/shm.
 	if !closed && c.daemonExited() {
 		c.ch.removeFiles()
 	}
@@ -512,7 +515,7 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 	limit := lazyLimit{ctx: ctx, limit: c.limit}
 	defer limit.release()
 	deadline, set := ctx.Deadline()
-	if !set {
+	if !set { // The deadline never comes. The limit ends the call through stop instead.
 		deadline = time.Now().Add(math.MaxInt64 / 2)
 	}
 	total := 0
@@ -569,9 +572,10 @@ func (c *Conn) outcome(ctx context.Context, err error) error {
 	case canceledWhileRetrying && c.Err() == nil:
 		return ctx.Err()
 	case err == nil, errors.As(err, &code) && c.Err() == nil, errors.Is(err, ErrTooBig):
+		// The call has succeeded, the daemon has refused it, or nothing was sent. None of that harms the connection.
 		return err
 	}
-	if cause := c.Err(); cause != nil {
+	if cause := c.Err(); cause != nil { // The connection has ended meanwhile, and err is only an effect of that.
 		return fmt.Errorf("service %s: %w", c.service, cause)
 	}
 	if errors.Is(err, errCallTimedOut) { // Only this call fails; the connection stays usable.
@@ -580,6 +584,7 @@ func (c *Conn) outcome(ctx context.Context, err error) error {
 		}
 		return fmt.Errorf("service %s: %w", c.service, ErrTimeout)
 	}
+	// Any other error comes from the channels or the protocol, so later answers might not match their requests.
 	err = fmt.Errorf("service %s: %w", c.service, err)
 	c.fail(err)
 	return err

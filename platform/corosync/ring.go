@@ -56,6 +56,17 @@ const (
 	maxRingWords = 1 << 28
 )
 
+const (
+	// oneWaiter is what a waiter adds to the semaphore's word. Adding lessOneWaiter subtracts it again.
+	oneWaiter     = 1 << 32
+	lessOneWaiter = ^uint64(oneWaiter - 1)
+
+	// These are operations of futex(2), without FUTEX_PRIVATE_FLAG, because the word is shared between processes. The
+	// result of a call is never needed: however a wait ends, the waiter looks at the semaphore again.
+	futexWait = 0
+	futexWake = 1
+)
+
 // ring is one direction of a connection. There is one producer and one
 // consumer; the caller serialises its side.
 type ring struct {
@@ -123,8 +134,7 @@ func (r *ring) post() {
 
 // wake wakes n sleepers without giving them a unit.
 func (r *ring) wake(n uintptr) {
-	// The word is shared between processes: not FUTEX_PRIVATE_FLAG.
-	_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 1 /* FUTEX_WAKE */, n, 0, 0, 0)
+	_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), futexWake, n, 0, 0, 0)
 }
 
 // tryWait takes one unit if there is one.
@@ -147,10 +157,10 @@ const briefWait = time.Millisecond
 // avoids waking another thread. In return, other goroutines may have to wait that long.
 func (r *ring) waitBriefly() bool {
 	ts := unix.NsecToTimespec(int64(briefWait))
-	atomic.AddUint64(r.sem(), 1<<32)
-	_, _, _ = unix.RawSyscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 0, /* FUTEX_WAIT */
+	atomic.AddUint64(r.sem(), oneWaiter)
+	_, _, _ = unix.RawSyscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), futexWait,
 		0, uintptr(unsafe.Pointer(&ts)), 0, 0)
-	atomic.AddUint64(r.sem(), ^uint64(1<<32-1)) // minus 1<<32
+	atomic.AddUint64(r.sem(), lessOneWaiter)
 	return r.tryWait()
 }
 
@@ -169,22 +179,22 @@ func (r *ring) wait(limit time.Duration, stop func() bool) bool {
 	}
 	deadline := time.Now().Add(limit)
 	// Register as a waiter. The daemon wakes the futex only if there is one.
-	atomic.AddUint64(r.sem(), 1<<32)
+	atomic.AddUint64(r.sem(), oneWaiter)
 	for {
 		d := atomic.LoadUint64(r.sem())
 		if uint32(d) > 0 {
-			if atomic.CompareAndSwapUint64(r.sem(), d, d-1-1<<32) { // This takes a unit, and unregisters the waiter.
+			if atomic.CompareAndSwapUint64(r.sem(), d, d-1-oneWaiter) { // This takes a unit, and unregisters.
 				return true
 			}
 			continue
 		}
 		left := time.Until(deadline)
 		if left <= 0 || stop() {
-			atomic.AddUint64(r.sem(), ^uint64(1<<32-1)) // minus 1<<32
+			atomic.AddUint64(r.sem(), lessOneWaiter)
 			return false
 		}
 		ts := unix.NsecToTimespec(int64(min(left, waitSlice)))
-		_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), 0, /* FUTEX_WAIT */
+		_, _, _ = unix.Syscall6(unix.SYS_FUTEX, uintptr(unsafe.Pointer(r.futexWord())), futexWait,
 			0, uintptr(unsafe.Pointer(&ts)), 0, 0)
 	}
 }

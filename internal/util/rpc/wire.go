@@ -67,12 +67,14 @@ func Respond(ctx context.Context, w http.ResponseWriter, e Endpoint, r Request) 
 	reply, err := func() (Reply, error) {
 		defer func() { close(backlog); <-written }() // Nothing may write after a panic either.
 		return e.Call(ctx, r, func(text string) {
+			// An Endpoint passes on one line at a time, and none after Call has returned. So this send neither blocks
+			// nor meets a closed channel.
 			if len(backlog) < maxBacklog {
 				backlog <- text
 			}
 		})
 	}()
-	switch {
+	switch { // If the last write fails, the client has gone, and nobody is left to tell.
 	case err == nil:
 		_ = write(Line{Reply: &reply})
 	case errors.Is(err, ErrUnreachable):

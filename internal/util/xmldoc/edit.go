@@ -50,7 +50,8 @@ func (e *Element) SetAttr(name, value string) {
 	e.Attrs = append(e.Attrs, Attr{Name: name, Value: value, off: -1, lead: lead})
 }
 
-// Set takes names and values in turn, and sets those attributes whose value is not "".
+// Set takes names and values in turn, and sets those attributes whose value is not "". It panics if the last name
+// has no value, which is a mistake in the program.
 func (e *Element) Set(attrs ...string) {
 	for pair := range slices.Chunk(attrs, 2) {
 		if pair[1] != "" {

@@ -26,7 +26,7 @@ const (
 
 // Report has the lines of several nodes.
 type Report struct {
-	// Lines are in the order of time.
+	// Lines are in the order of time once Trim has been called.
 	Lines []Line `json:"lines"`
 	// CutAt is zero unless older lines are left out for lack of room. No line is older than that.
 	CutAt time.Time `json:"cut_at,omitzero"`
@@ -105,7 +105,7 @@ func NewFollower(source Source, clock platform.Clock, nodes []string, q Query) *
 	return f
 }
 
-// Next returns the lines that are new. Each call but the first one waits a moment.
+// Next returns the lines that are new, unsorted: see Report.Trim. Each call but the first one waits a moment.
 func (f *Follower) Next(ctx context.Context) (r Report, err error) {
 	if f.begun {
 		if err := f.clock.Sleep(ctx, followPause); err != nil {
@@ -127,6 +127,7 @@ func (f *Follower) Next(ctx context.Context) (r Report, err error) {
 		r.add(part)
 	}
 	r.Lines = f.takeUnseen(r.Lines)
+	// The next question begins no earlier than r.CutAt. Older lines were left out, and would come out of order.
 	for node, since := range f.since {
 		if !slices.ContainsFunc(r.Missing, func(g Gap) bool { return g.Node == node }) {
 			f.since[node] = later(later(since, next), r.CutAt)

@@ -314,8 +314,9 @@ func (t *journalText) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// journal reads backwards, and ends journalctl when it has enough. --lines would count before
-// the search, and with --since it gives the oldest lines in systemd 252.
+// journal returns the newest lines of a source that the query wants. It has journalctl print the newest line first,
+// and ends it when the excerpt is full. The option --lines cannot do that: it would also count the lines that the
+// query rejects, and together with --since it gives the oldest lines in systemd 252.
 func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
@@ -328,7 +329,7 @@ func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 			Unit    string      `json:"_SYSTEMD_UNIT"`
 			Service string      `json:"SERVICE"`
 		}
-		if json.Unmarshal(text, &j) != nil {
+		if json.Unmarshal(text, &j) != nil { // An entry whose fields have another form is skipped.
 			return true
 		}
 		if j.Time < q.Since.UnixMicro() || !s.has(j.Program, j.Unit) {
@@ -404,6 +405,9 @@ func (q *search) withFile(journal excerpt, s source) excerpt {
 
 // logFile reads the end of a daemon's file, if it has one. Lines look like
 // "Dec 24 23:59:59 fenced text", in local time.
+//
+// The file only supplements the journal, and need not exist. So an error does not fail the search: the result then has
+// the lines that could be read, if any.
 func (q *search) logFile(program string) (x excerpt) {
 	f, err := q.env.FS.Open("/var/log/cluster/" + program + ".log")
 	if err != nil {

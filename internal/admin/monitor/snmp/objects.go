@@ -17,12 +17,17 @@ import (
 var (
 	// redHatCluster is the subtree of RHEL's cluster-snmp.
 	redHatCluster = agentx.OID{1, 3, 6, 1, 4, 1, 2312, 8}
-	// These are its group of objects about the whole cluster, and its two tables.
+	// These are its groups of objects about the MIB and about the whole cluster, and its two tables.
+	rhcMIBInfo       = redHatCluster.Sub(1)
 	rhcCluster       = redHatCluster.Sub(2)
 	rhcNodesTable    = redHatCluster.Sub(3, 1)
 	rhcServicesTable = redHatCluster.Sub(3, 2)
 	// haobox has the objects that RHEL lacks. It is in net-snmp's area for local use: we have no enterprise number.
 	haobox = agentx.OID{1, 3, 6, 1, 4, 1, 8072, 9999, 9999, 4626}
+	// These are its one notification, its objects about the cluster's health, and the objects in the notification.
+	haoboxAlert       = haobox.Sub(0, 1)
+	haoboxStatus      = haobox.Sub(1)
+	haoboxAlertFields = haobox.Sub(2)
 )
 
 // These are the numbers in the MIB at which a series of objects begins. All but the last are below rhcCluster.
@@ -52,6 +57,12 @@ const (
 	failed
 )
 
+// The values of rhcNodeStatusCode.
+const (
+	nodeIsMember = 0
+	nodeIsAway   = 2
+)
+
 // maxText bounds a string, in bytes. Ours: with more, an answer no longer fits into one Ethernet frame.
 const maxText = 1024
 
@@ -77,7 +88,7 @@ func list(names []string) []agentx.Value {
 	return []agentx.Value{number(len(names)), text(strings.Join(slices.Sorted(slices.Values(names)), ", "))}
 }
 
-// scalars adds objects of a group that follow each other.
+// scalars adds objects of a group that have consecutive numbers, beginning with first.
 func (t *tree) scalars(group agentx.OID, first uint32, values ...agentx.Value) {
 	for i, v := range values {
 		*t = append(*t, agentx.Variable{Name: group.Sub(first+uint32(i), 0), Value: v})
@@ -90,6 +101,7 @@ func (t *tree) row(table agentx.OID, name string, values ...agentx.Value) {
 	for _, b := range []byte(name) {
 		index = append(index, uint32(b))
 	}
+	// The OID of a cell is that of the table, 1 for its entry, the number of the column, and the index.
 	if len(table)+2+len(index) > agentx.MaxOID {
 		return
 	}
@@ -120,7 +132,7 @@ func Objects(p *statuspage.Page, st *api.Status, conf *config.Config) []agentx.V
 		code = needsAttention
 	}
 	code = cmp.Or(code, allFunctional)
-	t.scalars(redHatCluster.Sub(1), 1, number(1)) // This is the version of the MIB.
+	t.scalars(rhcMIBInfo, 1, number(1)) // This is the version of the MIB.
 	t.scalars(rhcCluster, 1, text(name), number(code), text(describe(code)))
 	t.health(p)
 	slices.SortFunc(t, func(a, b agentx.Variable) int { return slices.Compare(a.Name, b.Name) })
@@ -145,8 +157,9 @@ func (t *tree) health(p *statuspage.Page) {
 	for _, x := range p.Problems {
 		lines = append(lines, x.Line())
 	}
-	t.scalars(haobox.Sub(1), 1, number(int(p.Level)+1), number(len(lines)), text(strings.Join(lines, "\n")))
-	t.scalars(haobox.Sub(1), haoboxCanLoseNum, list(p.CanLose)...)
+	level := int(p.Level) + 1 // The MIB counts good, busy and bad from 1, and api.Level from 0.
+	t.scalars(haoboxStatus, 1, number(level), number(len(lines)), text(strings.Join(lines, "\n")))
+	t.scalars(haoboxStatus, haoboxCanLoseNum, list(p.CanLose)...)
 }
 
 // quorum adds the votes, and returns their bits of rhcClusterStatusCode.
@@ -171,10 +184,10 @@ func (t *tree) quorum(st *api.Status) (bits int) {
 func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) {
 	var in, out []string
 	for _, n := range p.Nodes {
-		row := []agentx.Value{number(0), text("Participating in cluster")}
+		row := []agentx.Value{number(nodeIsMember), text("Participating in cluster")}
 		offline := func(x api.Problem) bool { return x.Kind == statuspage.KindNodeOffline && x.Object == n.Name }
 		if slices.ContainsFunc(p.Problems, offline) { // also if it is off, and corosync has yet to notice
-			row = []agentx.Value{number(2), text("Not running")}
+			row = []agentx.Value{number(nodeIsAway), text("Not running")}
 			out = append(out, n.Name)
 			bits = nodesUnavailable
 		} else {
@@ -266,7 +279,7 @@ func startModes(conf *config.Config) map[string]string {
 // trap returns the notification haoboxAlert.
 func trap(n alert.Notification) (kind agentx.OID, variables []agentx.Variable) {
 	var t tree
-	t.scalars(haobox.Sub(2), 1, text(n.ID), text(n.Cluster), text(string(n.Kind)), text(n.Node), text(n.Service),
+	t.scalars(haoboxAlertFields, 1, text(n.ID), text(n.Cluster), text(string(n.Kind)), text(n.Node), text(n.Service),
 		text(n.Problem), text(n.Object), text(n.Text))
-	return haobox.Sub(0, 1), t
+	return haoboxAlert, t
 }

@@ -3,6 +3,10 @@
 //
 // The signs come from corosync's membership, the daemons of other nodes, the quorum device, the addresses of nodes and
 // services, and the fence devices. Finding no sign does not prove that a node is off.
+//
+// A sign is Indirect if only a device reports it, Answering if the machine answers, and Active if the cluster or a
+// service runs there. Signs.Searched names the nodes for which the search was completed. The status page advises going
+// on only without those, so a search that cannot be made leaves the list empty instead of returning an error.
 
 package status
 
@@ -38,7 +42,7 @@ const (
 )
 
 // AddSigns searches for signs of the nodes that the cluster waits for. It asks nothing if there are none, and
-// otherwise takes up to two seconds.
+// otherwise takes up to two seconds. It also asks nothing if this node must not join the cluster (f.StaysOut).
 func AddSigns(ctx context.Context, env platform.Env, f *statuspage.Facts) {
 	nodes := f.Awaited()
 	if nodes == nil || f.StaysOut != nil {
@@ -71,6 +75,8 @@ func AddSigns(ctx context.Context, env platform.Env, f *statuspage.Facts) {
 }
 
 // SignsOf is for a command that is about to go on without some nodes. It does not ask the fence devices.
+// The result is empty if no daemon of this node answers. So a caller may refuse because of a sign, but needs other
+// evidence that a node is off, such as a fencing or an administrator's confirmation.
 func SignsOf(ctx context.Context, env platform.Env, nodes ...string) statuspage.Signs {
 	a, _ := Ask(ctx, env, pageLimit) // There is no status after an error.
 	if a.Status == nil || len(nodes) == 0 {

@@ -131,7 +131,8 @@ func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) [
 		if s.Health.State == api.HealthFailing {
 			e.Level = api.LevelBad
 		}
-		if old.Name == "" && endOfSecond(s.Since).Before(at) {
+		firstSeen := old.Name == "" // It may have started long before this observation.
+		if firstSeen && endOfSecond(s.Since).Before(at) {
 			e.Time = endOfSecond(s.Since)
 		}
 		marks = append(marks, e)
@@ -335,6 +336,8 @@ func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Ma
 			d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
 		}
 		e := serviceMark(d)
+		// A person's request that changes no state is shown as that request. The mark's text then says what was
+		// decided, and its reason is the request alone.
 		if e.Kind == Waiting && d.Requested() {
 			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
 		}
@@ -381,6 +384,7 @@ func isTransient(d api.Decision, later []api.Decision) bool {
 	if d.To != api.ServiceStopped.String() {
 		return false
 	}
+	// Cause is the event that called for a decision. Why only repeats it if the decision has no reason of its own.
 	if d.From != d.To && d.Cause != d.Why {
 		return false // A real stop with a reason of its own is always shown.
 	}
@@ -389,11 +393,12 @@ func isTransient(d api.Decision, later []api.Decision) bool {
 	})
 }
 
-// plausibleTime keeps a decision after the one before it, after the loss that it waits
-// on, and after the join that caused it. ricci notices those a little later than rgmanager.
+// plausibleTime returns the time to show for the mark e of a decision. It is not before last, the time of the previous
+// decision. Nor is it before the mark in nodes for the loss that the decision waits on, or for the join that caused
+// it: ricci notices losses and joins a little later than rgmanager does.
 func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time {
 	at := e.Time
-	if at.Nanosecond() == 0 {
+	if at.Nanosecond() == 0 { // A decision from before this node joined has only whole seconds.
 		at = endOfSecond(at)
 	}
 	for _, n := range nodes {

@@ -49,7 +49,7 @@ func (e Explanation) Answer() Answer {
 	return cmp.Or(e.Service, &api.Why{})
 }
 
-// Withhold implements api.OutputHolder.
+// Withhold implements api.OutputHolder. api.Why.Withhold accepts a nil Service.
 func (e Explanation) Withhold(may api.Reader) { e.Service.Withhold(may) }
 
 // Asker asks on one node.
@@ -71,8 +71,8 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 		}
 		return story, err
 	}
-	if !strings.HasPrefix(name, "service:") && configuredNode(a.Conf(), name) != "" {
-		if !configuredService(a.Conf(), name) {
+	if conf := a.Conf(); !strings.HasPrefix(name, "service:") && configuredNode(conf, name) != "" {
+		if !configuredService(conf, name) {
 			return a.node(ctx, name)
 		}
 		fmt.Fprintf(a.Env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%[1]s\" shows its history\n",
@@ -99,12 +99,14 @@ func (a Asker) service(ctx context.Context, name string) (Answer, error) {
 	why.Service.Name = config.FullName(name, func(service string) bool { return len(decisions(service)) > 0 })
 	why.Decisions, why.Error = decisions(why.Service.Name), askErr.Error()
 	if len(why.Decisions) > 0 {
+		// As for the decisions, the file stands in for rgmanager, and why.Error has the error.
 		outputs, _ := past.Events(ctx, api.EventQuery{Kind: api.EventOutput, Service: why.Service.Name})
 		why.Outputs = api.LastOutputs(outputs)
 		return &why, nil
 	}
 	// If rgmanager has answered, it says whether the service exists. Otherwise cluster.conf does.
-	unknown := a.Conf() != nil && !configuredService(a.Conf(), name)
+	conf := a.Conf()
+	unknown := conf != nil && !configuredService(conf, name)
 	refusal, refused := errors.AsType[*unixhttp.Error](askErr)
 	if refused {
 		unknown = refusal.Status == http.StatusNotFound
@@ -127,7 +129,7 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	if !configured {
 		story.Node, story.Notes = name, []string{"It is not in cluster.conf."}
 	}
-	events, err := fenced.Events(ctx, api.EventQuery{})
+	events, err := fenced.Events(ctx, api.EventQuery{}) // With an error, these are the events in the file, if any.
 	var nodes []api.FenceNode
 	if err == nil {
 		nodes, err = fenced.Client.FenceNodes(ctx)
@@ -146,7 +148,8 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 		}
 	}
 	moves, err := a.history(api.RGManager).Events(ctx, api.EventQuery{Kind: api.EventMoved, Node: story.Node})
-	if err != nil && nodes != nil {
+	fencedAnswered := nodes != nil // Otherwise the story already has a note that it may be incomplete.
+	if err != nil && fencedAnswered {
 		story.Notes = append(story.Notes, fmt.Sprintf("Service moves may be missing: %v", err))
 	}
 	if st, err := fenced.Client.Status(ctx); err == nil && st.Node(story.Node) != nil {

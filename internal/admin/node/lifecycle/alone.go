@@ -4,7 +4,8 @@
 // sides would run the same services and destroy their data. So the order is:
 //  1. Start this node, and give the others time to join.
 //  2. Refuse if a missing node shows that it is at work. A "sign" is such evidence of life, like an answer on the
-//     network.
+//     network. It is Answering if the machine answers, and Active if the cluster or a service runs there. A sign whose
+//     Node is "" cannot be traced to one node, so it does not contradict a report that a certain node is off.
 //  3. Make sure that each missing node is off: its fence device says so, it is fenced, or an administrator confirms
 //     it.
 //  4. Only then lower the expected votes, which gives this part quorum, and tell fenced which nodes are off.

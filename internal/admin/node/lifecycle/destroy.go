@@ -52,7 +52,7 @@ func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, erro
 	// This cannot be a step, because it removes the record of the steps.
 	local := j.ownName(ctx)
 	sayf(ctx, "Stopping the cluster on %s, and wiping it (up to %v).", local, phrase.Duration(leaveLimit))
-	r.noteWipe(local, j.leave(ctx, forGood, &r.Notes, here)[0])
+	r.noteWipe(local, j.leave(ctx, forGood, &r.Notes, here)[0]) // leave returns one error for each node.
 	slices.Sort(r.Wiped)
 	return r, r.incomplete()
 }
@@ -143,6 +143,7 @@ func (h Handlers) DestroyLocal(ctx context.Context, _ rpc.None) (Retirement, err
 	err = r.saveBackup(ctx, env)
 	if err != nil { // A broken file is a reason for this command, and may be all that is left of somebody's work.
 		r.Notes = append(r.Notes, fmt.Sprintf("There is no backup: %v.", err))
+		// A file that is missing or unreadable cannot be copied, and must not block the last resort.
 		if text, err := env.FS.ReadFile(config.Path); err == nil {
 			file := fmt.Sprintf("%s/cluster.conf.%d", backupDir, env.Clock.Now().Unix())
 			if err := env.FS.WriteFile(file, text, 0o600); err != nil {
@@ -185,6 +186,8 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// A cluster whose fenced is broken must still be able to stop, so an error skips this check. In maintenance
+	// mode nobody is fenced, and ServicesToStop refuses with better advice.
 	domain, err := j.daemons().FenceDomain(ctx)
 	fencingDue := err == nil && st.Quorate && len(domain.Victims) > 0
 	if fencingDue && st.MaintenanceUntil.IsZero() {

@@ -95,7 +95,7 @@ type Presence struct {
 // Launch has systemd start the cluster, now and at each boot. It does not wait for the other nodes.
 func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 	fenced := api.NewClient(h.Node.Env.FS)
-	domain, noDomain := fenced.FenceDomain(ctx)
+	domain, notRunning := fenced.FenceDomain(ctx)
 	err := setup.Machine{Node: h.Node.Node}.Launch(ctx)
 	if errors.As(err, new(*stayout.Reason)) {
 		return none, err
@@ -103,8 +103,8 @@ func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 	if err != nil {
 		return none, fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" show why`, err)
 	}
-	if noDomain == nil && !domain.Joined { // fenced was running already, and may have been told to leave.
-		_ = fenced.JoinFenceDomain(ctx) // The wait for this node decides.
+	if notRunning == nil && !domain.Joined { // fenced was running already, and may have been told to leave.
+		_ = fenced.JoinFenceDomain(ctx) // If it fails, the leader's wait for this node reports that.
 	}
 	return none, nil
 }
@@ -176,7 +176,8 @@ func clusterName(env platform.Env) string {
 	return ""
 }
 
-// checkOwnCorosync refuses a machine whose corosync and key belong to other software.
+// checkOwnCorosync refuses a machine whose corosync and key belong to other software. Only a
+// corosync.conf that can be read shows that. Without one the machine is not refused, so that it can still be wiped.
 func checkOwnCorosync(env platform.Env) error {
 	text, err := env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Foreign(text) {

@@ -133,7 +133,9 @@ func (s *removal) begin(ctx context.Context, h Handlers, in RemovalRequest) (job
 // s.Trusted the machines that the previous removal took out of cluster.conf but could not revoke.
 func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 	var unfinished []string
-	if _, last, err := Removing.Last(j.Env); err == nil { // Most clusters have never removed a node.
+	// Last fails if there has been no removal, or if its record cannot be read. Neither must block this removal: the
+	// earlier one has told its user what was left to do.
+	if _, last, err := Removing.Last(j.Env); err == nil {
 		unfinished = slices.DeleteFunc(last.Trusted, func(name string) bool { return j.conf.Node(name) != nil })
 	}
 	s.Trusted = slices.Compact(slices.Sorted(slices.Values(append(s.Trusted, unfinished...))))
@@ -141,7 +143,8 @@ func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 		return []string{s.Node + " is no longer in the configuration. Its access is revoked, " +
 			"and the key changes."}, nil
 	}
-	ends, _ := (&truststore.Clients{FS: j.Env.FS}).Revocations(j.conf.Name) // Without the folder there are none.
+	// After an error, a node that was removed earlier is not recognized, and examine refuses it as unknown.
+	ends, _ := (&truststore.Clients{FS: j.Env.FS}).Revocations(j.conf.Name)
 	revoked := slices.ContainsFunc(ends, func(e trust.Revocation) bool { return e.Node == s.Node })
 	if revoked && j.conf.Node(s.Node) == nil {
 		return nil, errRemoved
@@ -525,7 +528,7 @@ func (j job) checkWithout(ctx context.Context, d departure) (notes []string, err
 		}
 		notes = []string{"The " + device + " is removed too, because one node needs none."}
 		d.conf = config.Decode(doc)
-		d.engine.Needed = d.conf.Quorum(0)
+		d.engine.Needed = d.conf.Quorum(0) // With no count of present votes, this goes by cluster.conf alone.
 	}
 	doc := d.conf.Doc.Clone()
 	err = edit.RemoveNode(doc, d.node.Name)
@@ -538,6 +541,7 @@ func (j job) checkWithout(ctx context.Context, d departure) (notes []string, err
 	}
 	next := config.Decode(doc) // It has a new version now.
 	qdeviceVotes := next.Qdevice != nil && d.deviceVotes() > 0
+	// live is the cluster as it will be when the node has left. A quorum disk is assumed to work then.
 	live := confchange.Cluster{
 		Members: d.remaining(), Quorate: true, Needed: d.engine.Needed, Systemd: systemd.Running(),
 		DiskAlive: next.Quorumd != nil || qdeviceVotes,

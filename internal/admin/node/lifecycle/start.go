@@ -99,7 +99,7 @@ func (h Handlers) Start(ctx context.Context, in ClusterRequest) (r Result, err e
 	err = j.lead(ctx, Starting, "the start of the cluster", nil, func(*longop.Run) []longop.Step {
 		return []longop.Step{{Name: "the start of the nodes", Do: func(ctx context.Context) error {
 			names, errs = j.launchAll(ctx, &r)
-			if errs[0] != nil {
+			if errs[0] != nil { // This node has failed. awaitMembers reports the failures of the others.
 				return errors.Join(errs...)
 			}
 			return nil
@@ -155,6 +155,7 @@ func (j job) awaitMembers(
 	if err != nil && !errors.Is(err, errLate) {
 		return nil, nil, err
 	}
+	// await has returned nil or errLate, so the last look has succeeded and has set page.
 	for i, name := range names {
 		switch {
 		case rowOf(page, name).State == "online":

@@ -79,7 +79,8 @@ type StandbyResult struct {
 	Standby bool   `json:"standby"`
 }
 
-// Standby asks if it does more than move the services of the node, and waits for the moves.
+// Standby puts a node on standby and waits until its services have moved, or takes it off standby. It first asks the
+// user if the standby would do more than move those services.
 func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyResult, err error) {
 	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil {
 		return out, err
@@ -116,7 +117,9 @@ func (h Handlers) confirmDrain(ctx context.Context, o service.Operator, node str
 	case err == nil && drain.Survives:
 		return nil
 	}
-	return o.ConfirmOthers(ctx, "standby", node) // Nothing is promised now, but rgmanager may know more.
+	// The prediction has failed, or cannot say that all services will run. So go by rgmanager's plan. If that fails
+	// too, ConfirmOthers warns the user and asks.
+	return o.ConfirmOthers(ctx, "standby", node)
 }
 
 // IdleRequest is the input of Idle.
@@ -154,6 +157,7 @@ func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out clusterops.Conf
 	if err != nil {
 		return out, fmt.Errorf("tell rgmanager: %w", err)
 	}
+	// ResultInvalid means that no service is waiting for this confirmation. That is no error, and changes nothing.
 	if a.Code != api.ResultOK && a.Code != api.ResultInvalid {
 		return out, fmt.Errorf("%s: %s", n.Name, a.Code)
 	}
@@ -182,7 +186,7 @@ type Mode struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// TurnOn waits for the moves that are under way.
+// TurnOn turns maintenance mode on, and waits for the moves that are under way.
 func (h Handlers) TurnOn(ctx context.Context, in TurnOnRequest) (Mode, error) {
 	d := api.Maintenance{Seconds: in.Seconds, By: strings.TrimSuffix(clusterops.Requester(ctx)+": "+in.Reason, ": ")}
 	if err := d.Check(); err != nil {
@@ -199,7 +203,7 @@ func (h Handlers) TurnOn(ctx context.Context, in TurnOnRequest) (Mode, error) {
 	return Mode{Done: true, Until: until}, withUnsaved(h.operator(ctx, in.Waiting).AwaitMoves(ctx), unsaved...)
 }
 
-// TurnOff fails for each service that the cluster could not take over.
+// TurnOff turns maintenance mode off. Its error names the services that the cluster could not take over again.
 func (h Handlers) TurnOff(ctx context.Context, _ rpc.None) (Mode, error) {
 	unsaved, err := h.daemons().SetMaintenance(ctx, api.Maintenance{By: clusterops.Requester(ctx)})
 	if err != nil {
@@ -208,7 +212,7 @@ func (h Handlers) TurnOff(ctx context.Context, _ rpc.None) (Mode, error) {
 	return Mode{Done: true}, withUnsaved(h.operator(ctx, clusterops.Waiting{}).Undecided(ctx), unsaved...)
 }
 
-// Unlock tells rgmanager.
+// Unlock has rgmanager start services again.
 func (h Handlers) Unlock(ctx context.Context, _ rpc.None) (rpc.None, error) {
 	locked, err := h.daemons().Lock(ctx, api.Lock{Lock: new(false)})
 	if err == nil && locked {

@@ -1,4 +1,8 @@
-// This file has the node attributes that conditions test and that OCF agents keep.
+// This file has the node attributes that conditions test and that OCF agents keep. rgmanager stores them.
+//
+// A node can have up to three values for one name, each with its own lifetime. A value that lasts until the reboot
+// hides one that was set forever, and that hides the one in cluster.conf. A node without a value of its own has that
+// of the whole cluster.
 
 package clusterops
 
@@ -109,7 +113,8 @@ func (l Local) namedAttribute(ctx context.Context, in AttributeName) (api.Attrib
 	return a, nil
 }
 
-// attributesLike returns the attributes with the name and node of a, and then those of the whole cluster.
+// attributesLike returns the attributes with the name and node of a, and then those of the whole cluster. Each list
+// keeps rgmanager's order, so its first value is the one that counts.
 func (l Local) attributesLike(ctx context.Context, a api.Attribute) (own, shared []api.Attribute, err error) {
 	all, err := l.daemons().Attributes(ctx)
 	for _, x := range all {
@@ -155,6 +160,7 @@ func (h Handlers) SetAttribute(ctx context.Context, in AttributeValue) (out Attr
 		return out, err
 	}
 	out = AttributeChange{Set: a, Text: fmt.Sprintf("%s of %s is now %q.", a.Name, ownerOf(a), a.Value)}
+	// The value is set, so an error here only costs the hint that another value hides it.
 	if own, _, _ := h.Node.attributesLike(ctx, a); len(own) > 0 && own[0].Value != a.Value {
 		out.Text = fmt.Sprintf("%s of %s is set, but the value %q overrides it until the node reboots; "+
 			"'haobox node attribute delete' removes both.", a.Name, ownerOf(a), own[0].Value)

@@ -73,6 +73,10 @@ type AnyKind interface {
 
 var errNoQuorum = errors.New(`the cluster has no quorum or is not running on this node; see "haobox status"`)
 
+// leastDemanding is the policy for work that is not a new operation. With it, admit ignores interrupted operations,
+// and refuses only for a running one that is about to get a new leader.
+var leastDemanding = Policy{Repeatable: true}
+
 // lockKey has the *lock in the context of its holder.
 type lockKey struct{}
 
@@ -83,7 +87,7 @@ func Lock(ctx context.Context, env platform.Env, title string) (locked context.C
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := t.admit(Policy{Repeatable: true}); err != nil {
+	if err := t.admit(leastDemanding); err != nil {
 		t.release()
 		return nil, nil, err
 	}
@@ -223,8 +227,9 @@ func (t lockedView) reclaim(ctx context.Context, p Policy, wanted api.Operation)
 		return o, fmt.Errorf(`%s, which was running %s, has not been fenced yet; see "haobox status"`,
 			o.Leader, o.Title)
 	}
+	// An operation that has begun since o, and is still running, comes first.
 	newer := slices.DeleteFunc(slices.Clone(t.known), func(x api.Operation) bool { return compare(x, o) <= 0 })
-	return o, newer.admit(Policy{Repeatable: true}, t.quorate)
+	return o, newer.admit(leastDemanding, t.quorate)
 }
 
 func errEnded(o api.Operation) error {
@@ -247,13 +252,15 @@ func (k Kind[S]) begin(
 	if o.State != api.OperationRunning {
 		return o, err
 	}
+	// The operation goes on without this process. Offered says that a step has handed it over to another node.
+	// Otherwise this process has lost the lead, and err says why.
 	if !o.Offered {
 		return o, fmt.Errorf(`%w; "haobox cluster operation follow" on a member shows its progress`, err)
 	}
 	if o, err = Await(ctx, node.Env, o, func(line string) { rpc.Progress(ctx, line) }); err != nil {
 		return o, err
 	}
-	*state = *new(S)
+	*state = *new(S) // The caller gets the state as the last leader has recorded it.
 	if err := k.decode(o, state); err != nil {
 		return o, err
 	}
