@@ -135,7 +135,11 @@ func (d *Daemon) open(ctx context.Context) error {
 		e.first = l
 		d.endpoints = append(d.endpoints, e)
 	}
-	return d.writeCA()
+	if err := d.writeCA(); err != nil {
+		d.closeFirst()
+		return err
+	}
+	return nil
 }
 
 // closeFirst closes what was opened before something else could not be.

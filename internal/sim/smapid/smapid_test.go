@@ -334,6 +334,27 @@ func TestDaemon_CannotListen(t *testing.T) {
 	}
 }
 
+func TestDaemon_ClosesListenersIfCertificatesCannotBeWritten(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "file"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n := &memNet{listeners: map[string]*memListener{}}
+	err := Run(t.Context(), Config{
+		Setup:   Setup{Sim: zvmsim.Default("CNODE1"), Endpoints: []Endpoint{{Text: "tls:one"}}, CAFile: "/file/ca"},
+		Network: n,
+		FS:      host.NewFS(dir), Clock: platform.SystemClock{}, Out: &bytes.Buffer{}, Log: &bytes.Buffer{},
+		Err: &bytes.Buffer{},
+	})
+	if err == nil || !strings.Contains(err.Error(), "write the certificates") {
+		t.Errorf("got %v, want an error about the certificates", err)
+	}
+	if len(n.listeners) != 0 {
+		t.Errorf("still open: %v", n.listeners)
+	}
+}
+
 // runs records the hooks that a fake Runner ran.
 type runs struct {
 	mu  sync.Mutex
