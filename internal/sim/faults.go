@@ -100,7 +100,8 @@ func (w *world) fenceLater(by, h *host) {
 	})
 }
 
-// announceOff tells all nodes that a host is off, as of the ring in which its fencing became known.
+// announceOff tells each rgmanager whose ring misses the host that the host is off, once for each ring. It keeps the
+// newest of those rings in h.offRing, for an rgmanager that starts later.
 func (w *world) announceOff(h *host) {
 	for _, o := range w.hosts {
 		p := o.rgmanager
@@ -182,9 +183,12 @@ func (w *world) fault() {
 	}
 }
 
+// byPeople is the first percentile of commonFault for what only people do: a clean restart of rgmanager, an update of
+// the configuration, or a request. Config.Calm leaves these out.
+const byPeople = 78
+
 // commonFault is one of the faults that every run has. The numbers are percentiles.
 func (w *world) commonFault(h *host, s *service) {
-	const byPeople = 78
 	n := w.rng.IntN(100)
 	if w.cfg.Calm && n >= byPeople {
 		n = w.rng.IntN(byPeople)
@@ -285,7 +289,7 @@ func (w *world) daemonFault(h *host, percentile int) {
 		}
 	case percentile < 72 && w.fences != nil:
 		h.killFenced()
-	case percentile < 78:
+	case percentile < byPeople:
 		h.killRgmanager()
 	default:
 		h.restartRgmanager()
@@ -499,6 +503,7 @@ func (w *world) update() {
 
 // randomUserRequest sends a random request of an administrator about a service.
 func (w *world) randomUserRequest(h *host, s *service) {
+	// Such a service is a plain virtual machine, which can be migrated.
 	if s.keepOnAdd && w.chance(40) {
 		w.migrateByHand(s)
 		return
@@ -519,6 +524,7 @@ func (w *world) randomUserRequest(h *host, s *service) {
 	if action == "disable" && w.failed(s) {
 		return // the person would have to look after what may still run
 	}
+	// After the repair, the administrator enables such a service again (see needsEnabling).
 	s.userStop = s.userStop || action == "stop"
 	switch action {
 	case "lock":
@@ -548,6 +554,7 @@ func (w *world) randomMaintenance(h *host) {
 	default:
 		w.sendRequest(h, state.EndMaintenance{})
 	}
+	// fenced has to know of maintenance mode, too. An event without a time ends the mode.
 	if d := h.fenced; d.running() {
 		d.Step(ev)
 	}

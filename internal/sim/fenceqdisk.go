@@ -25,6 +25,9 @@ type qdiskAgent struct {
 	over func(method.Ended)
 }
 
+// start begins an action. "on" succeeds without doing anything, because the disk cannot switch a node on. Any action
+// other than "on" and "status" fences the victim, once fenced permits that. After kill, the steps that are still
+// scheduled report nothing.
 func (a *qdiskAgent) start(action string, caller vmsim.Caller) (kill func()) {
 	a.h.After(5*time.Millisecond, func() {
 		switch {
@@ -39,6 +42,7 @@ func (a *qdiskAgent) start(action string, caller vmsim.Caller) (kill func()) {
 	return func() { a.over = nil }
 }
 
+// status asks qdiskd whether it could fence the victim. For the time left, it waits for a qdiskd that is starting.
 func (a *qdiskAgent) status(left time.Duration) {
 	err, q := errNoQdiskd, a.h.qdiskd
 	if q != nil {
@@ -67,6 +71,8 @@ func (a *qdiskAgent) fence() {
 func (a *qdiskAgent) answer(err error) {
 	a.h.After(time.Millisecond, func() {
 		if err == nil {
+			// qdiskd says that the victim's watchdog has reset it. The simulation believes only what is true: a
+			// service stops counting as possibly running there only if all its resources are really down.
 			a.victim.resetIfExpired()
 			for _, s := range a.h.w.services {
 				s.forgetIfStopped(a.victim)
@@ -76,6 +82,7 @@ func (a *qdiskAgent) answer(err error) {
 	})
 }
 
+// end reports the result, unless the process has already ended or was killed.
 func (a *qdiskAgent) end(err error) {
 	over := a.over
 	a.over = nil

@@ -51,8 +51,8 @@ type fenceWorld struct {
 	orders, calledOff []deed
 	// decisions are what fenced has on the disk of each host.
 	decisions map[cluster.NodeID]fencing.MaintenanceDecision
-	// lastAttemptAt is when the last attempt to fence began. lastFaultAt is when z/VM or a device last began to
-	// fail.
+	// lastAttemptAt is when the last attempt to fence began. lastFaultAt is the time of the last fault that excuses a
+	// fence race without a survivor (see checkRaceSurvivor). For a fault that lasts, it is the end, and may lie ahead.
 	lastAttemptAt, lastFaultAt time.Duration
 	// ledgers are what the agents have in /run, for each boot of a host.
 	ledgers map[boot]*agentproto.Ledger
@@ -283,7 +283,7 @@ func (f *fenceWorld) fencedOff(h *host, why string) {
 // a thawed or newly started node finds the other one gone, and rightly fences it later.
 func (f *fenceWorld) checkRaceSurvivor(h *host) {
 	w := f.w
-	race, _ := fencing.ParseRace(w.cfg.Conf.FenceDaemon.Race)
+	race, _ := fencing.ParseRace(w.cfg.Conf.FenceDaemon.Race) // An unknown word gives RaceNone.
 	racingPair := len(w.hosts) == 2 && race != fencing.RaceNone
 	if w.story != nil || !racingPair {
 		return
@@ -369,7 +369,7 @@ func (h *host) startFenced() {
 	})
 	h.fenced = d
 	if d.Start(h.domain) != nil {
-		d.end()
+		d.end() // The engine has refused it. If the host stays without fenced, the checks at the end report that.
 		return
 	}
 	h.w.fences.bootOf[d.Self()] = h.bootCount
@@ -539,7 +539,8 @@ func (d *fencedProcess) End(silently bool) {
 	h.After(w.between(time.Second, 5*time.Second), h.startFenced)
 }
 
-// Do carries out an action of the daemon, and checks its attempts against the rules.
+// Do carries out an action of the daemon, and checks its attempts against the rules. Probes and early attempts are
+// not recorded in fenceWorld.attempts.
 func (d *fencedProcess) Do(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Fence:
@@ -586,7 +587,7 @@ func (d *fencedProcess) begin(a fencing.Fence) {
 	if k := d.reported[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
 		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
 	}
-	if a.StatusOnly {
+	if a.StatusOnly { // It only asks whether the victim is off, so the rules for real attempts do not apply.
 		w.count("looks")
 		return
 	}
@@ -602,6 +603,7 @@ func (d *fencedProcess) begin(a fencing.Fence) {
 // ended records the end of an attempt.
 func (d *fencedProcess) ended(a fenced.Attempted) {
 	w, f := d.h.w, d.h.w.fences
+	// begin has recorded the attempt, because Do sorts out probes and early attempts alike at their start and end.
 	i := slices.IndexFunc(f.attempts, func(at *attempt) bool { return at.d == d && at.Run == a.Run })
 	at := f.attempts[i]
 	at.ended = true

@@ -89,6 +89,7 @@ func (h *host) boot() {
 	h.powerOn()
 }
 
+// powerOn begins a new boot: the host forgets its resources and most faults, and starts its engine.
 func (h *host) powerOn() {
 	if h.poweredOn || h.unplugged {
 		return
@@ -97,7 +98,7 @@ func (h *host) powerOn() {
 	h.w.line(h.id, platform.LevelInfo, "%s boots", h.name)
 	h.recordSpan("off", h.offSince)
 	h.poweredOn, h.offNow, h.offRing = true, false, 0
-	if h.w.story == nil && h.w.clockRNG.IntN(4) == 0 {
+	if h.w.story == nil && h.w.clockRNG.IntN(4) == 0 { // One boot in four gives the clock a new error.
 		h.setClock()
 	}
 	h.bootCount++
@@ -109,6 +110,8 @@ func (h *host) powerOn() {
 	h.shortageUntil = map[string]time.Duration{}
 	h.savedServices, h.backlog, h.paused, h.idle = nil, nil, false, false
 	for _, s := range h.w.services {
+		// rgmanager stops most services when it starts, which shows that they do not run here. It does not stop a
+		// plain virtual machine, so for that the boot itself is the proof.
 		if s.keepOnAdd {
 			delete(s.mayRunOn, h.id)
 		}
@@ -136,6 +139,7 @@ func (h *host) startEngine(least, most time.Duration) {
 		h.After(0, h.startDisk)
 		return
 	}
+	// others is the longest delay before fenced and qdiskd start.
 	others := 300 * time.Millisecond
 	if h.w.story != nil {
 		others = time.Second

@@ -78,7 +78,7 @@ func (h *host) facts() statuspage.Facts {
 	now, p, fenced := h.now(), h.rgmanager, h.fenced.Core()
 	members, err := p.engine.Status(context.Background())
 	if err != nil {
-		panic(err)
+		panic(err) // The engine of a ready host answers. runProtected reports a panic as a failure of the simulation.
 	}
 	f := statuspage.Facts{
 		Now: now, Status: p.Core().Report().Merge(members, h.w.conf()),
@@ -184,13 +184,15 @@ func (t *trial) covered() bool {
 // needsNews reports whether the promise holds only if the HMC or the SSI cluster sees the failure.
 func (t *trial) needsNews() bool {
 	p := t.promise
+	// The conditions of a promise are sentences, so they are recognized by these words.
 	if strings.Contains(p.Condition(), "SSI") || strings.Contains(p.Condition(), "HMC") {
 		return true
 	}
 	if p.Survives || p.Event.Name == "" {
 		return false
 	}
-	// A promise with a gap does not name its conditions, but it names the methods.
+	// A promise with a gap does not name its conditions, but it names the methods. Of those, only fence_qdisk proves a
+	// node off without such news.
 	return slices.ContainsFunc(p.Fencings, func(f whatif.Fencing) bool { return f.Agent != config.AgentQdisk })
 }
 
@@ -317,7 +319,7 @@ func (t *trial) awaitVerdict() (verdict string) {
 	t.await()
 	switch breach := t.breach(); {
 	case !t.w.goesOn():
-		return verdictBroken
+		return verdictBroken // Another rule is broken, or the run was stopped, so no verdict is counted.
 	case breach != "":
 		verdict = verdictBroken
 		t.w.violation("broken promise", "%s: status said %q, but %s", t.promise.Event.Kind, t.promise.Sentence(),

@@ -226,7 +226,8 @@ func (r *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 		for _, s := range r.Spans {
 			i := slices.Index(ids, s.Node)
 			k := slices.Index(services, s.What)
-			if i < 0 || (k < 0) != background {
+			isNodeState := k < 0 // "off" or "frozen"
+			if i < 0 || isNodeState != background {
 				continue
 			}
 			y, h, fill := top+i*lane, lane-6, "#444b57"
@@ -243,8 +244,9 @@ func (r *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
 				s.From.Round(time.Millisecond), s.To.Round(time.Millisecond))
 		}
 	}
-	draw(true)
-	draw(false)
+	const nodeStates, serviceBars = true, false
+	draw(nodeStates) // These come first, so that the services are drawn over them.
+	draw(serviceBars)
 	for _, l := range r.Lines {
 		if !l.Fault {
 			continue

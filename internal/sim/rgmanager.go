@@ -69,7 +69,7 @@ func (h *host) startRgmanager(life int) {
 		p.RestoreClock(h.savedClock)
 		p.SetBoot(uint64(h.bootCount))
 		if p.Start(h.savedServices) != nil {
-			p.end()
+			p.end() // The engine has refused it. The checks at the end report a host that stays without rgmanager.
 			return
 		}
 		if h.w.fences == nil {
@@ -79,7 +79,7 @@ func (h *host) startRgmanager(life int) {
 		if h.lacks != nil {
 			h.checkReadiness()
 		}
-		h.After(time.Millisecond, h.fenced.notifyRgmanager)
+		h.After(time.Millisecond, h.fenced.notifyRgmanager) // It does nothing if h.fenced is nil.
 		for _, o := range h.w.hosts {
 			if o.offNow {
 				p.Step(executor.NodeSafe{Node: o.id, Ring: o.offRing})
@@ -221,7 +221,13 @@ func (p *rgmanagerProcess) End(int) {
 	h.w.sim.After(h.w.between(time.Second, 5*time.Second), func() { h.startRgmanager(life) })
 }
 
-// Agent is a resource agent.
+// These say whether an agent could find out anything (executor.AgentEnded.Unknown).
+const outcomeUnknown, outcomeKnown = true, false
+
+// exitStillHere is the exit status of a failed migration after which the virtual machine still runs on its node.
+const exitStillHere = 150
+
+// Agent returns a simulated resource agent. It reports its end once: when its action is done, or soon after a kill.
 func (p *rgmanagerProcess) Agent(a executor.RunAgent) rgmanager.Agent {
 	if agent := p.dataAgent(a); agent != nil {
 		return agent
@@ -239,7 +245,7 @@ func (p *rgmanagerProcess) Agent(a executor.RunAgent) rgmanager.Agent {
 			})
 		}
 		p.agent(a, end)
-		return func() { end(p.h.w.upTo(100*time.Millisecond), func() int { return 1 }, false) }
+		return func() { end(p.h.w.upTo(100*time.Millisecond), func() int { return 1 }, outcomeKnown) }
 	}
 }
 
@@ -270,9 +276,10 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		if a.Call.Action == "start" {
 			w.check.checkStart(p, s)
 		}
-		end(10*time.Millisecond, func() int { return 1 }, true)
+		end(10*time.Millisecond, func() int { return 1 }, outcomeUnknown)
 		return
 	}
+	// flaw is the injected defect that this action meets, if there is one.
 	flaw := h.beginAction(a)
 	starts := a.Call.Action == "start" || a.Call.Action == "recover" // in place, after a check that failed
 	switch a.Call.Action {
@@ -289,7 +296,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		d = w.upTo(100 * time.Millisecond)
 	case "validate-all":
 		if h.cannotStart(a.Service) {
-			exit = 5 // OCF_ERR_INSTALLED
+			exit = resource.ExitNotInstalled
 		}
 	case "stop":
 		d = w.between(20*time.Millisecond, time.Second)
@@ -312,8 +319,8 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 		case a.Call.Action == "stop" && exit == 0:
 			h.stopped(flaw, s, key)
 		case a.Call.Action == "migrate" && !h.migrated(s, a.Call.Target):
-			return 150 // it still runs here
+			return exitStillHere
 		}
 		return flaw.exit(exit)
-	}, false)
+	}, outcomeKnown)
 }

@@ -100,6 +100,8 @@ func shutDown(s *siteStory, h *host) {
 	h.halted, h.unplugged = true, true
 	s.fences.toldToLeave[h.fenced.Self()] = true
 	h.fenced.Terminate()
+	// next looks at the host every 200 ms, and stops the first thing that still runs. fenced has been told already.
+	// The loop ends with the power, because h.After does nothing on a host that is off.
 	var next func()
 	next = func() {
 		h.After(s.noteFaultDuration(200*time.Millisecond), next)
@@ -168,7 +170,7 @@ func cutReplication(s *siteStory, at *host) {
 		for _, r := range h.replicas {
 			strictPrimary := r.promoted && r.db.needsStandby
 			if strictPrimary && len(r.followers()) == 0 {
-				s.unseen = true
+				s.unseen = true // No promise binds in this trial.
 			}
 		}
 	}

@@ -24,7 +24,8 @@ type siteStory struct {
 	layout siteLayout
 	// ask is promiseOf. Tests plant defects in it.
 	ask func(statuspage.Facts, whatif.Event) whatif.Answer
-	// unseen says that something is wrong that status cannot know of, so that no promise is binding.
+	// unseen says that something is wrong that status cannot know of, so that no promise is binding. A fault or a
+	// complication sets it, and mend clears it. It is unrelated to siteFault.seen, which is about the HMC.
 	unseen bool
 	// repairs end the weaknesses.
 	repairs []func()
@@ -44,7 +45,7 @@ func newSiteStory(rules resource.Rules, seed uint64, trace bool) *siteStory {
 		0x73697465)
 	w.idleClients = true
 	if w.chance(25) {
-		w.cfg.Events = 1
+		w.cfg.Events = 1 // Any share above 0 makes z/VM send events. This story draws no such faults.
 	}
 	if w.chance(20) {
 		w.delay = w.between(2*time.Millisecond, 10*time.Millisecond) // A message takes that twice.
@@ -134,7 +135,7 @@ func (s *siteStory) anyMember() *host {
 }
 
 // strike asks any member for its promise, lets a fault happen to a host or its site, and judges the outcome. One of
-// extras may come on top. It does nothing if h is nil.
+// extras may come on top. h must be a working member, or nil; strike does nothing if it is nil.
 func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 	if h == nil || !s.goesOn() {
 		return
@@ -182,8 +183,8 @@ func (s *siteStory) bindingAnswer(facts statuspage.Facts, e whatif.Event) whatif
 	return a
 }
 
-// carryOn prepares the next fault, and reports whether there can be one. What was lost stays away, or boots behind the
-// cut, or comes back.
+// carryOn prepares the next fault, and reports whether there can be one. It may repair everything, or boot a lost site
+// while its link is still cut, or leave things as they are.
 func (s *siteStory) carryOn() bool {
 	if !s.goesOn() {
 		return false

@@ -20,7 +20,8 @@ const noticeTime = 15 * time.Second
 // trouble is something that goes wrong on a host beside the fault of a trial.
 type trouble struct {
 	name string
-	// do returns false if the cluster has nothing that it applies to.
+	// do returns false if the cluster has nothing that it applies to, and the trouble then does not count. It may
+	// have acted all the same, for example by blocking traffic that this cluster does not have.
 	do func(*siteStory, *host) bool
 }
 
@@ -86,6 +87,7 @@ func crashService(s *siteStory, h *host) bool {
 	s.cfg.Defects, s.defects = []Defect{d}, []*defect{{Defect: d, watched: true}}
 	repair := func() { s.cfg.Defects, s.defects = nil, nil }
 	s.repairs = append(s.repairs, repair)
+	// The simulated agents count each time that they meet a defect, under this key.
 	strikes := func() int { return s.res.Counts[d.Action+" "+string(d.Manner)] }
 	before := strikes()
 	s.sendRequest(h, state.Relocate{Service: x.name, Node: h.id})
@@ -176,9 +178,12 @@ func (s *siteStory) breakAll(until map[string]time.Duration) bool {
 	return true
 }
 
+// damageCopy gives each replica on the host a random damage. The replica is also passed as the primary, so the damage
+// hits this host.
 func damageCopy(s *siteStory, h *host) bool {
 	for _, r := range h.replicas {
-		pick(s.world, []func(r, primary *replica){loseRecord, restoreRecord, hideData})(r, r)
+		damage := pick(s.world, []func(r, primary *replica){loseRecord, restoreRecord, hideData})
+		damage(r, r)
 	}
 	return len(h.replicas) > 0
 }

@@ -38,14 +38,15 @@ func (w *world) noteFaultDuration(d time.Duration) time.Duration {
 // has forgotten its last failure. Nothing but heartbeats would follow, so it skips the rest. A cluster that is still
 // unhealthy after Config.Settle waits for an administrator, so its time is skipped, too.
 func (w *world) skipTo(at time.Duration, then func()) {
-	began, unwell := w.sim.Now(), w.sim.Now()
+	began := w.sim.Now()
+	unwell := began // when the cluster was last seen unhealthy within Config.Settle
 	var look func()
 	look = func() {
 		now, left := w.sim.Now(), at-w.elapsed()
 		if now < max(began, w.faultEnd, w.fencingFailsUntil)+w.cfg.Settle && !w.healthy() {
 			unwell = now
 		}
-		// A cluster that stays unwell is inspected less and less often.
+		// To save work, the interval grows with the time that has passed: it is a sixteenth of that time.
 		switch wait := max(healthCheckInterval, (now-began)/16); {
 		case left <= wait:
 			w.sim.After(left, then)
@@ -60,8 +61,8 @@ func (w *world) skipTo(at time.Duration, then func()) {
 	look()
 }
 
-// settle gives the cluster time to recover. With a quorum disk it stops early, once the cluster is healthy and the
-// operator has acted.
+// settle gives the cluster time to recover. With Config.Hasty it stops as soon as the cluster has. With a quorum disk
+// it also stops early, once the cluster is healthy and the administrator has acted.
 func (w *world) settle() {
 	end := w.elapsed() + w.cfg.Settle
 	if w.cfg.Hasty {
@@ -74,10 +75,11 @@ func (w *world) settle() {
 		w.run(end)
 		return
 	}
-	const people, again = 5 * time.Minute, 10 * time.Second
-	w.run(min(w.elapsed()+people, end))
+	// The administrator's last visit is 4.5 minutes after the repair (see world.repair).
+	const visitsOver, checkEvery = 5 * time.Minute, 10 * time.Second
+	w.run(min(w.elapsed()+visitsOver, end))
 	for w.elapsed() < end && !w.healthy() {
-		w.run(min(w.elapsed()+again, end))
+		w.run(min(w.elapsed()+checkEvery, end))
 	}
 }
 

@@ -103,9 +103,9 @@ func (s *story) play() {
 	w.cfg.Conf = config.Decode(doc)
 	w.note("%+v\n%s", s.Story, text)
 	w.build()
-	most := w.rng.IntN(3)
+	latestStart := time.Duration(w.rng.IntN(3)) * 30 * time.Second
 	for _, h := range w.hosts {
-		s.clusterStartDelay[h.id] = w.upTo(time.Duration(most) * 30 * time.Second)
+		s.clusterStartDelay[h.id] = w.upTo(latestStart)
 		w.fences.hv.Do(zvmsim.SetGuest{Guest: h.guest, State: zvmsim.On})
 	}
 	switch {
@@ -184,7 +184,8 @@ func (s *story) clusterConf() string {
 	case s.Nodes == 2:
 		quorum = `<cman two_node="1" expected_votes="1"/>`
 	}
-	// The engine notices silence after token and consensus in one.
+	// The simulated engine notices a silent node after its token and its consensus timeout, a fifth of the token. The
+	// daemons read the file, so it has that sum for both timeouts.
 	silence := (s.token + s.token/5).Milliseconds()
 	fmt.Fprintf(&b, "<cluster name=\"story\" config_version=\"1\">\n<totem token=\"%d\" consensus=\"%d\"/>\n%s\n",
 		silence, silence, quorum)
@@ -471,8 +472,9 @@ func (s *story) beforeSplit() (master int) {
 	w.sim.After(w.upTo(2*s.token), func() {
 		switch k {
 		case 0, 1:
-			w.note("%s loses its way to the disk: %s", mine.Name, disksim.PathFails+disksim.Path(k))
-			mine.Port.SetPath(disksim.PathFails + disksim.Path(k))
+			path := []disksim.Path{disksim.PathFails, disksim.PathHangs}[k]
+			w.note("%s loses its way to the disk: %s", mine.Name, path)
+			mine.Port.SetPath(path)
 			w.sim.After(last, func() { mine.Port.SetPath(disksim.PathGood) })
 		case 2:
 			mine.Kill(last)
@@ -484,7 +486,8 @@ func (s *story) beforeSplit() (master int) {
 	return 0
 }
 
-// fault makes one thing go wrong, or right.
+// fault makes one thing go wrong, or right. It draws one of 26 equally likely numbers, so a case that covers three of
+// them comes three times as often as a case for one.
 func (s *story) fault() {
 	w, hv := s.w, s.w.fences.hv
 	w.faults++
@@ -552,7 +555,7 @@ func (s *story) fault() {
 			w.note("%s is started alone", h.name)
 			_ = d.engine.(cluster.Admin).SetExpected(context.Background(), 1) // refused while both are there
 		}
-	default:
+	default: // 23 and 24
 		s.fencedFault(h)
 		if !s.Services {
 			return
@@ -632,7 +635,7 @@ func (s *story) ackVictim() {
 		for _, id := range h.fenced.Core().Info().Victims {
 			x := w.host(id)
 			if x.poweredOn && w.rng.IntN(8) > 0 {
-				continue
+				continue // Seven in eight people check, and see that the victim still runs.
 			}
 			w.note("an administrator at %s vouches for %s (it runs: %v)", h.name, x.name, x.poweredOn)
 			w.count("overrides")

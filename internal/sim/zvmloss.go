@@ -55,6 +55,7 @@ func outcome(down []string, seconds float64) string {
 // SSI cluster are spread over its members. The services are first moved to that system, where they may be. The
 // results have what must never happen. Of cfg it reads Conf, Rules, Seed, Stop and Trace.
 func LoseSystems(cfg Config) (losses []Loss, results []*Result) {
+	// Any value of Events above 0 makes z/VM send events. These runs have no random faults.
 	cfg.Fencing, cfg.Events = true, 1
 	layout, _ := layoutZVM(cfg.Conf, spreadGuests) // Assumptions tells of an error
 	for _, c := range layout.clusters {
@@ -94,13 +95,17 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 	w.faults++
 	w.line(0, platform.LevelInfo, "the z/VM system %s fails for good", l.System)
 	for _, h := range lost {
-		h.halted, h.watched, h.systemLost, h.lparOff = true, false, true, !l.Crashed // z/VM reports nothing more
+		h.halted, h.systemLost = true, true
+		h.watched = false // z/VM reports nothing more.
+		h.lparOff = !l.Crashed
 	}
 	how := zvmsim.MemberDown
 	if l.Crashed {
 		how = zvmsim.MemberCrashed
 	}
 	hv.SetSystem(l.System, how)
+	// A site without a name of its own is called after its z/VM system. If the quorum disk or device is in that site,
+	// it is lost too.
 	if s := w.arbiterSite; s != nil && s.name == l.System {
 		s.block(voteTraffic)
 	}

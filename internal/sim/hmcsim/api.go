@@ -244,7 +244,7 @@ func (h *HMC) work(j *job, l *lpar, fails, lies bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if idle {
-		h.begin(l, "")
+		h.release(l)
 	}
 	j.body = object{"status": "complete", "job-status-code": http.StatusNoContent}
 	if err != nil {

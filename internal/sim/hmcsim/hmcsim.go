@@ -232,9 +232,16 @@ func (l *lpar) status() string {
 	return classic
 }
 
-// shown returns the status that clients see, and drops older ones from the partition's history. That status lags by
-// Config.Lag, and stands still while the link to the machine is lost. It is called with mu held.
+// shown brings the history of a partition up to date, and returns the status that clients see. It is called with mu
+// held.
 func (h *HMC) shown(l *lpar) string {
+	h.trimHistory(l)
+	return l.history[0].status
+}
+
+// trimHistory drops the statuses before the one that clients see now. That status lags by Config.Lag, and stands still
+// while the link to the machine is lost. It is called with mu held.
+func (h *HMC) trimHistory(l *lpar) {
 	at := h.clock.Now()
 	if !l.cpc.lost.IsZero() {
 		at = l.cpc.lost
@@ -249,12 +256,11 @@ func (h *HMC) shown(l *lpar) string {
 		}
 		l.history = l.history[1:]
 	}
-	return l.history[0].status
 }
 
 // note records the status of a partition after a change.
 func (h *HMC) note(l *lpar) {
-	h.shown(l) // This drops what is too old.
+	h.trimHistory(l)
 	l.history = append(l.history, change{h.clock.Now(), l.status()})
 }
 
@@ -276,6 +282,9 @@ func (h *HMC) begin(l *lpar, task string) {
 	h.note(l)
 }
 
+// release ends the reservation of a partition. It is called with mu held.
+func (h *HMC) release(l *lpar) { h.begin(l, "") }
+
 // finish does the task that begin has reserved a partition for. It is called without mu.
 func (h *HMC) finish(ctx context.Context, l *lpar) error {
 	h.mu.Lock()
@@ -292,7 +301,7 @@ func (h *HMC) finish(ctx context.Context, l *lpar) error {
 	if err == nil {
 		l.activated, l.loaded, l.paused, l.forced = next.activated, next.loaded, next.paused, ""
 	}
-	h.begin(l, "")
+	h.release(l)
 	return err
 }
 

@@ -89,7 +89,7 @@ func (h *HMC) accept(c Command) (*lpar, error) {
 // setCPC sets the status of a machine. Two statuses mean that the HMC has lost its link to it.
 func (h *HMC) setCPC(m *cpc, status string) {
 	for _, l := range h.lpars {
-		h.shown(l) // This is what clients go on to see.
+		h.trimHistory(l) // Clients go on to see the present status.
 	}
 	m.status = status
 	switch {

@@ -216,7 +216,8 @@ func (d *Dir) mark(node string) []string {
 }
 
 // Machine is a node as the programs for KSYS nodes see it: env and m with the
-// World's clock, the node's files and the simulated commands and faults.
+// World's clock, the node's files and the simulated commands and faults. It returns an error if the node is unknown or
+// down, or the World cannot be read. The other results must not be used then.
 func (d *Dir) Machine(env platform.Env, m ksys.Machine, node string) (platform.Env, ksys.Machine, error) {
 	var boot string
 	err := d.With(func(w *World) error {
@@ -251,12 +252,14 @@ func (d *Dir) Machine(env platform.Env, m ksys.Machine, node string) (platform.E
 type clock struct {
 	dir  *Dir
 	node string
-	// jump is fixed at the first look: a process measures intervals with a
-	// clock that does not jump.
+	// jump is World.Jump at the first call of Now. Later jumps are hidden, because a real process measures intervals
+	// with a monotonic clock.
 	once sync.Once
 	jump time.Duration
 }
 
+// Now cannot return an error, so it shows the real time if the World cannot be read. Sleep and the simulated commands
+// need the World too, and report that.
 func (c *clock) Now() time.Time {
 	var now time.Time
 	err := c.dir.With(func(w *World) error {
@@ -353,6 +356,7 @@ func (s *faultyStore) Replace(name string, data []byte) error {
 	return s.Store.Replace(name, data)
 }
 
+// Remove fails only on a read-only disk, because a full one can still delete files.
 func (s *faultyStore) Remove(name string) error {
 	if err := s.fault(); errors.Is(err, errReadOnly) {
 		return err
@@ -405,7 +409,7 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 		return codeDown
 	}
 	if speed > 0 {
-		_ = env.Clock.Sleep(ctx, time.Duration(float64(a.Took)/speed))
+		_ = env.Clock.Sleep(ctx, time.Duration(float64(a.Took)/speed)) // An interrupt only shortens the wait.
 	}
 	io.WriteString(env.Stdout, a.Stdout)
 	io.WriteString(env.Stderr, a.Stderr)

@@ -55,18 +55,20 @@ type PowerHA struct {
 	// Epoch counts the group's placements.
 	Epoch int
 
-	state    groupState
-	node     string
-	run      int // ID of the script that is awaited, or 0
-	ids      int
-	timer    int
-	deadline time.Time // end of the stabilization interval
-	restarts int
-	failedAt time.Time
-	tried    []string
-	up       []string
-	stuck    bool   // a stop failed
-	errorOn  string // node that shows ERROR
+	state groupState
+	node  string // has the group, or is acquiring or releasing it
+	// Each script and each timer gets the next of ids. run and timer are the ones that are awaited, or 0. The events
+	// of all others are ignored.
+	ids, run, timer int
+	deadline        time.Time // end of the stabilization interval
+	// restarts counts the restarts on this node. It returns to 0 after RestartInterval has passed since stableSince,
+	// which is when the group came online or its monitor last failed.
+	restarts    int
+	stableSince time.Time
+	tried       []string // nodes that have released the group since it was last online
+	up          []string // nodes that PowerHA takes for up
+	stuck       bool     // a stop has failed, so a node that joins does not take the group
+	errorOn     string   // node that shows ERROR
 }
 
 type groupState int
@@ -232,7 +234,7 @@ func (m *PowerHA) release() []any {
 
 func (m *PowerHA) online(now time.Time) []any {
 	m.state, m.tried = groupOnline, nil
-	m.failedAt = now
+	m.stableSince = now
 	return []any{SetState{m.node, "ONLINE"}, m.wait(now.Add(m.Settings.Stabilization))}
 }
 
@@ -248,7 +250,7 @@ func (m *PowerHA) done(now time.Time, code int) []any {
 		out := []any{m.script("startksys", 0)}
 		if m.Settings.Background {
 			m.state = groupConfirm
-			m.run = 0
+			m.run = 0 // The result of the start script is ignored.
 			out = append(out, m.wait(now.Add(m.Settings.Repeat)))
 		}
 		return out
@@ -269,12 +271,12 @@ func (m *PowerHA) done(now time.Time, code int) []any {
 	case groupMonitor:
 		m.state = groupOnline
 		if code == 0 {
-			if now.Sub(m.failedAt) > m.Settings.RestartInterval() {
+			if now.Sub(m.stableSince) > m.Settings.RestartInterval() {
 				m.restarts = 0
 			}
 			return []any{m.wait(now.Add(m.Settings.Interval))}
 		}
-		m.failedAt = now
+		m.stableSince = now
 		if m.restarts < m.Settings.RestartCount {
 			m.restarts++
 			m.state = groupCleanup

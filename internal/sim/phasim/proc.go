@@ -16,17 +16,19 @@ import (
 // proc is a script that runs in a Sim. It is the machine that the script sees:
 // its clock, the commands that it runs and its state folder.
 type proc struct {
+	// Both are nil, and only complete the interfaces. The scripts call nothing but Now, Sleep and Run, which proc
+	// defines.
 	platform.Clock
 	platform.Runner
 
 	sim    *Sim
 	node   *Node
 	script string
-	id     int
-	epoch  int
-	boots  int
+	id     int   // RunScript.ID
+	epoch  int   // PowerHA.Epoch at its start
+	boots  int   // Node.Boots at its start
 	jump   int64 // World.Jump at its start: intervals do not jump
-	ended  bool
+	ended  bool  // it has returned, or was killed
 	code   int
 	out    strings.Builder
 
@@ -82,7 +84,8 @@ func (p *proc) Sleep(_ context.Context, d time.Duration) error {
 	return nil
 }
 
-// Run runs a simulated command.
+// Run runs a simulated command. A command dies of SIGKILL (9) with its script, and of SIGTERM (15) at its limit. The
+// management scope "2" selects the peer domain.
 func (p *proc) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	if p.ended {
 		return platform.Result{ExitCode: -1, Signal: 9}, nil
@@ -147,6 +150,7 @@ func (p *proc) Replace(name string, data []byte) error {
 	return nil
 }
 
+// Remove works on a full disk, but not on a read-only one.
 func (p *proc) Remove(name string) error {
 	if err := p.writeError(); err != nil && err != errNoSpace {
 		return err

@@ -104,7 +104,7 @@ type endpoint struct {
 	open      bool
 	openFault TLSFault
 	settled   chan struct{}
-	// first is the listener that was opened at the start.
+	// first is the listener that was opened at the start. serve closes it, or closeFirst if the start fails.
 	first net.Listener
 }
 
@@ -160,6 +160,7 @@ func (e *endpoint) listen(ctx context.Context) (l net.Listener, fault TLSFault, 
 	}
 	e.mu.Lock()
 	e.actual = actual
+	// With TLSUnknownCA the certificate must stay out of the file that clients trust.
 	if certificate != nil && fault != TLSUnknownCA {
 		e.certificate = certificate
 	}
@@ -291,7 +292,7 @@ func (e *endpoint) serve(ctx context.Context) {
 func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, wg *sync.WaitGroup) {
 	fault, tlsChanged := e.faultNow()
 	if fault != opened {
-		return
+		return // The fault has changed meanwhile, so serve opens another listener.
 	}
 	e.setOpen(true, fault)
 	var closing atomic.Bool

@@ -52,12 +52,12 @@ type agentProcess struct {
 	hv      *Hypervisor
 	caller  Caller
 	core    *zvm.Core
-	open    map[int]func()
+	open    map[int]func() // hangs up each call that is under way, by its ID, which counts from 1
 	done    func(zvm.Outcome)
 	members []string
-	over    bool
-	ordered bool
-	wake    time.Duration
+	over    bool          // the process has ended, or was killed
+	ordered bool          // an order of this process has gone out
+	wake    time.Duration // when the newest timer is due; the older ones do nothing
 }
 
 // StartAgent starts fence_zvmip on a machine for a guest at some members. done
@@ -67,9 +67,12 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zv
 	if caller.Ledger == nil {
 		caller.Ledger = &agentproto.Ledger{Now: h.now}
 	}
+	// An order of another node may still be executed for this long. It stands in the ledger until then, so that the
+	// agent does not switch the guest on meanwhile.
 	if in.OpenOff > 0 {
 		end := caller.Ledger.Begin(agentproto.Off, in.Port, in.OpenOff)
-		m.After(in.OpenOff, func() { end(false) })
+		const stillOpen = false
+		m.After(in.OpenOff, func() { end(stillOpen) })
 	}
 	a := &agentProcess{m: m, hv: h, caller: caller, members: in.Members, open: map[int]func(){}, done: done,
 		core: zvm.NewCore(zvm.Plan{
@@ -140,7 +143,7 @@ func (a *agentProcess) callIfPermitted(c zvm.Call) {
 				a.ordered = true
 				a.caller.Ordering()
 				a.call(c)
-			case a.ordered:
+			case a.ordered: // An earlier order may yet take effect, so the core goes on, and decides the outcome.
 				a.step(&zvm.Answer{ID: c.ID, Err: withheld})
 			default:
 				a.end()
@@ -204,7 +207,7 @@ func ReadInput(stdin string) Input {
 		case agentproto.DeferOn:
 			in.DeferOn = value == "1"
 		case agentproto.OpenOff:
-			in.OpenOff, _ = agentproto.ParseSeconds(value)
+			in.OpenOff, _ = agentproto.ParseSeconds(value) // fenced itself writes this number.
 		case "ssi_unreachable":
 			in.Unreachable = zvm.UnreachableOf(value)
 		case "action", "option":

@@ -88,7 +88,7 @@ func New(
 ) (*Hypervisor, error) {
 	cfg, members, addresses := zvmConfig(clusters, delays)
 	cfg.Seed = seed
-	core, _, err := zvmsim.New(cfg)
+	core, _, err := zvmsim.New(cfg) // The warnings are about bad lines in an AUTHLIST, and zvmConfig writes none.
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,8 @@ func New(
 
 func (h *Hypervisor) now() time.Time { return h.epoch.Add(h.sim.Now()) }
 
-// Do gives an event to z/VM, passes the resulting bytes and changes on, and schedules z/VM's next timer.
+// Do gives an event to z/VM, passes the resulting bytes and changes on, and schedules z/VM's next timer. An event
+// that z/VM refuses, such as the logon of a guest that is on, has no effect: random faults often come at such a time.
 func (h *Hypervisor) Do(ev zvmsim.Event) {
 	for _, a := range slices.Clone(h.core.Step(h.now(), ev)) {
 		switch a := a.(type) {
@@ -113,12 +114,13 @@ func (h *Hypervisor) Do(ev zvmsim.Event) {
 			if c == nil || a.How == zvmsim.EndSilence {
 				continue
 			}
-			if !c.cut() {
+			if !c.cut() { // Otherwise the answer is lost, and the caller waits until its limit.
 				h.end(c, a.Refused)
 			}
 		}
 	}
 	if at, ok := h.core.Next(); ok {
+		// A timer is needed only if none is set for an earlier time. A timer that has become needless is harmless.
 		if d := at.Sub(h.epoch); h.due < 0 || d < h.due {
 			h.due = max(d, h.sim.Now())
 			h.sim.At(h.due, func() {
@@ -176,15 +178,17 @@ func (h *Hypervisor) Call(
 	h.conns = append(h.conns, c)
 	var connect func()
 	pause := time.Second // TCP's first one, which it doubles.
+	retried := false
 	connect = func() {
 		if c.cut() {
 			if h.conn(c.id) != nil {
 				h.sim.After(pause, connect)
 				pause *= 2
+				retried = true
 			}
 			return
 		}
-		if pause > time.Second && h.conn(c.id) == nil {
+		if retried && h.conn(c.id) == nil {
 			return // The caller has given up.
 		}
 		h.Do(zvmsim.Connect{Conn: c.id, Member: member})

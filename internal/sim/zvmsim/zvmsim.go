@@ -513,13 +513,17 @@ func (c *Core) drop(id ConnID) {
 	}
 }
 
-// closeConn ends a connection from our side.
+// closeConn ends a connection from our side. With EndSilence it does nothing, so the client waits for bytes that never
+// come.
 func (c *Core) closeConn(id ConnID, how End) {
 	if c.conns[id] != nil && how != EndSilence {
 		c.drop(id)
 		c.emit(Close{Conn: id, How: how})
 	}
 }
+
+// memberClass is the class of an event that is about a member of the SSI cluster, and not about a guest.
+const memberClass = 2
 
 // setMember changes the state of a member and of what depends on it.
 func (c *Core) setMember(m *member, state MemberState) {
@@ -533,14 +537,14 @@ func (c *Core) setMember(m *member, state MemberState) {
 			// The last two bytes are the old and the new state: our choice, no source has
 			// the codes.
 			c.publish(other, smapi.EncodeGuestEvents(smapi.GuestEvent{
-				Class: 2, Kind: smapi.MemberState, Guest: m.name, Extra: []byte{byte(from), byte(state)},
+				Class: memberClass, Kind: smapi.MemberState, Guest: m.name, Extra: []byte{byte(from), byte(state)},
 			}), m.name)
 		}
 	}
 	c.emit(MemberChanged{Member: m.name, State: state})
-	// Whoever is connected loses the connection, except to a member that
-	// hangs: its connections stay open and silent. The ids are sorted so that
-	// the order of a map does not show.
+	// A client that has sent its request loses the connection, and all clients do if the member now refuses them. The
+	// connections of a member that hangs or is full stay open and silent. The ids are sorted so that the order of a
+	// map does not show.
 	if state != MemberHung && state != MemberFull {
 		var ids []ConnID
 		for id, cn := range c.conns {
