@@ -174,10 +174,11 @@ func (l *lab) recorded(file string) string {
 	pid, began, _ := strings.Cut(strings.TrimSpace(l.read(file)), " ")
 	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
 	f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if pid == "" || len(f) < 20 {
-		return ""
+	const state, startTime = 0, 19 // f begins with field 3, after the name of the program.
+	if pid == "" || len(f) <= startTime {
+		return "" // There is no record, or the process has gone.
 	}
-	if f[19] != began || f[0] == "Z" { // The number was given to another process, or this one is a zombie.
+	if f[startTime] != began || f[state] == "Z" { // The number was given to another process, or this one is a zombie.
 		return ""
 	}
 	return pid
@@ -203,7 +204,8 @@ func (l *lab) status(node string) (s status, err error) {
 	if answer.StatusCode != http.StatusOK {
 		return s, fmt.Errorf("rgmanager answers %s", answer.Status)
 	}
-	return s, json.NewDecoder(answer.Body).Decode(&s)
+	err = json.NewDecoder(answer.Body).Decode(&s)
+	return s, err
 }
 
 // read gives a file of the lab's folder; one that is not there is empty.
@@ -239,24 +241,28 @@ func (l *lab) remove(pattern string) {
 
 func (l *lab) clients() map[string]string { return readClients(l.read("client.log")) }
 
-// up boots a cluster that has a secret key, and gives its configuration. The clients also ask for the service of
-// add-service.
+// up boots a cluster that has a secret key, and gives its configuration. identity selects the cluster of identity.go.
+//  1. "lab conf" writes a configuration, from the variables in env and services.
+//  2. That is adapted to the kind of cluster.
+//  3. "lab up" boots it, with the variables in upEnv. The clients ask for one service more than the file has, which
+//     the action add-service may add.
 func (l *lab) up(cluster shape, identity, hardened bool) (conf, error) {
 	env := []string{fmt.Sprint("TOKEN=", cluster.token()), "QDISK="}
 	if cluster.qdisk {
 		env[1] = "QDISK=1"
 	}
 	count, services := fmt.Sprint(cluster.count), fmt.Sprint("SERVICES=", len(cluster.services()))
-	asked := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1",
+	upEnv := []string{fmt.Sprint("SERVICES=", cluster.count+1), "LAB_HTTP=1",
 		"LAB_OWN_DISKS=" + strings.Join(systemDisks, " ")}
 	if cluster.database {
-		services, asked = "SERVICES=0", []string{"LAB_PACKAGES=" + databasePackages}
-		asked = append(asked, "LAB_OWN_DISKS="+dataDisk+" "+recordDisk)
+		services, upEnv = "SERVICES=0", []string{"LAB_PACKAGES=" + databasePackages}
+		upEnv = append(upEnv, "LAB_OWN_DISKS="+dataDisk+" "+recordDisk)
 	}
 	if identity {
-		services, asked = "SERVICES=1", nil
+		const firstMainframe = 1
+		services, upEnv = "SERVICES=1", nil
 		for _, n := range cluster.nodes() {
-			if err := l.setGuest(n, guest(n), 1); err != nil {
+			if err := l.setGuest(n, guest(n), firstMainframe); err != nil {
 				return "", err
 			}
 		}
@@ -273,18 +279,18 @@ func (l *lab) up(cluster shape, identity, hardened bool) (conf, error) {
 		return "", err
 	}
 	if cluster.hasSites() {
-		c, asked = conf(text).withSites(cluster), append(asked, l.prepareSites(cluster)...)
+		c, upEnv = conf(text).withSites(cluster), append(upEnv, l.prepareSites(cluster)...)
 	}
 	if !identity {
 		c = c.withPager()
 	}
-	plain := "all"
+	plain := "all" // the machines that are not hardened
 	if hardened {
 		plain = "none"
 	}
-	asked = append(asked, "LAB_PLAIN="+plain)
+	upEnv = append(upEnv, "LAB_PLAIN="+plain)
 	l.write("first.conf", string(c))
-	if _, err := l.run(l.ctx, labLimit, asked, l.script, "up", count, l.dir+"/first.conf"); err != nil {
+	if _, err := l.run(l.ctx, labLimit, upEnv, l.script, "up", count, l.dir+"/first.conf"); err != nil {
 		return c, err
 	}
 	return c, l.installPager()

@@ -237,7 +237,7 @@ func run(o options) (stops int, err error) {
 	}
 	if o.identity {
 		model.build, err = model.withSysinfo()
-		defer os.RemoveAll(model.build)
+		defer os.RemoveAll(model.build) // This is the copy, or "". After an error, a part of the copy may exist.
 		if err != nil {
 			return 0, fmt.Errorf("cannot copy the build: %w", err)
 		}
@@ -275,7 +275,8 @@ func (c *campaign) say(format string, args ...any) {
 	fmt.Println(time.Now().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 }
 
-// next gives a lab its next round, if there is one.
+// next gives a lab its next round, if there is one, and counts it as begun. That is the next round of the command
+// line, or else drawn.
 func (c *campaign) next(drawn plan) (plan, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -310,8 +311,8 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 	}
 	l.dir, l.commands = strings.TrimSpace(dir), commands
 	defer l.down()
-	var up *cluster
-	var last *round
+	var up *cluster // It is nil while the lab needs a boot.
+	var last *round // the newest round, which exists if up does
 	for number, faults := 1, 0; l.ctx.Err() == nil && faults < c.quota; number++ {
 		drawn := draw.plan(seed, number)
 		drawn.hardened = c.hardens(seed, number)
@@ -341,7 +342,8 @@ func (c *campaign) work(l *lab, seed int, kind shape) error {
 	return l.ctx.Err()
 }
 
-// boot boots the cluster that a round needs.
+// boot boots the cluster that a round needs, and waits until it is well. If any step fails, it saves the logs in
+// folder.
 func (c *campaign) boot(l *lab, p plan, folder string) (*cluster, error) {
 	kind := p.shape
 	c.booting.Lock()
@@ -350,7 +352,7 @@ func (c *campaign) boot(l *lab, p plan, folder string) (*cluster, error) {
 	first, err := l.up(kind, c.identity, p.hardened)
 	c.booting.Unlock()
 	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1, usage: usage{}}
-	up.activated.Store(1, true)
+	up.activated.Store(up.version, true) // All nodes boot with the first configuration.
 	if err == nil && kind.database {
 		err = up.addDatabase(kind)
 	}
@@ -365,6 +367,7 @@ func (c *campaign) boot(l *lab, p plan, folder string) (*cluster, error) {
 		err = up.startConsole()
 	}
 	if err == nil {
+		// No fault has come yet, so nothing in the log of the lab's watcher is excused.
 		err = blameless(l.read("watch.log"), "", nil, nil)
 	}
 	if err != nil {

@@ -29,7 +29,10 @@ type recipe struct {
 var operationActions = func() (all []*action) {
 	for _, row := range nodeapi.Operations() {
 		if how, found := recipes[row.Name]; found {
-			all = append(all, &action{row.Name, how.takes + string(aCaller), 1, how.traits | calls | hidden, how.call})
+			all = append(all, &action{
+				name: row.Name, takes: how.takes + string(aCaller), weight: 1, traits: how.traits | calls | hidden,
+				inject: how.call,
+			})
 		}
 	}
 	return all
@@ -38,6 +41,8 @@ var operationActions = func() (all []*action) {
 // callerFile has the process ID of the command, on its node.
 const callerFile = "/run/nemesis-caller"
 
+// call starts the operation of a step in the background. Its undo is typed twice: after the repair, and once more when
+// all operations have ended, because an operation may outlive its command and finish after the first undo.
 func (how recipe) call(r *round, s step) {
 	if s.is(fences) {
 		r.doom(s.node())
@@ -107,12 +112,13 @@ func noneUnfinished(text string) error {
 }
 
 // endOperations follows the advice of haobox status, and returns an error while a node lists an unfinished operation.
-// If status offers a choice, the round's line makes the first one.
+// If status advises several commands, the checksum of the plan picks one, so that a replay picks the same. Each
+// further call takes the next one. When all operations have ended, their undo commands become due again.
 func (o *operator) endOperations() error {
 	if !o.has(calls) {
 		return nil
 	}
-	o.sleep(again)
+	o.sleep(again) // What follows starts processes, so it is not repeated at every poll.
 	for _, n := range o.shape.nodes() {
 		text, err := o.lab.ask(n, toolLimit, "haobox cluster operation list --json")
 		if err == nil {

@@ -26,7 +26,8 @@ type operator struct {
 	advised int
 }
 
-// attend does what is due, and says what is not yet well.
+// attend does what is due, and says what is not yet well. The errors of single commands are logged, and otherwise
+// ignored: what they leave undone keeps the cluster unwell, so a later call tries again or the round fails.
 func (o *operator) attend() error {
 	idle := o.busy.Load() == 0
 	if idle {
@@ -46,6 +47,7 @@ func (o *operator) attend() error {
 	}
 	if time.Since(o.tried) > again {
 		o.cleanUp()
+		// Each command that takes something back is typed until it succeeds.
 		o.undo = slices.DeleteFunc(o.undo, func(line string) bool { return o.on(o.console(), line) == nil })
 		o.activateAgain()
 		o.disableUnits()
@@ -147,11 +149,11 @@ func (o *operator) pollForRest() bool {
 func (o *operator) revive(node string) bool {
 	switch state, _ := o.lab.state(node); state {
 	case "off":
-		o.zvm("guest", guest(node), "off")
+		o.zvm("guest", guest(node), "off") // z/VM may still take it for logged on, and would refuse the logon.
 		o.zvm("logon", guest(node))
 	case "frozen":
 		o.lab.do("reset", node)
-		o.doom(node)
+		o.doom(node) // The watcher forgets at each boot that the node may lose its power.
 	case "on":
 		units := "corosync haobox-fenced haobox-rgmanager"
 		if o.shape.qdisk {
@@ -185,7 +187,7 @@ func (o *operator) cleanUp() {
 		for _, address := range o.conf.addresses()[name] {
 			line += "; ip address del " + address + "/24 dev eth0"
 		}
-		if name == "s1" {
+		if name == "s1" { // It is the only service with a file system.
 			line += "; umount /srv/data"
 		}
 		for _, n := range o.shape.nodes() {

@@ -24,6 +24,8 @@ import (
 const (
 	// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
 	grace = 3 * time.Second
+	// slowPoll is added to the pause of round.until, so that a costly condition is checked only once a second.
+	slowPoll = again - pollInterval
 	// recentWrite is the greatest age of the last acknowledged write of a database that counts as serving.
 	recentWrite = 2 * time.Second
 	// watchdogAllowance is the time from a new ring to a takeover by fence_qdisk, with the default timeouts.
@@ -34,7 +36,8 @@ const (
 type oracleState struct {
 	// injectedAt is the time of the last fault.
 	injectedAt time.Time
-	// unseen: the command that was to show a fault to the cluster has not got that far.
+	// unseen says that a fault is still hidden from the cluster, because the command that was to meet it has not got
+	// that far. Status cannot know of that fault, so no promise is tested.
 	unseen atomic.Bool
 	// lost is the node that the action "lose" has crashed, and lostAfterwards the one of loseAfterwards.
 	lost, lostAfterwards string
@@ -111,12 +114,12 @@ func (r *round) lose(s step) error {
 		return nil // Status has named no node, which is its right, and no other may be crashed.
 	}
 	r.lost = p.victim(rank, r.keep)
-	if r.lost == "" {
+	if r.lost == "" { // Status has named no node, so mayLoseAny is true, and there are members.
 		r.lost = members[rank%len(members)]
 	}
 	answer := r.ask([]string{console}, whatif.NodeLoss, r.lost)
 	r.hold(answer, whatif.NodeLoss, []string{r.lost})
-	answer.gradual = true
+	answer.gradual = true // The other faults of the round may still restart a service on a survivor.
 	r.takeOut(r.lost, s.arg(aCrash))
 	return r.awaitOutcome()
 }
@@ -126,7 +129,7 @@ func (r *round) lose(s step) error {
 func (r *round) awaitLosableNode(console string, rank int, limit time.Duration) (page, error) {
 	var last page
 	err := r.until(limit, func() (err error) {
-		r.sleep(again - pollInterval)
+		r.sleep(slowPoll)
 		if last, err = r.page(console); err == nil && last.victim(rank, r.keep) == "" {
 			return errors.New("no node can be lost")
 		}
@@ -311,7 +314,7 @@ func (r *round) awaitOutcome() error {
 		limit = r.takeoverLimit()
 	}
 	err := r.until(limit, func() error {
-		r.sleep(again - pollInterval)
+		r.sleep(slowPoll)
 		return r.twice(func() error { return r.survived(p) })
 	})
 	if onlyFinal(err) != nil {
@@ -331,7 +334,8 @@ func (r *round) awaitOutcome() error {
 	if p.verdict == broken {
 		return fmt.Errorf("%s said that the cluster %s, but then %w", p.from, p.Clause(), err)
 	}
-	// With a second fault, doctor may find more than status.
+	// agree compares status with the other tools, such as "haobox doctor". That is fair only after a single fault,
+	// because doctor may find a second one that status does not.
 	wentWell := rows == nil && p.verdict == kept
 	if wentWell && len(r.steps) == 1 {
 		return r.agree("while a node is lost")
@@ -355,7 +359,9 @@ func (r *round) takeoverLimit() time.Duration {
 	return r.ringLimit() + restartAllowance
 }
 
-// survived also waits for the end of the fencing between sites, because a survivor may be reset until then.
+// survived returns why the cluster has not survived the loss yet, or nil. Without sites, the nodes that other faults
+// of the round have hit may come and go. With sites, the fencing must have ended too, because a survivor may be reset
+// until then.
 func (r *round) survived(p *promise) error {
 	now, nodes := r.survey(), r.shape.nodes()
 	if !r.shape.hasSites() {

@@ -11,7 +11,9 @@ import (
 
 // This file has the events of an ordinary day: a database outside of the cluster fails, an administrator restarts a
 // unit, or changes something else in cluster.conf. The same application runs beside the cluster meanwhile, and meets
-// the same event. The cluster's clients may lose no more than its clients.
+// the same event. The clients of the clustered application may lose no more time than the clients of that lone copy.
+//
+// An action returns nothing, so each one here leaves its error in round.harm. The round reports it after the recovery.
 
 const (
 	// databaseFault is how long the database fails. It is longer than the configured check needs to fail.
@@ -53,9 +55,10 @@ func failDatabase(r *round, s step) {
 // restartUnit adds a service with a unit, and restarts that with systemctl.
 func restartUnit(r *round, _ step) {
 	k := r.shape.count + 1
+	host := 99 + k // The address of s1 ends with 100, that of s2 with 101, and so on.
 	service := fmt.Sprint("s", k)
 	for _, n := range r.shape.nodes() {
-		r.installUnit(n, "extra", fmt.Sprintf("/lab/labtool serve %s.%d:80 %s", r.lab.network, 99+k, service))
+		r.installUnit(n, "extra", fmt.Sprintf("/lab/labtool serve %s.%d:80 %s", r.lab.network, host, service))
 	}
 	r.configure(r.conf.with(k, r.lab.network).
 		replace(`<script name="`+service+`".*`, `<systemd name="extra" unit="extra"/>`+configured.element()))
@@ -73,8 +76,9 @@ func restartUnit(r *round, _ step) {
 
 // changeSomethingElse moves a service away from the node that it would fail back to, and then changes the log level.
 func changeSomethingElse(r *round, s step) {
-	preferred := "n" + s.service()[1:]
-	r.configure(r.conf.replace(`(<failoverdomain name="d`+s.service()[1:]+`".*) nofailback="1"`, "$1"))
+	number := strings.TrimPrefix(s.service(), "s") // The service s2 has the domain d2, which prefers the node n2.
+	preferred := "n" + number
+	r.configure(r.conf.replace(`(<failoverdomain name="d`+number+`".*) nofailback="1"`, "$1"))
 	if r.harm = r.until(r.limit, r.settled); r.harm != nil {
 		return
 	}
@@ -86,7 +90,7 @@ func changeSomethingElse(r *round, s step) {
 	})
 }
 
-// settled is quiet for a cluster that the operator has just changed.
+// settled returns nil once a change of the configuration is activated, and all services run and answer.
 func (r *round) settled() error {
 	if r.busy.Load() > 0 {
 		return fmt.Errorf("%q does not end", activate)

@@ -325,6 +325,7 @@ func newPlanner(cluster shape, o options) (planner, error) {
 		}
 	}
 	if cluster.hasSites() {
+		// Such a cluster plays only stories, which choose their own actions, so the bags are dropped.
 		p = planner{shape: cluster, stories: storiesFor(cluster, o.only)}
 	}
 	if len(p.bag)+len(p.operations)+len(p.stories) == 0 {
@@ -344,9 +345,10 @@ func (p planner) plan(seed, number int) plan {
 	if len(p.bag) == 0 || operationsDue {
 		return p.operationRound(random)
 	}
-	if p.bag[0].is(identity) {
+	if p.bag[0].is(identity) { // The options never mix these actions with others.
 		return p.identityRound(random)
 	}
+	// This is drawn in every round, also where it is not used. Skipping the draw would change the rounds of a seed.
 	if round, ok := p.fencingRound(random); ok && number%fencingEvery == 0 {
 		return round
 	}
@@ -413,7 +415,7 @@ func (p planner) step(a *action, random *rand.Rand) step {
 			if kind == aPeer && x == s.node() {
 				return true
 			}
-			isHit := kind == aNode || a.name == "link"
+			isHit := kind == aNode || a.name == "link" // A cut link hits the peer, too.
 			return x == p.keep && isHit
 		})
 		if kind == aNode && p.shape.database { // The primary is drawn twice as often, since it has the most to lose.
@@ -471,7 +473,7 @@ func (p plan) named(kinds ...byte) (all []string) {
 func (p plan) touched(node string) bool { return slices.Contains(p.named(aNode, aPeer), node) }
 
 // bystanders are the services that must not be interrupted: those that a single action has nothing to do with, on
-// nodes that must keep their power.
+// nodes that must keep their power. p.owners must be filled in, as round.arrange does.
 func (p plan) bystanders(doomed func(node string) bool) (all []string) {
 	if len(p.steps) > 1 {
 		return nil

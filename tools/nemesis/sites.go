@@ -82,6 +82,9 @@ func (l *lab) prepareSites(cluster shape) []string {
 	return []string{"LAB_ZVM=" + l.dir + "/zvm.yaml", "LAB_WATCHDOG=1", "LAB_PATHS=1", "LAB_HTTP=", "SERVICES="}
 }
 
+// siteActions has for each action its name, the kinds of its arguments, its weight, its traits and its function. The
+// weights are 0, because only stories draw them. Two wrappers take a function that can fail: with attempt, an error
+// means that the fault was missed; with checked, it is stored in round.failure, and playStory ends the round with it.
 var siteActions = []*action{
 	// Before each of these, status is asked whether the cluster survives it.
 	{"lose-site", "X", 0, needsSites | asks, func(r *round, s step) {
@@ -256,7 +259,8 @@ func (r *round) losePart(s step) {
 	}
 	switch s.arg(aPart) {
 	case "link":
-		if len(without(r.lostParts, []string{"smapi"})) == 0 {
+		goesFirst := len(without(r.lostParts, []string{"smapi"})) == 0 // SMAPI alone does not weaken the site.
+		if goesFirst {
 			link := r.ask(r.shape.nodes(), whatif.LinkLoss, "")
 			if link.EitherSide || slices.Contains(link.Survivors, nodes[0]) {
 				r.voidPromise()
@@ -316,6 +320,8 @@ func (l *lab) writeDisk(data []byte) error {
 
 // playSites is play for a cluster with sites.
 func (r *round) playSites() error {
+	// The action old-disk writes back what the disk had before the previous round. "lab up" has made the image, which
+	// is larger than diskInUse.
 	disk := []byte(r.lab.read("quorum.img")[:diskInUse])
 	if r.oldDisk == nil {
 		r.oldDisk = disk
@@ -344,9 +350,11 @@ func (r *round) playSites() error {
 func (r *round) retryServices() error {
 	return r.until(r.limit, func() error {
 		err := r.promisesAll()
+		// The error has the words of status, which quote the commands that it advises. Without an error there are
+		// none.
 		for _, t := range readTips("n1", fmt.Sprint(err)) {
 			if strings.HasPrefix(t.command, "haobox service move ") {
-				r.follow(t)
+				r.follow(t) // If that fails, the next poll finds the same advice.
 			}
 		}
 		return err

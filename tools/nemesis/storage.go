@@ -11,6 +11,8 @@ import (
 
 // This file has the faults of what the nodes of a database have on their disks, and what a person does after them.
 // None of the faults destroys a commit. The disks are changed from outside, so a node may be off meanwhile.
+// The "record" is the file in which rgmanager remembers the last primary and the position of its data. The errors of
+// commands that inject a fault are only logged, because no check depends on the fault having been made.
 
 const (
 	dataDisk   = "/srv"
@@ -74,6 +76,7 @@ func (r *round) fill(node, disk string) {
 // backUp removes what earlier rounds have put aside, and renews the copies that become old data and old records. With
 // the control file first and the WAL last, the copy of a running server is like the data after a crash.
 func (r *round) backUp() {
+	// This fails on purpose if there is a backup already, so success means that a new one was made.
 	const renew = `[ -d srv/backup ] && exit 1; cp $record record.backup; cp -a srv/pg/global/pg_control srv/control
 		cp -a srv/pg srv/backup; cp -au srv/pg/pg_wal srv/backup; mv srv/control srv/backup/global/pg_control
 		rm -f srv/backup/postmaster.pid`
@@ -138,6 +141,7 @@ func (r *round) failOver(node string) {
 	r.doom(node)
 	if r.zvm("logoff", guest(node)) == nil && r.zvm("wait", guest(node), "OFF") == nil {
 		off := time.Now()
+		// If no write comes in time, the fault is only a milder one.
 		_ = r.until(r.ringLimit(), func() error { return acknowledgedSince(r.lab.tail("rows"), anyWriter, off) })
 	}
 }
@@ -152,7 +156,8 @@ func (r *round) bootIfLoggedOn(node string) {
 	r.doom(node) // a boot makes the watcher forget
 }
 
-// acknowledgedSince wants the history to have a write of a writer that began after a time, and was acknowledged.
+// acknowledgedSince wants the history to have a write of a writer that began after a time, and was acknowledged. The
+// history has a line "call ID MICROSECONDS" when a write begins, and a line "ok ID ... WRITER" when it has succeeded.
 func acknowledgedSince(history, writer string, since time.Time) error {
 	later := map[string]bool{}
 	for line := range strings.Lines(history) {
@@ -192,7 +197,7 @@ func (o *operator) repairDatabase() {
 	}
 	o.unwell = time.Time{}
 	if primary, _ := s.pair(); primary != "" {
-		text, _ := o.lab.ask(primary, toolLimit, "haobox status --json")
+		text, _ := o.lab.ask(primary, toolLimit, "haobox status --json") // It also fails if it shows a problem.
 		if advice := rebuildAdvice.FindString(text); advice != "" && o.enter(advice+" --yes") {
 			return
 		}
@@ -204,9 +209,9 @@ func (o *operator) repairDatabase() {
 			return
 		}
 		switch {
-		case g.Wait.For == "eligible" || g.Wait.For == "decision":
+		case g.Wait.For == "eligible" || g.Wait.For == "decision": // A person must name the next primary.
 			o.promote(g.Replication)
-		case g.Wait.For == "retry" && o.has(needsPerson):
+		case g.Wait.For == "retry" && o.has(needsPerson): // The fault has made a start fail.
 			started := o.enter("haobox service start " + name + " --wait 10s")
 			cannotPromote := name == database && o.damagedWAL != ""
 			if !started && cannotPromote {
