@@ -70,7 +70,7 @@ func (d dataDir) inside(files []string) (names []string) {
 }
 
 // includedFiles returns the administrator's postgresql.conf, and all files that it includes. It returns none if this
-// process cannot act as the server's user.
+// process cannot act as the server's user. The callers' reads and writes then fail too, and report that.
 func (d dataDir) includedFiles() (files []string) {
 	config := d.config()
 	_ = d.asOwner(func() error { files = servers.PostgresFiles(d.call, config); return nil })
@@ -85,17 +85,22 @@ func (d dataDir) namedFiles() (files []string) {
 	return files
 }
 
-// readLocalFiles leaves out what cannot be read: the data may be damaged.
+// readLocalFiles leaves out what cannot be read, with a warning: the data may be damaged.
 func (d dataDir) readLocalFiles() (files []localFile) {
 	names := d.inside(slices.Concat(d.includedFiles(), d.namedFiles()))
-	if !ownSettings().MatchString(d.readData(autoConf)) { // No server would start with it.
+	// The agent starts no server whose postgresql.auto.conf has a setting that the cluster manages. Such a file is
+	// not kept.
+	if m := ownSettings().FindStringSubmatch(d.readData(autoConf)); m != nil {
+		d.call.Warnf("%s/%s sets %s, which is managed by the cluster, so the repair does not keep that file",
+			d.data, autoConf, m[1])
+	} else {
 		names = append(names, autoConf)
 	}
 	for _, name := range names {
 		if slices.ContainsFunc(files, func(f localFile) bool { return f.leadsTo(name) }) {
 			continue
 		}
-		_ = d.asOwner(func() error {
+		err := d.asOwner(func() error {
 			info, err := d.call.Env.FS.Lstat(d.data + "/" + name)
 			if err != nil {
 				return err
@@ -114,8 +119,17 @@ func (d dataDir) readLocalFiles() (files []localFile) {
 			}
 			return err
 		})
+		d.warnUnreadable(d.data+"/"+name, err)
 	}
 	return files
+}
+
+// warnUnreadable warns if err has kept a file with this node's settings from being read. A missing file is normal.
+func (d dataDir) warnUnreadable(file string, err error) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		d.call.Warnf("cannot read %s, so this node may get the primary's settings or keys in place of its own; "+
+			"check them after the repair: %v", file, err)
+	}
 }
 
 // writeLocalFiles puts files into a folder of the server's user.
@@ -157,14 +171,16 @@ func (d dataDir) savedFiles() string { return d.sibling(".settings/files.json") 
 func (d dataDir) saveLocalFiles(ctx context.Context, to *upstream) []localFile {
 	var own localFiles
 	if d.unusable() != nil {
-		// A new standby has no saved files. Without a readable copy, own has no version, and so does not fit.
-		_ = d.asOwner(func() error {
+		// Either an earlier repair was interrupted, or this is a new standby, which has no saved files. Without a
+		// readable copy, own has no version, and so does not fit.
+		err := d.asOwner(func() error {
 			text, err := agents.ReadLimited(d.call, d.savedFiles(), maxSavedFiles)
 			if err != nil {
 				return err
 			}
 			return json.Unmarshal(text, &own)
 		})
+		d.warnUnreadable(d.savedFiles(), err)
 	} else {
 		control, _ := d.control(ctx) // It may be damaged.
 		own = localFiles{d.version(), control["Database system identifier"], d.readLocalFiles()}
