@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 // These are the directory managers.
@@ -177,6 +178,24 @@ func (s *setup) addNode(n config.Node) error {
 	}
 	s.nodes = append(s.nodes, node{n.Name, guest})
 	return nil
+}
+
+// passwordSecret returns the name of the secret for the password of the user id that fences. That is the secret of the
+// first fence_zvmip device that names one, or else a name that the configuration does not use for anything else.
+func (s *setup) passwordSecret() string {
+	for _, n := range s.conf.Nodes {
+		for _, d := range n.Devices() {
+			name, named := secrets.Named(s.conf.FenceOptions(d).Get("password"))
+			if named && s.conf.Agent(d) == "fence_zvmip" {
+				return name
+			}
+		}
+	}
+	name, used := "zvm", s.conf.NamedSecrets()
+	for i := 2; slices.Contains(used, name); i++ {
+		name = fmt.Sprintf("zvm%d", i)
+	}
+	return name
 }
 
 // checkUserID checks a name that ends up in files and commands of z/VM.

@@ -52,6 +52,23 @@ const twoNodes = `<cluster name="z" config_version="1"><clusternodes>
 <fence><method name="m"><device name="f" port="LNX2"/></method></fence></clusternode>
 </clusternodes><quorumd label="Q"/><fencedevices><fencedevice name="f" AGENT/></fencedevices></cluster>`
 
+// The README must not tell anybody to overwrite the secret of another device.
+func TestFiles_NamesTheSecretOfZVM(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct{ own, other, want string }{
+		{"secret:smapi", "secret:apc", "smapi"},
+		{"plain", "secret:apc", "zvm"},
+		{"plain", "secret:zvm", "zvm2"},
+	} {
+		devices := `agent="fence_zvmip" ipaddr="zvm" login="fencer" passwd="` + tc.own + `"/>` +
+			`<fencedevice name="other" agent="fence_apc" passwd="` + tc.other + `"`
+		all, _, err := files(t, strings.ReplaceAll(twoNodes, "AGENT", devices), zvmsetup.VMSecure)
+		if err != nil || !strings.Contains(all["README"], "secret set "+tc.want+",") {
+			t.Errorf("%+v: %v\n%s", tc, err, all["README"])
+		}
+	}
+}
+
 // TestFiles_InZVM: a simulated z/VM reads the directory entries and the AUTHLIST. Who
 // fences may switch the nodes and nobody else, and all nodes have the quorum disk.
 func TestFiles_InZVM(t *testing.T) {

@@ -218,7 +218,7 @@ func (s *setup) readme() string {
 		say("\n   When the cluster has services or a quorum disk, haobox fence zvm-setup also writes their " +
 			"shared disks.")
 	} else if len(s.users) > 0 {
-		name := append(s.conf.NamedSecrets(), "zvm")[0]
+		name := s.passwordSecret()
 		next("On one node, run haobox security secret set %s, and type the password of the user id that fences. "+
 			"cluster.conf\n   only names it: passwd=\"secret:%s\".", name, name)
 	}
