@@ -23,9 +23,10 @@ const (
 	// diskFaults of a hundred faults are those of the quorum disk, if there is
 	// one.
 	diskFaults = 35
-	// diskSpan is the longest fault, and diskSlow is half of the longest call. Their unit is the time for which a
-	// node may be silent on the disk (interval x tko).
-	diskSpan, diskSlow = 4, 3
+	// diskSpan is the longest fault, in units of the time for which a node may be silent on the disk (interval x tko).
+	diskSpan = 4
+	// diskSlowHalves is the longest call, in halves of that unit: a call takes up to 1.5 times that time.
+	diskSlowHalves = 3
 	// diskSettle is the time that a cluster gets to recover beyond DefaultSettle, in units of the time to elect a
 	// master. Evicted nodes boot and may be evicted once more by those that were silent meanwhile.
 	diskSettle = 8
@@ -89,7 +90,7 @@ func diskAssumptions(c *config.Config) []string {
 func (w *world) addDisk(setups []quorumdisk.Setup) {
 	q := w.cfg.Conf.Quorumd
 	silent := q.Interval * time.Duration(q.TKO)
-	w.newDisk(rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b)), diskSpan*silent, silent*diskSlow/2)
+	w.newDisk(rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b)), diskSpan*silent, silent*diskSlowHalves/2)
 	for i, n := range w.cfg.Conf.Nodes {
 		s := setups[i]
 		w.disk.Add(cluster.NodeID(n.ID), n.Name, cmp.Or(s.Name, s.Device, s.Label), s,
@@ -133,26 +134,30 @@ func (h diskHost) Daemon() *disksim.Daemon {
 	return h.qdiskd.core
 }
 
-// StartDaemon starts qdiskd after d.
+// StartDaemon starts qdiskd after d, unless the world is manual: there, only the test starts what has ended.
 func (h diskHost) StartDaemon(d time.Duration) {
 	if !h.w.manual {
 		h.After(d, h.startDisk)
 	}
 }
 
-// LoseEngine ends the cluster engine, and with it a machine that runs nothing else.
+// LoseEngine ends the cluster engine abruptly. In a diskOnly world, where the machines run nothing but qdiskd, the
+// whole machine goes down instead, and boots again.
 func (h diskHost) LoseEngine() {
 	if h.w.diskOnly && h.Executes() {
 		h.off("it has lost its engine")
 		h.bootLater()
+		return
 	}
 	h.loseEngine()
 }
 
-// LeaveCluster stops the cluster engine cleanly. A person or systemd starts it again.
+// LeaveCluster stops the cluster engine cleanly. A person or systemd starts it again. A diskOnly world does not
+// tell that from a lost engine.
 func (h diskHost) LeaveCluster() {
 	if h.w.diskOnly {
 		h.LoseEngine()
+		return
 	}
 	if !h.engineRuns() {
 		return

@@ -94,14 +94,27 @@ type Port struct {
 	disk    *Disk
 	path    Path
 	stuck   []func() // calls that wait for the path
-	queue   []func(done func(tell func()))
+	queue   []request
 	busy    bool
 	process Process
 	buffers *buffers
 }
 
-// buffers take the results of the reads of one daemon, which would otherwise be a quarter of a story's garbage. The
-// daemon has one read of each kind under way, and keeps only the last fence blocks that it got without an error.
+// A request is one I/O call. It goes through these steps:
+//
+//  1. It waits in Port.queue for the calls before it. Then it is called, and waits while the path hangs.
+//  2. After about half of its latency, it reads or changes the disk.
+//  3. After the rest, it calls finish with a delivery.
+//  4. finish waits while the path hangs, and then while the machine is frozen. If the daemon is still alive, the
+//     delivery runs, and the next request begins.
+type request func(finish func(delivery))
+
+// A delivery gives the result of a request to the daemon, by calling the tell function that the daemon has passed.
+type delivery func()
+
+// buffers take the results of the reads of one daemon, which would otherwise be a quarter of the allocations of a
+// simulation run. The daemon has one read of each kind under way, and keeps only the last fence blocks that it got
+// without an error.
 type buffers struct {
 	blocks quorumdisk.Blocks
 	fence  [2]quorumdisk.FenceBlocks
@@ -140,24 +153,25 @@ func (p *Port) reach(do func()) {
 	do()
 }
 
-// call queues an I/O call. When its turn comes, do runs and later calls done. done takes tell, the function that gives
-// the result to the daemon; tell runs only if the daemon is still alive.
-func (p *Port) call(do func(done func(tell func()))) {
-	p.queue = append(p.queue, do)
+// call queues a request.
+func (p *Port) call(r request) {
+	p.queue = append(p.queue, r)
 	p.next()
 }
 
+// next begins the first request of the queue, unless one is under way.
 func (p *Port) next() {
 	if p.busy || len(p.queue) == 0 {
 		return
 	}
-	do, process := p.queue[0], p.process
+	begin, process := p.queue[0], p.process
 	p.queue, p.busy = p.queue[1:], true
-	do(func(tell func()) {
-		// A frozen node begins no call, but goes on with those that wait.
+	begin(func(deliver delivery) {
 		p.reach(func() {
+			// On a frozen machine, After waits for the thaw. So the request under way still reaches the disk, but
+			// its result and the next request wait.
 			process.After(0, func() {
-				tell()
+				deliver()
 				if process.Alive() {
 					p.busy = false
 					p.next()
@@ -170,7 +184,7 @@ func (p *Port) next() {
 // Read reads all blocks.
 func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
 	got := &p.buffers.blocks
-	p.read(func(err error) func() {
+	p.read(func(err error) delivery {
 		*got = p.disk.blocks
 		if err != nil {
 			for i := range got {
@@ -184,7 +198,7 @@ func (p *Port) Read(tell func(*quorumdisk.Blocks)) {
 // ReadFence reads all fence blocks.
 func (p *Port) ReadFence(tell func(*quorumdisk.FenceBlocks, error)) {
 	b := p.buffers
-	p.read(func(err error) func() {
+	p.read(func(err error) delivery {
 		if err != nil || p.FenceFails {
 			return func() { tell(nil, errIO) }
 		}
@@ -195,20 +209,25 @@ func (p *Port) ReadFence(tell func(*quorumdisk.FenceBlocks, error)) {
 	})
 }
 
-// read queues a read. Halfway through its latency, look takes the content of the disk, and returns the function that
-// gives the result to the daemon at the end.
-func (p *Port) read(look func(error) (tell func())) {
+// read queues a read. Halfway through its latency, look takes the content of the disk, and returns its delivery.
+func (p *Port) read(look func(error) delivery) {
+	p.transfer(func(err error, _ time.Duration) delivery { return look(err) })
+}
+
+// transfer queues a request whose step 2 is access. That gets the error of the path, if any, and the rest of the
+// latency.
+func (p *Port) transfer(access func(err error, rest time.Duration) delivery) {
 	d := p.disk
-	p.call(func(done func(func())) {
+	p.call(func(finish func(delivery)) {
 		p.reach(func() {
-			before, after := d.latency()/2, d.latency()/2
+			before, rest := d.latency()/2, d.latency()/2
 			d.sim.After(before, func() {
 				var err error
 				if p.path.fails() {
 					err = errIO
 				}
-				tell := look(err)
-				d.sim.After(after, func() { done(tell) })
+				deliver := access(err, rest)
+				d.sim.After(rest, func() { finish(deliver) })
 			})
 		})
 	})
@@ -224,7 +243,7 @@ func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
 func (p *Port) WriteFence(node int, f quorumdisk.FenceBlock, tell func(error)) {
 	b := &p.disk.fence[node-1]
 	if p.FenceFails {
-		p.read(func(error) func() { return func() { tell(errIO) } })
+		p.read(func(error) delivery { return func() { tell(errIO) } })
 		return
 	}
 	p.write(func() { *b = f }, func() { *b = quorumdisk.FenceBlock{} }, tell)
@@ -233,30 +252,21 @@ func (p *Port) WriteFence(node int, f quorumdisk.FenceBlock, tell func(error)) {
 // write calls land when the block is on the disk, and tear when a part of it is.
 func (p *Port) write(land, tear func(), tell func(error)) {
 	d, process := p.disk, p.process
-	p.call(func(done func(func())) {
-		p.reach(func() {
-			before, after := d.latency()/2, d.latency()/2
-			d.sim.After(before, func() {
-				var err error
-				if p.path.fails() {
-					err = errIO
+	p.transfer(func(err error, rest time.Duration) delivery {
+		// A failed write may have reached the disk anyway.
+		landsAnyway := p.path == PathFails && d.rng.IntN(2) == 0
+		if err == nil || landsAnyway {
+			if d.rng.Float64() < d.Torn {
+				tear()
+				completes := err == nil && process.Alive()
+				if completes || d.rng.IntN(2) == 0 {
+					d.sim.After(rest, land) // The rest of the block arrives. Otherwise it stays torn.
 				}
-				// A failed write may have reached the disk anyway.
-				landsAnyway := p.path == PathFails && d.rng.IntN(2) == 0
-				if err == nil || landsAnyway {
-					if d.rng.Float64() < d.Torn {
-						tear()
-						completes := err == nil && process.Alive()
-						if completes || d.rng.IntN(2) == 0 {
-							d.sim.After(after, land) // the rest comes, or never
-						}
-					} else {
-						land()
-					}
-				}
-				d.sim.After(after, func() { done(func() { tell(err) }) })
-			})
-		})
+			} else {
+				land()
+			}
+		}
+		return func() { tell(err) }
 	})
 }
 
