@@ -32,7 +32,11 @@ func operations(op string) (operation, bool) {
 	return operation{}, false
 }
 
-// operate runs OP TYPE NAME [NODE]. Words that are no operation do nothing.
+// operate runs OP TYPE NAME [NODE].
+//
+// The exit statuses are those of the original rg_test, for the scripts that were written for it. So these mistakes
+// do nothing and still exit with 0: an unknown operation, too few words, a resource that does not exist, and a
+// migration of a resource that is not at the top level.
 func (t *rgTestCmd) operate(set *resource.Set, args []string, noop bool) error {
 	op, known := operations(args[0])
 	if !known || len(args) < 3 {
@@ -83,8 +87,10 @@ func (t *rgTestCmd) shell(noop bool) resource.Shell {
 }
 
 // agent runs an agent with its output on ours. Without enforced timeouts it
-// may take as long as it wants: whoever tests an agent can interrupt it. One
-// of ours that is not installed is this program.
+// may take as long as it wants: whoever tests an agent can interrupt it.
+//
+// If the command line names no agent directory (t.dir is "") and the agent's file is missing, the agent is taken to
+// be a built-in one. This program then executes itself under the agent's name.
 func (t *rgTestCmd) agent(c resource.Call) int {
 	program := strings.TrimSuffix(t.agents(), "/") + "/" + c.Node.Resource.Rule.Agent
 	cmd := platform.Cmd{

@@ -146,28 +146,34 @@ const (
 )
 
 // FenceNode is a node as rgmanager sees it. A failed node is safe when State is NodeOff or NodeLeft, and Ring is
-// at or past the ring in which it was seen to go.
+// at or past the ring in which it was seen to go. A ring is one membership of corosync; later ones have higher
+// numbers. Some JSON keys here and in FenceDomain differ from the fields' names, because clients rely on the keys.
 type FenceNode struct {
 	ID    cluster.NodeID `json:"id"`
 	Name  string         `json:"name"`
 	State FenceState     `json:"state"`
-	// Ring is the last ring whose consequences are in State. It is 0 while this node does not know the state of the
-	// domain. If the node was off and has rejoined corosync without its fenced, Ring is a ring before that return.
+	// Ring is the last ring whose consequences are in State. It is 0 while the answering node does not know the state
+	// of the domain. If the node was off and has rejoined corosync without its fenced, Ring is a ring before that
+	// return.
 	Ring uint64 `json:"ring"`
 	// LastOffRing is the ring in which the node was last known to be off, or 0. It survives the node's return, so that
 	// ondemand.AwaitOff notices a fencing even if it has missed NodeOff. rgmanager does not read it.
 	LastOffRing uint64 `json:"off"`
-	// ProvenOffAt is when a member of Ring was logged off, in Unix milliseconds. It is 0 unless the node is proven
-	// off and the others keep quorum.
+	// ProvenOffAt is when the node went off, in Unix milliseconds, or 0. The answering fenced sets it while corosync
+	// still counts the node as a member of Ring, if a status check has found the node off and the others keep quorum
+	// without it. It holds only for Ring, and a later answer with 0 takes it back.
 	ProvenOffAt int64 `json:"off_at,omitempty"`
-	// Silent says that a member is missing heartbeats or was reported as failed, and that no message passes.
+	// Silent says that the answering fenced suspects the node, which has missed heartbeats or was reported as failed,
+	// and that corosync has stopped delivering messages in Ring. It is only a hint: the node may still be running.
 	Silent bool `json:"silent,omitempty"`
-	// Watched says of this node that the others would learn of its failure before the token timeout.
+	// Watched is set only in the entry of the answering node. It says that the other nodes would learn of that node's
+	// failure before the token timeout.
 	Watched bool `json:"watched,omitempty"`
 	// Moving says that the node's hypervisor is relocating it. Fencing waits for that, within a limit.
 	Moving bool `json:"moving,omitempty"`
-	// IdleRing is a ring in which a member was found without services, after its rgmanager had ended in order. It is
-	// 0 if there was none.
+	// IdleRing is the last ring in which the node's own fenced has reported that its rgmanager had stopped all
+	// services and ended. It is 0 if there was none, or if State is not NodeMember. For the services that the node ran
+	// before that ring, rgmanager treats it like a node that has left: they can start elsewhere without fencing.
 	IdleRing uint64 `json:"idle,omitempty"`
 	// Instance identifies the node's fenced while that is a member or a victim. It is 0 if none is known.
 	Instance uint32 `json:"-"`

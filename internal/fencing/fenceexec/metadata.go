@@ -1,3 +1,9 @@
+// This file asks third-party fence agents for their metadata, the XML that lists their options and actions.
+//
+// A proof is fenced's test, ahead of any failure, that a node can be fenced: it asks the agent for the node's status
+// (AskStatus). The sandbox is the set of restrictions that systemd puts on the daemon. It can hide a file from this
+// process that haobox-agents.service, which runs programs for the daemon, can still run.
+
 package fenceexec
 
 import (
@@ -23,7 +29,7 @@ const (
 	metadataGrace = 100 * time.Millisecond
 	// metadataRetry is how long Switches does not ask again after a failure. Ours: an attempt should wait only once.
 	metadataRetry = time.Minute
-	// maxProgram is how many bytes of an agent's file are read, and maxMetadata how many of its metadata. Ours.
+	// maxProgram is how many bytes of an agent's file are read, and maxMetadata how many of its metadata. Our choice.
 	maxProgram  = 16 << 20
 	maxMetadata = 1 << 20
 )
@@ -53,8 +59,10 @@ func cached(file string, now time.Time) (text string, found bool) {
 	return c.text, c.retryAt.IsZero() || now.Before(c.retryAt)
 }
 
-// Switches returns the options that an agent must not get with a false value. It waits for the agent's metadata for
-// at most limit. Our own agents have none: they understand false, and a file can change their defaults.
+// Switches returns the options that an agent must not get with a false value, because it may take any value as true.
+// With missing_as_off="0", it would then report a node that it cannot find as off. Switches waits for the agent's
+// metadata for at most limit. Our own agents have no such options: they understand false, and a file can change their
+// defaults.
 func Switches(ctx context.Context, env platform.Env, agent string, limit time.Duration) config.FenceSwitches {
 	if IsBuiltin(env, agent) {
 		return nil
@@ -67,7 +75,8 @@ func metadataOf(ctx context.Context, env platform.Env, agent string, limit time.
 	file, err := Find(env, agent)
 	text, found := cached(file, env.Clock.Now())
 	if err == nil && !found {
-		text, _ = askMetadata(ctx, env, file, agent, limit) // Fencing goes on without it, and the proofs report it.
+		// Fencing must go on without the metadata. If the agent fails to print them, the next proof reports that.
+		text, _ = askMetadata(ctx, env, file, agent, limit)
 	}
 	return text
 }
@@ -88,7 +97,10 @@ func declaredDefault(metadata, option string) (value string, declared bool) {
 func askMetadata(ctx context.Context, env platform.Env, file, agent string, limit time.Duration) (string, error) {
 	f, err := os.Open(file)
 	if err != nil {
-		return "", nil // The sandbox may hide what haobox-agents.service can run.
+		// The sandbox may hide the file, so this is not a failure of the agent. No metadata is the cautious answer for
+		// any other cause too: Switches still returns the harmful standard options, and AskStatus does not run the
+		// agent and reports that the node was not checked.
+		return "", nil
 	}
 	defer f.Close()
 	info, _ := f.Stat()                                  // Without it, the entry in the cache matches no file.

@@ -4,7 +4,8 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// checkQeth checks the addresses of services on qeth cards in layer 3 mode.
+// checkQeth checks the addresses of services on qeth cards in layer 3 mode. It returns the text that is shown only
+// if it has added nothing to r, or "" if the machine has no such card.
 func checkQeth(f *Facts, r *report) string {
 	reported := map[string]bool{}
 	for _, card := range f.Cards {
