@@ -299,7 +299,8 @@ func crashAndFreeze(t *testing.T, l *lab) {
 	// Who is not root is told so.
 	for _, c := range []struct{ command, want string }{
 		{"dump", "fence_tool: dump: can't communicate with fenced: permission denied; run the command as root\n"},
-		{"leave", "fence_tool: leave: can't communicate with fenced: permission denied; run the command as root\n"},
+		{"leave", "fence_tool: leave: cannot tell whether there are active systems: permission denied; " +
+			"run the command as root\n"}, // The node's root folder is closed to this user.
 		{"join", "fence_tool: can't connect to cman: permission denied; run the command as root\n"},
 	} {
 		out, err := l.command(l.Nodes[0], "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", l.bin,

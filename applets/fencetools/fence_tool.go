@@ -270,7 +270,7 @@ func (t *toolCmd) wait(op string) {
 func (t *toolCmd) leave() error {
 	dependents, err := ondemand.Dependents(t.env.FS)
 	if err != nil {
-		return t.die("cannot tell whether there are active systems: %w", err)
+		return t.unreachable("leave: cannot tell whether there are active systems", err)
 	}
 	for _, what := range dependents {
 		t.warn("found %s", what)

@@ -28,7 +28,7 @@ var rejoinConditions = []struct {
 		{"rejoin.go", `rj.giveUp("the others may have taken over from it")`,
 			`if $ { rj.giveUp("the others may have taken over from it") }; rj.group.rejoining = false`}}},
 	{"2 no permit", "rejoin after an order", []edit{
-		{"rejoin.go", "return !x.FenceIssued &&", "return !(x.FenceIssued && $) &&"},
+		{"rejoin.go", "if x.FenceIssued ||", "if x.FenceIssued && $ ||"},
 		{"permit.go", "fc.noteOrder(v.daemon())", "if $ { fc.noteOrder(v.daemon()) }"}}},
 	{"3 no early order", "rejoin after an order", []edit{
 		{"early.go", "m := ef.state.member(s.node); m != nil", "m := ef.state.member(s.node); m != nil && $"}}},
