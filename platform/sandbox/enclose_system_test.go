@@ -25,12 +25,16 @@ var escapes = []string{
 }
 
 // attempt returns an error for a shell command that succeeds although it must not, or the reverse.
+// The forbidden commands go first, because some of them look for files, and the allowed ones create files.
 func attempt(forbidden, allowed []string) error {
-	for want, commands := range map[bool][]string{false: forbidden, true: allowed} {
-		for _, command := range commands {
-			if out, err := exec.Command("sh", "-c", command).CombinedOutput(); (err == nil) != want {
-				return fmt.Errorf("safety rule: %s: %v: %s", command, err, out)
-			}
+	for _, command := range forbidden {
+		if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err == nil {
+			return fmt.Errorf("safety rule: %s has succeeded: %s", command, out)
+		}
+	}
+	for _, command := range allowed {
+		if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", command, err, out)
 		}
 	}
 	return nil
