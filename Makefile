@@ -104,7 +104,7 @@ release: ## all that a release has, with SBOMs, BUILDINFO and SHA256SUMS, in dis
 	$(call SIGN,dist/release/SHA256SUMS)
 
 repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KEY, to be served at URL
-	@[ -n '$(KEY)' ] || { echo 'usage: make repo KEY=you@example.com [URL=https://example.com/haobox]; see docs/install.md' >&2; exit 2; }
+	@[ -n '$(KEY)' ] || { echo 'usage: make repo KEY=you@example.com [URL=https://example.com/haobox]; see docs/how-to/install/install.md' >&2; exit 2; }
 	$(MAKE) packages
 	tools/repo '$(KEY)' '$(or $(URL),file://$(CURDIR)/dist/repo)' dist/packages dist/repo
 
@@ -142,7 +142,7 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 		install -D -m 644 packaging/ansible/haobox/$$part/main.yml '$(SHARE)'/ansible/roles/haobox/$$part/main.yml; \
 	done
 	install -d '$(SHARE)/doc/haobox/examples'
-	install -m 644 packaging/copyright CHANGELOG.md docs/automation.md docs/fips.md docs/gfs2.md docs/monitoring.md docs/rhel-and-sles.md docs/update.md '$(SHARE)/doc/haobox/'
+	install -m 644 packaging/copyright CHANGELOG.md docs/how-to/operate/automation.md docs/how-to/install/fips.md docs/how-to/services/gfs2.md docs/how-to/operate/monitoring.md docs/how-to/install/rhel-and-sles.md docs/how-to/install/update.md '$(SHARE)/doc/haobox/'
 	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te conf/openapi.json '$(SHARE)/doc/haobox/examples/'
 	bin/haobox node install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 
@@ -193,7 +193,7 @@ mutate: ## break the code of safety and access, and see tests fail; MUTATE names
 fuzz: ## every fuzz target for FUZZTIME
 	tools/fuzz $(FUZZTIME)
 
-soak-roles: ## SEEDS random stories with copies, roles and replicated data; docs/simulate.md
+soak-roles: ## SEEDS random stories with copies, roles and replicated data; docs/dev/simulate.md
 	go test -count=1 -timeout 0 -run 'TestRoles_(Data|Relations)' -v ./internal/sim -seeds $$(($(SEEDS) / 2)) -first $(FIRST)
 
 soak: ## SEEDS random stories of whole clusters in virtual time, on all processors
@@ -305,10 +305,10 @@ test-api-client: ## a stage of nightly: generate a client from conf/openapi.json
 	go -C tools generate ./apiclient && go -C tools test -count=1 -tags apiclient ./apiclient; \
 		status=$$?; rm -f tools/apiclient/generated_test.go; exit $$status
 
-test-ocf: build ## as root: runs Debian's OCF agents, and writes docs/ocf-agents.md; takes minutes
-	tools/try-ocf -w docs/ocf-agents.md bin/haobox
+test-ocf: build ## as root: runs Debian's OCF agents, and writes docs/reference/ocf-agents.md; takes minutes
+	tools/try-ocf -w docs/reference/ocf-agents.md bin/haobox
 
-test-gfs2: tools ## as root: docs/gfs2.md on one s390x guest with systemd; takes minutes
+test-gfs2: tools ## as root: docs/how-to/services/gfs2.md on one s390x guest with systemd; takes minutes
 	$(MAKE) dist DIST=linux/s390x
 	tools/try-gfs2 dist/haobox-linux-s390x
 
@@ -321,11 +321,11 @@ lab: ## as root: boot clusters of real machines and let some things happen to th
 	@go build -C tools -o $(CURDIR)/bin/tools/ ./labtool ./vm
 	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
-lab-recipes: ## as root: the recipes of docs/applications.md, with Debian's packages and their clients
+lab-recipes: ## as root: the recipes of docs/how-to/services/applications.md, with Debian's packages and their clients
 	LAB_SUITE=trixie tools/lab/lab base
 	$(MAKE) lab LAB='$(notdir $(wildcard tools/lab/cases/recipe-*))'
 
-lab-cases: tools ## as root: all cases of docs/faults.md once; takes hours
+lab-cases: tools ## as root: all cases of docs/dev/faults.md once; takes hours
 	@# Making an image would use up the time limit of a case.
 	for image in agents adopt firewalld ocf qdevice; do bash -c ". tools/lab/$$image.sh && tools/lab/lab base" || exit 1; done
 	LAB_PACKAGES=firewalld,netbase,prometheus tools/lab/lab base
@@ -349,7 +349,7 @@ test-postgres: ## as root: the system tests of the agent postgres, with the vers
 	go test -c -tags system -vet=off -o bin/postgres.test ./internal/services/postgres
 	tools/with-postgres '$(SUITE)' bin/postgres.test -test.timeout $(TEST_TIMEOUT)
 
-lab-all: tools ## as root: all cases of docs/faults.md three times, and all pairs of faults; takes hours
+lab-all: tools ## as root: all cases of docs/dev/faults.md three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
 
 nemesis: tools ## as root: random faults on booted clusters, round after round; NEMESIS has its options
@@ -369,7 +369,7 @@ oracle: tools ## as root: 200 random stories on booted nodes, under Pacemaker 3 
 vmlab: ## as root: cases on virtual machines with kernels of their own: LVM, NFS, watchdogs; VMLAB names some
 	SMAPID_INSTANT=1 tools/vmlab/run $(VMLAB)
 
-mainframe: mainframe-packages ## as root: the manual's cluster on three emulated s390x guests; writes docs/mainframe.md
+mainframe: mainframe-packages ## as root: the manual's cluster on three emulated s390x guests; writes docs/dev/mainframe.md
 	go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser
 	tools/mainframe/run
 

@@ -153,7 +153,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.cluster }}: the quorum disk or a heuristic fails on {{ $labels.instance }}"}
-      # docs/problems.md has the kinds. Those that are left out here have a rule above.
+      # docs/reference/problems.md has the kinds. Those that are left out here have a rule above.
       - alert: NeedsAttention
         expr: |
           group by (cluster, kind, object) (

@@ -118,8 +118,8 @@ func TestTitles(t *testing.T) {
 const differencesHead = `# Differences from the originals
 
 The applets keep the names, options, exit statuses and output of the programs that they replace. This page lists where
-they differ on purpose. See also [all manual pages](../docs/commands.md), and
-[what haobox leaves out](../docs/not-included.md).
+they differ on purpose. See also [all manual pages](../docs/reference/commands.md), and
+[what haobox leaves out](../docs/reference/not-included.md).
 
 <!-- "make man" copies this from the sections DIFFERENCES FROM THE ORIGINAL. Edit those. -->
 `

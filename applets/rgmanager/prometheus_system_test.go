@@ -16,8 +16,8 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// TestPrometheus_Scrape: the real server, set up as docs/monitoring.md says, scrapes a real rgmanager. When that dies,
-// it still knows the cluster.
+// TestPrometheus_Scrape: the real server, set up as docs/how-to/operate/monitoring.md says, scrapes a real rgmanager.
+// When that dies, it still knows the cluster.
 func TestPrometheus_Scrape(t *testing.T) {
 	t.Parallel()
 	testskip.IfNoGuestProgram(t, "prometheus")
@@ -36,7 +36,8 @@ func TestPrometheus_Scrape(t *testing.T) {
 		})
 		return found
 	}
-	config := regexp.MustCompile(`(?m)^    rule_files:(.+\n)+`).FindString(sh(t, "cat ../../docs/monitoring.md"))
+	guide := sh(t, "cat ../../docs/how-to/operate/monitoring.md")
+	config := regexp.MustCompile(`(?m)^    rule_files:(.+\n)+`).FindString(guide)
 	node := address(m.root+"/stderr", "metrics: http://")
 	config = strings.NewReplacer(`"192.0.2.11:9611", "192.0.2.12:9611"`, `"`+node+`"`, "15s", "1s").Replace(config)
 	l.write(l.dir+"/prometheus.yml", config+"    global: {evaluation_interval: 1s}\n", 0o644)

@@ -188,7 +188,8 @@ func flap(times int, longest time.Duration) func(*siteStory, *host) {
 	}
 }
 
-// promiseWithoutArbiter is what docs/two-data-centres.md says: a complete cluster does not need its third place.
+// promiseWithoutArbiter is what docs/how-to/fencing/two-data-centres.md says: a complete cluster does not need its
+// third place.
 func (s *siteStory) promiseWithoutArbiter() whatif.Answer {
 	a := whatif.Answer{Event: whatif.Event{Kind: arbiterLoss}, Subject: "the third place"}
 	for _, h := range s.members() {

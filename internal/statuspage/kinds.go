@@ -2,7 +2,7 @@ package statuspage
 
 import "github.com/haobox/haobox/internal/api"
 
-// The kinds of problems with nodes and services. docs/problems.md explains every kind.
+// The kinds of problems with nodes and services. docs/reference/problems.md explains every kind.
 const (
 	KindEngineDown     api.ProblemKind = "engine-down"
 	KindStaysOut       api.ProblemKind = "stays-out"
@@ -35,7 +35,7 @@ const (
 	KindWaitRetry      api.ProblemKind = "wait-retry"
 )
 
-// HasOwnAlert reports whether another event of docs/monitoring.md already tells of such a problem.
+// HasOwnAlert reports whether another event of docs/how-to/operate/monitoring.md already tells of such a problem.
 func HasOwnAlert(k api.ProblemKind) bool {
 	switch k {
 	case KindNoQuorum, KindMaintenance, KindNodeOffline, KindNodeUnfenced, KindServiceFailed, KindServiceDown,

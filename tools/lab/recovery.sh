@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2153 # case.sh sets LAB_DIR
-# For the cases that type docs/disaster-recovery.md. Source it after case.sh and copies.sh.
+# For the cases that type docs/how-to/operate/disaster-recovery.md. Source it after case.sh and copies.sh.
 export LAB_UNWATCHED=1 LAB_DISK=16 # The disk "quorum" has that size, and can take a copy of the data.
 URL=http://$NET.150/
 declare -A machine_of # A prompt of the page stands for the machine of that name, unless it is in here.
@@ -8,7 +8,7 @@ commands=()
 
 # section HEADING reads the commands up to the next heading, with the lab's names.
 section() {
-	mapfile -t commands < <(sed -nE "/^#+ $1\$/,/^#/s/^    ([a-z0-9]+)# /\1 /p" "$SOURCE/docs/disaster-recovery.md" |
+	mapfile -t commands < <(sed -nE "/^#+ $1\$/,/^#/s/^    ([a-z0-9]+)# /\1 /p" "$SOURCE/docs/how-to/operate/disaster-recovery.md" |
 		sed -E "s/ +#.*//; s/(TEST|DR)1/N3/; s/(TEST|DR)2/N4/; s/vm2.example.org/$NET.2/")
 }
 

@@ -128,7 +128,7 @@ func (p plan) mustReturn(node, power string) bool {
 }
 
 // oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off. A pair cannot
-// prevent that if an order takes longer than a turn of its fence race (docs/fence-races.md).
+// prevent that if an order takes longer than a turn of its fence race (docs/explanation/fence-races.md).
 func (p plan) oneWinner(power string) error {
 	if _, found := p.onlyFailure(); !found {
 		return nil

@@ -1,6 +1,6 @@
 // nemesis lets random faults and operators' commands happen to booted clusters, round after round, and judges each
-// round. docs/faults.md says what it does and what it expects. Run it as root from the top of a checkout, after "make
-// tools".
+// round. docs/dev/faults.md says what it does and what it expects. Run it as root from the top of a checkout, after
+// "make tools".
 //
 // All files use these terms:
 //   - A lab is a set of containers with a simulated z/VM, made by tools/lab/lab. Several labs can run side by side.

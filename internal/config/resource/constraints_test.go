@@ -16,7 +16,8 @@ import (
 // forgotten reports a step of the guide that was left out.
 func forgotten(t *testing.T, step int, format string, args ...any) {
 	t.Helper()
-	t.Errorf(`%s; see step %d of "Add a placement rule" in docs/architecture.md`, fmt.Sprintf(format, args...), step)
+	t.Errorf(`%s; see step %d of "Add a placement rule" in docs/dev/architecture.md`,
+		fmt.Sprintf(format, args...), step)
 }
 
 // projectText returns the text of the project's files that match a pattern, without Go tests.

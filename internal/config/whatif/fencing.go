@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// The conditions of the proofs that do not cover every failure (docs/lost-hypervisor.md).
+// The conditions of the proofs that do not cover every failure (docs/how-to/fencing/lost-hypervisor.md).
 const (
 	ifSeenDown    = "the other members of the SSI cluster see it go down"
 	ifDeactivated = "the HMC shows its LPAR as deactivated"

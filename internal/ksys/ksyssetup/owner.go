@@ -38,7 +38,7 @@ func (s *sequence) checkDomains(node, cluster string, prefix ...string) int {
 	for _, d := range ksys.ParseDomains(ran.Stdout) {
 		if d.Name != cluster {
 			s.printStderr(fmt.Sprintf("%s is in the peer domain %s, which phaksyssetup did not create and will not "+
-				"change; if it belongs to a KSYS without PowerHA, see docs/ksys.md", node, d.Name))
+				"change; if it belongs to a KSYS without PowerHA, see docs/how-to/services/ksys.md", node, d.Name))
 			return ExitExisting
 		}
 	}

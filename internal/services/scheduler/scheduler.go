@@ -26,7 +26,7 @@
 //	successor.go      a successor stays unless another node has a better score
 //	preferred.go      a node that somebody asked for wins if it may run the service
 //
-// A rule is in that table, in nodeRules or in serviceRules; docs/architecture.md has the steps to add one.
+// A rule is in that table, in nodeRules or in serviceRules; docs/dev/architecture.md has the steps to add one.
 // All nodes must choose alike, also during an update, so first read "Change a protocol or
 // a decision" in CONTRIBUTING.md.
 package scheduler

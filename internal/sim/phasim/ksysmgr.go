@@ -1,5 +1,6 @@
-// This file simulates ksysmgr for the commands that docs/ksys.md lists. The paper shows none of their output, so the
-// texts are ours. What counts is the order: a command fails if something that it names has not been added yet.
+// This file simulates ksysmgr for the commands that docs/how-to/services/ksys.md lists. The paper shows none of their
+// output, so the texts are ours. What counts is the order: a command fails if something that it names has not been
+// added yet.
 
 package phasim
 

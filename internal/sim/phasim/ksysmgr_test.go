@@ -63,9 +63,10 @@ func (r *ksysRig) expect(node, command string, code int, pattern string) {
 	}
 }
 
-// documented returns the calls of ksysmgr in docs/ksys.md: those of each section's examples, and those in the prose.
+// documented returns the calls of ksysmgr in docs/how-to/services/ksys.md: those of each section's examples, and those
+// in the prose.
 func documented(t *testing.T) (sections [][]string, inline []string) {
-	page, err := os.ReadFile("../../../docs/ksys.md")
+	page, err := os.ReadFile("../../../docs/how-to/services/ksys.md")
 	if err != nil {
 		t.Fatal(err)
 	}

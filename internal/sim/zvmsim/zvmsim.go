@@ -10,7 +10,7 @@
 //
 // The protocol follows IBM's "Systems Management Application Programming"; the
 // columns of AUTHLIST, the name of the worker server and the form of the
-// operator's log are those of "the manual" of docs/rhel6/sources.md (4.4.3, figure 21). Where no source
+// operator's log are those of "the manual" of docs/dev/sources.md (4.4.3, figure 21). Where no source
 // says what z/VM does, Switches has the choice.
 //
 // It is not a real z/VM: nothing runs inside its guests. A Hook lets each stand for

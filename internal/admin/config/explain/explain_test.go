@@ -48,8 +48,8 @@ func TestExample(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := page(t, "cluster.conf", text)
-	goldentest.Compare(t, "../../../../docs/explain.txt", render(t, p, asText))
-	goldentest.Compare(t, "../../../../docs/explain.svg", render(t, p, asSVG))
+	goldentest.Compare(t, "../../../../docs/reference/explain.txt", render(t, p, asText))
+	goldentest.Compare(t, "../../../../docs/images/explain.svg", render(t, p, asSVG))
 	goldentest.Compare(t, "testdata/example.json", render(t, p, asJSON))
 }
 

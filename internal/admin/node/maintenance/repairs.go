@@ -1,4 +1,4 @@
-// This file has the operations that end a problem of one node (docs/problems.md).
+// This file has the operations that end a problem of one node (docs/reference/problems.md).
 
 package maintenance
 

@@ -20,7 +20,7 @@ const (
 
 // Finding is what a run has learnt about one assumption.
 type Finding struct {
-	// Name is that of its row in docs/real-zvm.md.
+	// Name is that of its row in docs/reference/real-zvm.md.
 	Name       string  `json:"name"`
 	Assumption string  `json:"assumption"`
 	Verdict    Verdict `json:"verdict"`

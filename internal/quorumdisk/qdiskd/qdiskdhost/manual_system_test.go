@@ -26,13 +26,13 @@ const (
 	maxOwn    = 6 << 10
 )
 
-// TestManual is chapter 7.1 of the manual, as docs/rhel6/quorum-disk.md goes through
+// TestManual is chapter 7.1 of the manual, as docs/tutorials/rhel6-quorum-disk.md goes through
 // it: every command of the page runs in a node with a real corosync, and must
 // print what the page says.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	corotest.Need(t)
-	page, err := os.ReadFile("../../../../docs/rhel6/quorum-disk.md")
+	page, err := os.ReadFile("../../../../docs/tutorials/rhel6-quorum-disk.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,8 @@ func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 	err = daemon.CheckSBD(ctx, r.Env, conf, r.progress.Node)
 	switch {
 	case err != nil:
-		return fmt.Errorf("a poison pill might not reset this node: %w; fix that node by node (docs/sbd.md)", err)
+		return fmt.Errorf("a poison pill might not reset this node: %w; fix that node by node "+
+			"(docs/how-to/migrate/sbd.md)", err)
 	case conf.SBDSlots(conf.Node(r.progress.Node)) != nil && units[0].File != "enabled":
 		return errors.New(`sbd would not start after a boot: run "systemctl enable sbd"`)
 	}

@@ -65,7 +65,8 @@ func corpus(t *testing.T) (all []specimen) {
 	return all
 }
 
-// TestCorpus imports the CIBs of Debian's source package of Pacemaker. docs/import.md has the counts that it logs.
+// TestCorpus imports the CIBs of Debian's source package of Pacemaker. docs/how-to/migrate/import.md has the counts
+// that it logs.
 func TestCorpus(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "apt-get and crm_simulate")

@@ -18,12 +18,12 @@ import (
 // without a warning is an exception to a later one.
 var outsideCalls = [][2]string{
 	{"drbd", `DRBD's handlers crm-fence-peer and crm-unfence-peer need Pacemaker: if "drbdadm dump" shows them, ` +
-		"replace them; see docs/ocf-roles.md"},
+		"replace them; see docs/how-to/services/ocf-roles.md"},
 	{"controld", "DLM asks fenced about a failed node, not Pacemaker: leave dlm.service and haobox-dlm disabled"},
 	{"SAPHanaTopology", ""},
 	{"SAPHanaFilesystem", ""},
 	{"SAPHana", "HANA's hooks call /usr/sbin/crm_attribute themselves: make that a link to haobox, " +
-		"or the agent does not learn that replication has broken; see docs/import.md"},
+		"or the agent does not learn that replication has broken; see docs/how-to/migrate/import.md"},
 	{"db2hadr", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
 	{"db2inst", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
 	{"rdqm", "MQ's commands for RDQM change the CIB themselves, which needs Pacemaker"},

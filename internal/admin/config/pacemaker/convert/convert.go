@@ -2,7 +2,8 @@
 //
 // To account for an element means to put it on one of the three lists of the report: same, differs, or refused.
 //
-// It only computes: the caller reads the files. docs/import.md has the mapping, and docs/rules/pacemaker.md the rules.
+// It only computes: the caller reads the files. docs/how-to/migrate/import.md has the mapping, and
+// docs/rules/pacemaker.md the rules.
 //
 //	convert.go   the steps, and the check of the result
 //	report.go    the three lists
@@ -147,7 +148,7 @@ func (m *importer) rest() {
 		m.differs(e, `left out: manage access with "haobox security trust"`)
 	}
 	for _, e := range m.Configuration.Child("alerts").Elements() {
-		m.differs(e, "left out: programs of <alert> get other variables; see docs/monitoring.md")
+		m.differs(e, "left out: programs of <alert> get other variables; see docs/how-to/operate/monitoring.md")
 	}
 	for _, v := range append(m.ResourceDefaults, m.OpDefaults...) {
 		m.overridden(v.Elem)

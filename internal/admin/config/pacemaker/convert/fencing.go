@@ -88,7 +88,8 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		return false
 	}
 	if r.Type == "fence_watchdog" {
-		m.differs(r.Elem, "left out: sbd's watchdog alone proves nothing without Pacemaker; see docs/sbd.md")
+		m.differs(r.Elem, "left out: sbd's watchdog alone proves nothing without Pacemaker; "+
+			"see docs/how-to/migrate/sbd.md")
 		return false
 	}
 	t := list.Add("fencedevice", "name", r.ID, "agent", config.UsualAgentName(r.Type))

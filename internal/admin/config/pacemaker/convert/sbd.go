@@ -27,7 +27,8 @@ var sbdOptions = func() map[string]fixedOption {
 func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
 	t.Set("agent", config.AgentSBD)
 	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+
-		"even one with quorum; see docs/sbd.md")
+		"even one with quorum; "+
+		"see docs/how-to/migrate/sbd.md")
 	for _, v := range r.Params.Effective() {
 		option, fixed := sbdOptions[v.Name]
 		switch {
@@ -46,7 +47,8 @@ func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
 // reportHaveWatchdog notes what becomes of the property that says that sbd is in use.
 func (m *importer) reportHaveWatchdog(v cib.Value) {
 	if m.WatchdogOnly() {
-		m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: see docs/sbd.md")
+		m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: "+
+			"see docs/how-to/migrate/sbd.md")
 	} else {
 		m.kept(v.Elem)
 	}

@@ -1,0 +1,66 @@
+package doctest
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/internal/admin/config/explain"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/goldentest"
+)
+
+// TestCCS runs the commands of docs/how-to/migrate/rhel6-ccs.md: each prints what the page shows, and
+// together they make the cluster of the tutorial. go test ./docs/... -run TestCCS
+// -update writes their output into the page.
+func TestCCS(t *testing.T) {
+	atTop(t)
+	const page = "docs/how-to/migrate/rhel6-ccs.md"
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	root := t.TempDir()
+	var want strings.Builder
+	ran := false // a command: its output follows
+	for line := range strings.Lines(string(text)) {
+		command, ok := strings.CutPrefix(line, "    $ ")
+		if ran && !ok && strings.HasPrefix(line, "    ") {
+			continue
+		}
+		want.WriteString(line)
+		ran = ok
+		if !ok {
+			continue
+		}
+		out, _ := onNobody(t, root, strings.Fields(command)...)
+		for l := range strings.Lines(out) {
+			want.WriteString("    " + l)
+		}
+	}
+	goldentest.Compare(t, page, want.String())
+
+	file, err := os.ReadFile(filepath.Join(root, "cluster.conf"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tutorials := strings.Join(between(t, tutorial(t), `<cluster name="ZCLUSTER" config_version="1">`, "</cluster>"),
+		"\n")
+	pages := map[string]*explain.Page{}
+	for name, text := range map[string]string{"ccs": string(file), "tutorial": tutorials} {
+		doc, err := config.Parse(name, []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := explain.New(doc, resource.Builtin())
+		p.Version, p.Findings = 0, nil // with lines
+		pages[name] = p
+	}
+	if diff := cmp.Diff(pages["tutorial"], pages["ccs"]); diff != "" {
+		t.Errorf("ccs makes another cluster than the tutorial (-tutorial +ccs):\n%s", diff)
+	}
+}

@@ -1,0 +1,158 @@
+package doctest
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/applets"
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/haobox"
+)
+
+// readPages returns the text of each file that matches one of the patterns, by its name.
+func readPages(t *testing.T, patterns ...string) map[string]string {
+	t.Helper()
+	pages := map[string]string{}
+	for _, pattern := range patterns {
+		names, err := filepath.Glob(pattern)
+		if err != nil || len(names) == 0 {
+			t.Fatalf("no file matches %s: %v", pattern, err)
+		}
+		for _, name := range names {
+			text, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pages[name] = string(text)
+		}
+	}
+	return pages
+}
+
+var oldTool = regexp.MustCompile(`\b(ccs(_\w+)?|clu(stat|svcadm|log|findhostname)|cman_tool|mkqdisk|rg_test|` +
+	`fence_(ack_manual|check|history|node|tool))\b`)
+
+// guides are the pages for users, as patterns for readPages.
+var guides = []string{"docs/tutorials/*.md", "docs/how-to/*/*.md", "docs/reference/*.md", "docs/explanation/*.md"}
+
+// mayNameOldTools lists the pages without "rhel6" in their name that may name the RHEL 6 tools, each with the reason.
+var mayNameOldTools = map[string]string{
+	"docs/reference/commands.md":     "it lists all applets",
+	"docs/reference/glossary.md":     "it is for developers too",
+	"docs/reference/not-included.md": "it is for those who come from RHEL 6",
+}
+
+// TestGuides_NoOldTools checks that a reader of the guides needs no command of the RHEL 6 cluster suite.
+func TestGuides_NoOldTools(t *testing.T) {
+	atTop(t)
+	// The first is a path. The second is for DRBD's handler, which must not wait for the services.
+	allowed := strings.NewReplacer("/root/.ccs", "", "[fence_node(8)](../../../man/fence_node.8)", "")
+	for name, text := range readPages(t, guides...) {
+		if strings.Contains(name, "rhel6") || mayNameOldTools[name] != "" {
+			continue
+		}
+		found := oldTool.FindAllString(allowed.Replace(text), -1)
+		if found != nil {
+			t.Errorf("%s names %q: use a haobox command, or move the text to a page for RHEL 6", name, found)
+		}
+	}
+}
+
+// typedCommand matches the arguments of a haobox command in a code span, or at the start of a line in a code block.
+var typedCommand = regexp.MustCompile("(?m)`haobox\\s+([^`|]+)|^ {4,}(?:\\w*[#$] )?(?:bin/)?haobox (\\S[^#|;\n]*)")
+
+// commandFault says which of the arguments of haobox is not a present command or one of its options, or returns "".
+func commandFault(app *cli.App, arguments string) string {
+	words := strings.Fields(regexp.MustCompile(`'[^']*'|"[^"]*"| -- (?s:.*)`).ReplaceAllString(arguments, " X"))
+	command := &cli.Command{Name: app.Name, Subcommands: app.Commands}
+	for len(words) > 0 && len(command.Subcommands) > 0 && regexp.MustCompile(`^[a-z]`).MatchString(words[0]) {
+		next := command.Command(words[0])
+		if next == nil {
+			return fmt.Sprintf("%s has no command %s", command.Name, words[0])
+		}
+		command, words = next, words[1:]
+	}
+	flags := slices.Concat(command.Flags, app.Flags)
+	for _, word := range words {
+		option, isOption := strings.CutPrefix(strings.Split(word, "=")[0], "--")
+		if isOption && !slices.ContainsFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == option }) {
+			return fmt.Sprintf("%s has no option --%s", command.Name, option)
+		}
+	}
+	return ""
+}
+
+// TestGuides_CommandsExist checks that the guides use the present spellings of commands and options.
+func TestGuides_CommandsExist(t *testing.T) {
+	atTop(t)
+	all := applets.All()
+	app, checked := haobox.App(all), 0
+	for _, wrong := range []string{"disarm", "service melt shop", "roll --restart -- true"} {
+		if commandFault(app, wrong) == "" {
+			t.Errorf("found no fault in %q", wrong)
+		}
+	}
+	pages := readPages(t, slices.Concat(guides, []string{"README.md", "docs/dev/*.md", "docs/rules/*.md"})...)
+	for name, text := range pages {
+		for _, match := range typedCommand.FindAllStringSubmatch(text, -1) {
+			arguments := match[1] + match[2]
+			first, _, _ := strings.Cut(arguments, " ")
+			if slices.ContainsFunc(all, func(e applet.Entry) bool { return e.Name == first }) {
+				continue
+			}
+			checked++
+			if fault := commandFault(app, arguments); fault != "" {
+				t.Errorf("%s: haobox %s: %s", name, arguments, fault)
+			}
+		}
+	}
+	if checked < 300 {
+		t.Errorf("found only %d commands", checked)
+	}
+}
+
+// TestLinks_Sections checks that a link to a section of a document leads to a heading.
+func TestLinks_Sections(t *testing.T) {
+	atTop(t)
+	heading, punctuation := regexp.MustCompile(`(?m)^#+ (.*)`), regexp.MustCompile(`[^\w -]`)
+	link := regexp.MustCompile(`\]\(([\w./-]+\.md)?#([^)]+)\)`)
+	pages, sections := readPages(t, "*.md", "*/*.md", "docs/*/*.md", "docs/*/*/*.md"), map[string]bool{}
+	for name, text := range pages {
+		for _, match := range heading.FindAllStringSubmatch(text, -1) {
+			words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
+			sections[name+"#"+strings.ReplaceAll(words, " ", "-")] = true
+		}
+	}
+	for name, text := range pages {
+		for _, match := range link.FindAllStringSubmatch(text, -1) {
+			target := filepath.Join(filepath.Dir(name), cmp.Or(match[1], filepath.Base(name))) + "#" + match[2]
+			if !sections[target] {
+				t.Errorf("%s: there is no section %s", name, target)
+			}
+		}
+	}
+}
+
+// TestGuides_RecipesHaveCases checks that the lab types every recipe.
+func TestGuides_RecipesHaveCases(t *testing.T) {
+	atTop(t)
+	const page = "docs/how-to/services/applications.md"
+	_, recipes, _ := strings.Cut(readPages(t, page)[page], "\n## Recipes\n")
+	var want []string
+	for _, heading := range regexp.MustCompile(`(?m)^### (\w+)`).FindAllStringSubmatch(recipes, -1) {
+		want = append(want, "tools/lab/cases/recipe-"+strings.ToLower(heading[1]))
+	}
+	slices.Sort(want)
+	if got := slices.Sorted(maps.Keys(readPages(t, "tools/lab/cases/recipe-*"))); !slices.Equal(got, want) {
+		t.Errorf("the lab has %q, but %s needs %q", got, page, want)
+	}
+}

@@ -1,0 +1,155 @@
+package doctest
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/haobox/haobox/applets"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/goldentest"
+)
+
+// TestCommands checks the table of commands.md against the one of the binary; go
+// test ./docs -run TestCommands -update rewrites it.
+func TestCommands(t *testing.T) {
+	atTop(t)
+	const head, end = "| applet | what it is | installed as |\n|---|---|---|\n", "\n\n"
+	const page = "docs/reference/commands.md"
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, rest, ok := strings.Cut(string(text), head)
+	if !ok {
+		t.Fatalf("%s has no table that starts with %q", page, head)
+	}
+	table, after, _ := strings.Cut(rest, end)
+	var want []string
+	for _, e := range applets.All() {
+		links := make([]string, len(e.Links))
+		for i, l := range e.Links {
+			links[i] = "`" + l + "`"
+		}
+		want = append(want,
+			fmt.Sprintf("| [`%s`](../../man/%s.%d) | %s | %s |",
+				e.Name, e.Name, e.Section, e.Summary, strings.Join(links, " ")))
+	}
+	if goldentest.Updating() {
+		if err := os.WriteFile(page, []byte(before+head+strings.Join(want, "\n")+end+after), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	if diff := cmp.Diff(strings.Join(want, "\n"), table); diff != "" {
+		t.Errorf("the table in %s (-want +got):\n%s", page, diff)
+	}
+}
+
+// TestServices_Example: the service of services.md is valid in a cluster, and every
+// attribute is one of its agents.
+func TestServices_Example(t *testing.T) {
+	atTop(t)
+	text, err := os.ReadFile("docs/how-to/services/services.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, found := strings.Cut(string(text), "    <service ")
+	service, _, closed := strings.Cut(rest, "</service>")
+	if !found || !closed {
+		t.Fatal("docs/how-to/services/services.md has no <service>")
+	}
+	doc, err := config.Parse("docs/how-to/services/services.md", []byte(`<cluster name="c" config_version="1">
+<cman two_node="1" expected_votes="1"/>
+<clusternodes><clusternode name="a" nodeid="1"><fence><method name="1"><device name="f" port="N"/></method></fence>
+</clusternode>
+<clusternode name="b" nodeid="2"><fence><method name="1"><device name="f" port="M"/></method></fence></clusternode>
+</clusternodes>
+<fencedevices><fencedevice name="f" agent="fence_zvmip"/></fencedevices>
+<rm><service `+service+`</service></rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, i := range config.Validate(doc, config.Options{}).Issues {
+		t.Errorf("%v", i)
+	}
+}
+
+// TestDemo: the table of demo.md has the acts of the demonstration, whose
+// own test runs it, and its commands have options that there are.
+func TestDemo(t *testing.T) {
+	atTop(t)
+	text, err := os.ReadFile("docs/tutorials/demo.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, found := strings.Cut(string(text), "requests lost\n")
+	table, _, _ := strings.Cut(rest, "\n\n")
+	var acts []string
+	for row := range strings.Lines(table + "\n") {
+		act, figures, ok := strings.Cut(strings.TrimSpace(row), "  ")
+		if !ok || len(strings.FieldsFunc(figures, func(r rune) bool { return r == ' ' || r == 's' })) != 4 {
+			t.Errorf("%q is no act with four figures", row)
+		}
+		acts = append(acts, act)
+	}
+	want := []string{"start of all nodes", "service moved by hand", "web server killed", "CNODE1 frozen",
+		`CNODE1 back, nofailback="1"`, `nofailback="0"`, "web server hangs"}
+	if diff := cmp.Diff(want, acts); !found || diff != "" {
+		t.Errorf("the acts in docs/tutorials/demo.md (-want +got):\n%s", diff)
+	}
+	help, _ := onNobody(t, t.TempDir(), "haobox", "demo", "service", "--help")
+	for _, line := range strings.Split(string(text), "\n") {
+		command, isDemo := strings.CutPrefix(line, "    bin/haobox demo service")
+		command, _, _ = strings.Cut(command, "#")
+		for _, word := range strings.Fields(command) {
+			if isDemo && strings.HasPrefix(word, "--") && !strings.Contains(help, word+" ") {
+				t.Errorf("docs/tutorials/demo.md: %q: there is no %s:\n%s", line, word, help)
+			}
+		}
+	}
+}
+
+// TestReadme: the README fits on two screens. TestReadme_FenceAgent runs its example.
+func TestReadme(t *testing.T) {
+	atTop(t)
+	const maxLines = 60
+	text, err := os.ReadFile("README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(string(text), "\n"); n > maxLines {
+		t.Errorf("README.md has %d lines, want at most %d: move something to docs", n, maxLines)
+	}
+}
+
+// TestIndex: the index lists each page exactly once, including those in folders. The decisions have their own index.
+func TestIndex(t *testing.T) {
+	atTop(t)
+	const index = "docs/README.md"
+	text, err := os.ReadFile(index)
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := map[string]int{}
+	for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(string(text), -1) {
+		listed[filepath.Join("docs", link[1])]++
+	}
+	err = filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
+		isDecision := filepath.Dir(page) == "docs/dev/adr" && filepath.Base(page) != "README.md"
+		isPage := filepath.Ext(page) == ".md" && page != index && !isDecision
+		if isPage && listed[page] != 1 {
+			t.Errorf("%s lists %s %d times, want once", index, page, listed[page])
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
