@@ -168,7 +168,7 @@ func TestSNMP(t *testing.T) {
 		"rhcClusterStatusCode.0 = 64\n", "rhcClusterRunningServicesNum.0 = No Such Instance")
 }
 
-// TestSNMP_Units follows docs/how-to/operate/monitoring.md with Debian's snmpd.service and snmpd.conf. Without
+// TestSNMP_Units follows the setup in haobox-snmp(8), with Debian's snmpd.service and snmpd.conf. Without
 // rgmanager, the subagent must reach corosync from its sandbox.
 func TestSNMP_Units(t *testing.T) {
 	t.Parallel()
