@@ -2,7 +2,7 @@
 //
 // To account for an element means to put it on one of the three lists of the report: same, differs, or refused.
 //
-// It only computes: the caller reads the files. docs/how-to/migrate/import.md has the mapping, and
+// It only computes: the caller reads the files. docs/reference/pacemaker.md has the mapping, and
 // docs/rules/pacemaker.md the rules.
 //
 //	convert.go   the steps, and the check of the result
