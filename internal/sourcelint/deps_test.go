@@ -409,7 +409,7 @@ func TestDeps_Subjects(t *testing.T) {
 			continue
 		}
 		names = append(names, f.Name())
-		if !bytes.Contains(page, []byte("| [`"+f.Name()+"`](../internal/"+f.Name()+") |")) {
+		if !bytes.Contains(page, []byte("| [`"+f.Name()+"`](../../internal/"+f.Name()+") |")) {
 			t.Errorf("docs/dev/architecture.md has no row for %s", f.Name())
 		}
 	}
