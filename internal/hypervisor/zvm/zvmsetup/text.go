@@ -190,6 +190,12 @@ func (s *setup) readme() string {
 	next("Allow fencing: add the lines of VSMWORK1.AUTHLIST to the file VSMWORK1 AUTHLIST. Keep columns 1, " +
 		"66 and 131.\n")
 	say("     VMLINK .DIR VMSYS:VSMWORK1. (WRITE\n     XEDIT VSMWORK1 AUTHLIST")
+	if len(s.users) > 0 {
+		// Source: SETROPTS PASSWORD(INTERVAL) in IBM's RACF Security Administrator's Guide, the edition for z/OS.
+		say("\n   Fencing stops when the password of the user id that fences expires, with RACF by default after " +
+			"30 days.\n   Have that user id exempted (NOINTERVAL), or change its password in time. With RACF or " +
+			"another security\n   manager, its administrator must also permit the user id to call SMAPI.")
+	}
 	next("Install Linux on the disks %s and %s of each guest:\n", linuxDisks[0].address, linuxDisks[1].address)
 	for _, n := range s.nodes {
 		say("     %s", strings.TrimSpace(fmt.Sprintf("%-8s  %s", n.guest, n.name)))
@@ -207,7 +213,7 @@ func (s *setup) readme() string {
 				say("     mkqdisk -c /dev/disk/by-path/ccw-0.0.%s-part1 -l %s", d.address, shell.Quote(label))
 			}
 		}
-		say("\n   After that run linux.sh on the other nodes.")
+		say("\n   Only then run linux.sh on the other nodes, or they will not see the partitions.")
 	} else if s.iucv != "" {
 		next("Run linux.sh on every node.")
 	}
