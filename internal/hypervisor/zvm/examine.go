@@ -55,7 +55,8 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 	if stopsOnPanic(env.FS) {
 		f.Add(severity.Warning, "after a kernel panic this guest stays logged on, so without z/VM's events the "+
 			"failover waits for the token timeout",
-			`if you do not need a dump, have it log off: ON_PANIC=vmcmd and VMCMD_1="LOGOFF" for dumpconf(8)`)
+			`if you do not need a dump, have it log off: ON_PANIC=vmcmd and VMCMD_1="LOGOFF" for dumpconf(8); `+
+				"a watchdog then logs it off too, instead of halting or rebooting it")
 	}
 	if f == nil {
 		f.Add(severity.OK, "guest "+guest, "")

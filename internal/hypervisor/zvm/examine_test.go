@@ -33,7 +33,7 @@ func TestExamineGuest(t *testing.T) {
 	for _, tc := range []struct{ agent, files, want string }{
 		{IUCV, "/proc/sysinfo=", `^problem fence_zvm needs IUCV.* -> use fence_zvmip`},
 		{IP, guest, `^warning there is no /dev/vmcp.* -> modprobe vmcp`},
-		{IP, guest + stop, `^warning after a kernel panic .* ON_PANIC=vmcmd`},
+		{IP, guest + stop, `^warning after a kernel panic .* ON_PANIC=vmcmd.* watchdog then logs it off`},
 		{IP, guest + stop + ";/sys/kernel/kexec_crash_loaded=1\n", `^ok guest N`},
 	} {
 		env := platformtest.NewEnv(t)

@@ -102,7 +102,8 @@ var remedies = []struct {
 	fix   string
 }{
 	{api.CauseBadPassword, api.PasswordRemedy},
-	{api.CausePasswordExpired, "give the z/VM user a new password, then " + api.PasswordRemedy},
+	{api.CausePasswordExpired,
+		"give the z/VM user a new password that does not expire (NOINTERVAL in RACF), then " + api.PasswordRemedy},
 	{api.CauseLogonRefused, api.PasswordRemedy},
 	{api.CauseSecurityManagerDenies,
 		"have the administrator of RACF (or another security manager) permit the user of the fence device to call " +

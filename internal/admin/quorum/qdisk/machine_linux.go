@@ -59,7 +59,8 @@ func (h Handlers) Inspect(ctx context.Context, in Inspection) (warnings []string
 		return nil, err
 	case len(found) == 0:
 		return nil, errors.New("no unused disk has the label that was just written, so this node does not have the " +
-			"same disk; attach it there, with the same sector size and without a cache")
+			"same disk; attach it there, with the same sector size and without a cache, " +
+			"or set a newly formatted DASD offline and online there")
 	case len(found) > 1:
 		warnings = append(warnings, fmt.Sprintf("the disk has %d paths, and qdiskd uses only %s; set up multipath",
 			len(found), found[0].path))
