@@ -142,7 +142,8 @@ func TestPreviousReleases(t *testing.T) {
 	c.want(script, first)
 	second := c.release("1.1.0", "## 1.1.0\n## 1.0.0\n")
 	third := c.release("1.2.0", "## Unreleased\n## 1.2.0\n## 1.1.0\n## 1.0.0\n")
-	c.commit("docs: say more")
+	c.write("CHANGELOG.md", "## 1.3.0\n## 1.2.0\n## 1.1.0\n## 1.0.0\n")
+	c.commit("docs: describe the coming release")
 	c.want(script, third+"\n"+second)
 	c.want(`git clone -q --depth 1 "file://$PWD" shallow && cd shallow && ! `+script, ".*lacks release 1.2.0.*")
 }
