@@ -16,7 +16,7 @@ export CGO_ENABLED ?= 0
 # A newcomer waits for these targets, and mostly for the compiler. They leave out debug information and, but for the
 # standard library, inlining. Each compiler has one thread, because many of them run at once. The targets share
 # Go's cache with each other.
-demo test test-integration: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcflags=std=-dwarf=false -c=1'
+demo test test-integration snapshot: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 -l' '-gcflags=std=-dwarf=false -c=1'
 
 # The compiler needs a tenth less time if it collects its garbage less often. Its output is the same.
 FAST_GC := GOGC=400
@@ -56,7 +56,7 @@ MINUTES               ?= 120
 VMLAB                 ?=
 
 .NOTPARALLEL:
-.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools man compile test test-integration mutate fuzz soak soak-roles clean
+.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools man snapshot compile test test-integration mutate fuzz soak soak-roles clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -71,6 +71,10 @@ binary: ## only the binary, as it ships: make binary OUT=FILE
 
 man: ## rewrite the generated parts of the manual pages
 	go test ./man -update
+
+snapshot: ## record what the coming release promises to keep compatible: make snapshot RELEASE=0.5.0
+	@[ -n '$(RELEASE)' ] || { echo 'usage: make snapshot RELEASE=0.5.0; see "Make a release" in CONTRIBUTING.md' >&2; exit 2; }
+	go test -vet=off -count=1 ./applets/internal/compattest -run TestPromises -snapshot '$(RELEASE)'
 
 dist: ## static binaries for every target in dist/
 	@mkdir -p dist

@@ -43,6 +43,10 @@ type Dialect struct {
 // Run is the function Run for a command with this dialect.
 func (d Dialect) Run(ctx context.Context, env platform.Env, app *cli.App, args []string) error {
 	configure(app, env, args[0])
+	if inspect, ok := ctx.Value(inspectKey{}).(func(*cli.App)); ok {
+		inspect(app)
+		return nil
+	}
 	asksForCompletion := args[len(args)-1] == completionFlag && !slices.Contains(args, "--")
 	if app.EnableBashCompletion && asksForCompletion {
 		return app.RunContext(ctx, args)
@@ -60,6 +64,14 @@ func (d Dialect) Run(ctx context.Context, env platform.Env, app *cli.App, args [
 		d.SkipFault(fault)
 	}
 	return app.RunContext(ctx, append([]string{args[0]}, words...))
+}
+
+type inspectKey struct{}
+
+// Inspecting returns a context in which Run hands the command to inspect instead of running it. An applet declares its
+// options only when it is called, so this is how the tests of compatibility list them all.
+func Inspecting(ctx context.Context, inspect func(*cli.App)) context.Context {
+	return context.WithValue(ctx, inspectKey{}, inspect)
 }
 
 // configure sets what is the same for all commands.
