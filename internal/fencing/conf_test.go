@@ -134,3 +134,17 @@ func TestConfigOf_Hosts(t *testing.T) {
 		t.Errorf("%+v", n)
 	}
 }
+
+// TestConfigOf_Devices: a node has the devices of all its methods, so that each of them is monitored.
+func TestConfigOf_Devices(t *testing.T) {
+	t.Parallel()
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
+<clusternode name="n" nodeid="1"><fence><method name="power"><device name="a"/><device name="b"/></method>
+<method name="disk"><device name="c"/></method></fence></clusternode></clusternodes></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]string{"a", "b", "c"}, ConfigOf(config.Decode(doc), 1).Nodes[0].Devices); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
+	}
+}

@@ -169,6 +169,28 @@ func TestEarly_ShotIsCanceled(t *testing.T) {
 	r.want("1: cancel off 3")
 }
 
+// The log says why the failover waits after all.
+func TestEarly_ShotFails(t *testing.T) {
+	t.Parallel()
+	r := shotEarly(t)
+	r.end("1: off 3", false)
+	r.wantLog(1, "cannot prove that n3 is off (error from agent); waiting for the token timeout")
+}
+
+// When the sides of a pair merge, the one with the newer order wins. An early order counts as well.
+func TestEarly_ShotCountsInAMerge(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.asks, r.still = true, true
+	r.tell(1, Vote{Verb: api.VoteFailed, Node: 2, Voter: "z/VM", Spare: 1})
+	r.after(stallTime, "1: off 2")
+	r.wait(time.Second)
+	away := r.cutOff(2)
+	if ago, committed := (*stateMachine)(r.core(1)).Committed(away.replica.View()); !committed || ago != time.Second {
+		t.Errorf("committed is %v, and the last order was %v ago", committed, ago)
+	}
+}
+
 func TestEarly_OffAtTheReport(t *testing.T) {
 	t.Parallel()
 	r := shotEarly(t)

@@ -434,6 +434,56 @@ func TestFence_LateOff(t *testing.T) {
 	r.wantNodes(2, "left left member") // nobody has tried to fence it
 }
 
+// If no member is left to finish its fencing, a node waits the full time, even if that has happened to it before.
+func TestFence_LateOffTwice(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	r.nojoin = true
+	r.boot(3)
+	r.tell(2, Leave{})
+	r.tell(1, Leave{})
+	abandoned := r.core(1).state.encode()
+	for range 2 {
+		r.wait(r.core(3).cfg.lateOffLimit() - 1)
+		if r.core(1).state.victim(3) == nil {
+			t.Fatal("it is back too early")
+		}
+		r.wait(1)
+		if r.core(1).state.victim(3) != nil {
+			t.Fatal("it is still a victim")
+		}
+		for _, c := range r.cores {
+			(*stateMachine)(c).Restore(abandoned, false)
+		}
+		r.tellAll(Tick{})
+	}
+}
+
+// The agent of a new master must not switch the node on while an order of the previous master may still arrive.
+func TestFence_NewMasterKnowsOfTheOrder(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	if got := r.lastFence.OpenOff; got != 0 {
+		t.Errorf("the first master expects another order for %v", got)
+	}
+	r.tell(1, Leave{})
+	r.want("1: cancel fence 3", "2: fence 3")
+	if got, want := r.lastFence.OpenOff, r.core(2).cfg.lateOffLimit(); got != want {
+		t.Errorf("the new master expects that order for %v, want %v", got, want)
+	}
+}
+
+// An attempt in which no device was tried fails like any other.
+func TestFence_NoDeviceWasTried(t *testing.T) {
+	t.Parallel()
+	r := fencing3(t)
+	r.endWith("1: fence 3", Result{})
+	if ops := r.core(2).History(); len(ops) != 1 || ops[0].OK || ops[0].Agent != "" {
+		t.Errorf("the history is %+v", ops)
+	}
+	r.after(defaultOverrideTime, "1: fence 3")
+}
+
 // z/VM may refuse the second request just because it is still working on the first.
 func TestFence_LateOffOutlastsARefusal(t *testing.T) {
 	t.Parallel()

@@ -101,6 +101,15 @@ func TestIdentity_WrongTargets(t *testing.T) {
 			r.wantSent(1, kindIdentity)
 			r.resume()
 		}, targets{"b"}},
+		"that list is behind another message": {func(r *rig) {
+			r.still = true
+			r.tell(2, Weight{Weight: 1})
+			r.tell(2, Identities{{Node: "n2", Time: wrong.Time, CalledOff: targets{"b"}}})
+			r.identify(2, "B")
+			r.deliver()
+			r.wantSent(1, kindIdentity) // A correction would still have the old list.
+			r.resume()
+		}, targets{"b"}},
 	} {
 		r := provenRig(t, 3)
 		r.prove(2, calledOff("a"))

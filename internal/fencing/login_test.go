@@ -230,6 +230,87 @@ func TestLogin_LastTryIsPunctual(t *testing.T) {
 	r.after(refusedPause, "1: fence 3")
 }
 
+// TestLogin_NoExtraAttempt: the end of that pause hastens a fencing only if it has waited for a last try.
+func TestLogin_NoExtraAttempt(t *testing.T) {
+	t.Parallel()
+	here := fencingAt(0, "typo", "a").Login
+	for name, before := range map[string][]LoginEnded{
+		"a watcher was refused": {{typo(0, 1), api.VerdictRefused}},
+		"it was accepted since": {{here, api.VerdictRefused}, {here, api.VerdictAccepted}},
+		"no try is left":        {{here, api.VerdictRefused}, {here, api.VerdictRefused}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 3, func(c *Config) { c.OverrideTime = time.Hour })
+			for _, ev := range before {
+				r.tell(1, ev)
+			}
+			r.fail(3)
+			r.end("1: fence 3", false)
+			r.wait(refusedPause)
+			r.want("1: fence 3")
+		})
+	}
+}
+
+// TestLogin_FencingNeedsNoTurn: these fencings log in at once, even while the ring stands still.
+func TestLogin_FencingNeedsNoTurn(t *testing.T) {
+	t.Parallel()
+	watcherRefused, here := LoginEnded{typo(0, 1), api.VerdictRefused}, fencingAt(0, "typo", "a").Login
+	for name, tc := range map[string]struct {
+		before  []LoginEnded
+		servers string
+		want    []string
+	}{
+		"all, with a good password": {nil, "a", []string{"1: login 1", "1: login 2"}},
+		"all of a third-party agent": {
+			[]LoginEnded{watcherRefused, watcherRefused}, "", []string{"1: login 1", "1: login 2"},
+		},
+		"all, if a success has followed a watcher's refusals": {
+			[]LoginEnded{watcherRefused, watcherRefused, {here, api.VerdictAccepted}}, "a",
+			[]string{"1: login 1", "1: login 2"},
+		},
+		"one, for the last try": {[]LoginEnded{{here, api.VerdictRefused}}, "a", []string{"1: login 1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, 2)
+			for _, ev := range tc.before {
+				r.tell(2, ev)
+			}
+			r.still = true
+			r.tell(1, fencingAt(1, "typo", tc.servers))
+			r.tell(1, fencingAt(2, "typo", tc.servers))
+			r.want(tc.want...)
+		})
+	}
+}
+
+// TestLogin_AcceptedElsewhere: a success at one z/VM gives no new tries at another, which could revoke the user.
+func TestLogin_AcceptedElsewhere(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	here, elsewhere := fencingAt(1, "typo", "a").Login, fencingAt(2, "typo", "b").Login
+	r.tell(1, LoginEnded{here, api.VerdictRefused})
+	r.tell(1, LoginEnded{here, api.VerdictRefused})
+	r.tell(1, LoginEnded{elsewhere, api.VerdictAccepted})
+	r.tell(2, WantLogin{here, api.UrgeCheck})
+	r.tell(2, WantLogin{Login: elsewhere})
+	r.want("2: no login 1", "2: login 2")
+}
+
+// TestLogin_GuessGetsItsTry: a third-party agent tries again after a pause, or at once with a new configuration.
+func TestLogin_GuessGetsItsTry(t *testing.T) {
+	t.Parallel()
+	for config, pause := range map[uint64]time.Duration{1: reproveFirst, 2: 0} {
+		r := newRig(t, 2)
+		r.tell(1, LoginEnded{typo(0, 1), api.VerdictRefused})
+		r.wait(pause)
+		r.tell(2, WantLogin{typo(1, config), api.UrgeGuess})
+		r.want("2: login 1")
+	}
+}
+
 // TestLogin_Guess: one failure of a third-party agent may have had another cause, so it is tried once more.
 func TestLogin_Guess(t *testing.T) {
 	t.Parallel()
@@ -359,6 +440,22 @@ func TestLogin_StalledRing(t *testing.T) {
 			r.tell(1, LoginEnded{Login: typo(0, 1)})
 			r.tell(1, LoginEnded{other, api.VerdictAccepted})
 			r.wantSent(2, kindLoginVerdict) // The refusal counts for the password, and for its servers.
+		},
+		"only the first success after a refusal is news": func(r *rig) {
+			r.tell(1, refused)
+			r.tell(1, LoginEnded{typo(0, 1), api.VerdictAccepted})
+			r.resume()
+			r.still = true
+			r.tell(1, LoginEnded{typo(0, 1), api.VerdictAccepted})
+			r.wantSent(0, kindLoginVerdict)
+		},
+		"a success frees a watcher, even if half of its refusal is still on its way": func(r *rig) {
+			r.tell(1, refused)
+			r.deliver()
+			r.tell(2, LoginEnded{fencingAt(0, "typo", "a").Login, api.VerdictAccepted})
+			r.resume()
+			r.tell(1, WantLogin{Login: typo(1, 1)})
+			r.want("1: login 1")
 		},
 		"it asks for the turn once": func(r *rig) {
 			r.tell(1, Weight{Weight: 1})

@@ -35,6 +35,16 @@ func TestProve_NextIsDue(t *testing.T) {
 		"with another state": {func(r *rig) {
 			(*stateMachine)(r.core(1)).Restore(r.core(2).state.encode(), false)
 		}, 0},
+		"when a refused password is accepted": {func(r *rig) {
+			r.tell(2, LoginEnded{typo(0, 1), api.VerdictRefused})
+			r.prove(2)
+			r.tell(2, LoginEnded{typo(0, 1), api.VerdictAccepted})
+		}, 0},
+		"when more servers refuse it": {func(r *rig) {
+			r.tell(2, LoginEnded{fencingAt(0, "typo", "a").Login, api.VerdictRefused})
+			r.prove(2)
+			r.tell(2, LoginEnded{fencingAt(0, "typo", "b").Login, api.VerdictRefused})
+		}, proveEvery},
 		"twice without a result":   {func(r *rig) { r.tellAll(ProofStarted{2}, ProofStarted{2}) }, 2 * reproveFirst},
 		"after a failure":          {func(r *rig) { r.prove(2, failing) }, reproveFirst},
 		"after an outdated result": {func(r *rig) { r.prove(2, otherConfig) }, reproveFirst},
@@ -280,6 +290,27 @@ func TestProve_WhatIsShared(t *testing.T) {
 	r.core(1).group.stale = true
 	r.tell(1, Proved{newest})
 	r.wantSent(0, kindProof)
+}
+
+// The others could not read a proof with too many answers, so it is cut.
+func TestProve_TooManyAnswers(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2)
+	r.tell(1, Proved{api.Proof{Node: 2, Answers: make([]api.DeviceAnswer, maxAnswers+1)}})
+	if p := r.core(2).ProofStatuses(r.now)[1].Proof; p == nil || len(p.Answers) != maxAnswers {
+		t.Errorf("node 2 has the proof %+v", p)
+	}
+}
+
+// A node does not write its disk while the group has only an older proof than the saved one.
+func TestProve_DiskIsAhead(t *testing.T) {
+	t.Parallel()
+	r := provenRig(t, 2, failing)
+	r.wait(time.Second)
+	newer := workingProof(2)
+	newer.By, newer.Time = 1, r.now
+	r.tell(1, Proofs{newer})
+	r.want("2: proofs")
 }
 
 // Each change to the fencing of a node voids its proof. The checksum tells too little to guess a password.

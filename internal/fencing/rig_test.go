@@ -38,6 +38,10 @@ type rig struct {
 	open  map[*Core]bool // the FIFO of fence_ack_manual
 	// refusals is what a node has last saved.
 	refusals Refusals
+	// lastFence is the newest Fence action of any core.
+	lastFence Fence
+	// disk is what new daemons read from their disks before they join.
+	disk []Event
 	// nojoin says that new daemons do not join the domain.
 	nojoin bool
 	// asks says that the test sends OrderDue, and that did has the permits.
@@ -147,7 +151,7 @@ func (r *rig) act(c *Core, a Action) {
 				r.t.Errorf("%q is run %d, and %q was run %d", line, a.Run, other, run)
 			}
 		}
-		r.runs[line] = a.Run
+		r.runs[line], r.lastFence = a.Run, a
 	case Cancel:
 		what := "nothing"
 		for other, run := range r.runs {
@@ -406,6 +410,9 @@ func (r *rig) boot(ids ...cluster.NodeID) {
 	for _, id := range ids {
 		c := r.newCore(id)
 		changes = append(changes, r.add(c, cluster.Joined))
+		for _, saved := range r.disk {
+			r.step(c, saved)
+		}
 		if !r.nojoin {
 			r.step(c, Join{})
 		}

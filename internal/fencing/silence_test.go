@@ -25,7 +25,7 @@ func provenRig(t *testing.T, nodes int, change ...func(*api.Proof)) *rig {
 }
 
 func (r *rig) prove(id cluster.NodeID, change ...func(*api.Proof)) {
-	p := api.Proof{Node: id, Answers: []api.DeviceAnswer{{Method: "m", Device: "d", Outcome: api.OutcomeWorks}}}
+	p := workingProof(id)
 	for _, f := range change {
 		f(&p)
 	}
