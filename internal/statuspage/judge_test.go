@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon/alert"
 )
 
-// TestKinds_AreExplained compares the constants of this package with the table in docs/reference/problems.md.
+// TestKinds_AreExplained compares the constants of this package with the tables in docs/reference/problems.md.
 func TestKinds_AreExplained(t *testing.T) {
 	t.Parallel()
 	find := func(files, pattern string) (kinds []string) {
@@ -36,11 +36,11 @@ func TestKinds_AreExplained(t *testing.T) {
 	}
 	kinds := find("*.go", `\w +api\.ProblemKind += "([a-z0-9-]+)"`)
 	const page = "../../docs/reference/problems.md"
-	if diff := cmp.Diff(kinds, find(page, "(?m)^\\| `([a-z][a-z0-9-]+)` \\|")); diff != "" ||
+	if diff := cmp.Diff(kinds, find(page, "(?m)^\\| `([a-z][a-z0-9-]+)`[¹²]? \\|")); diff != "" ||
 		len(kinds) == 0 {
 		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)
 	}
-	for _, kind := range find(page, "(?m)^\\| `([a-z0-9-]+)` \\| [a-z ]+ \\| event \\|") {
+	for _, kind := range find(page, "(?m)^\\| `([a-z0-9-]+)`¹ \\|") {
 		if !HasOwnAlert(api.ProblemKind(kind)) {
 			t.Errorf("%s is said to have an event of its own", kind)
 		}

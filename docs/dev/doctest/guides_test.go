@@ -47,7 +47,6 @@ var guides = []string{"docs/tutorials/*.md", "docs/how-to/*/*.md", "docs/referen
 // mayNameOldTools lists the pages without "rhel6" in their name that may name the RHEL 6 tools, each with the reason.
 var mayNameOldTools = map[string]string{
 	"docs/reference/commands.md":     "it lists all applets",
-	"docs/reference/glossary.md":     "it is for developers too",
 	"docs/reference/not-included.md": "it is for those who come from RHEL 6",
 }
 
