@@ -129,23 +129,29 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-// TestIndex: the index lists each page exactly once, including those in folders. The decisions have their own index.
+// TestIndex: the users' index and that of the contributors each list their pages exactly once. The decisions have
+// their own index.
 func TestIndex(t *testing.T) {
 	atTop(t)
-	const index = "docs/README.md"
-	text, err := os.ReadFile(index)
-	if err != nil {
-		t.Fatal(err)
+	const users, contributors = "docs/README.md", "docs/dev/README.md"
+	listed := map[string]map[string]int{users: {}, contributors: {}}
+	for index, text := range readPages(t, users, contributors) {
+		for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(text, -1) {
+			listed[index][filepath.Join(filepath.Dir(index), link[1])]++
+		}
 	}
-	listed := map[string]int{}
-	for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(string(text), -1) {
-		listed[filepath.Join("docs", link[1])]++
-	}
-	err = filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
 		isDecision := filepath.Dir(page) == "docs/dev/adr" && filepath.Base(page) != "README.md"
-		isPage := filepath.Ext(page) == ".md" && page != index && !isDecision
-		if isPage && listed[page] != 1 {
-			t.Errorf("%s lists %s %d times, want once", index, page, listed[page])
+		if filepath.Ext(page) != ".md" || page == users || isDecision {
+			return err
+		}
+		index := users
+		forContributors := strings.HasPrefix(page, "docs/dev/") || strings.HasPrefix(page, "docs/rules/")
+		if forContributors && page != contributors {
+			index = contributors
+		}
+		if n := listed[index][page]; n != 1 {
+			t.Errorf("%s lists %s %d times, want once", index, page, n)
 		}
 		return err
 	})
