@@ -56,7 +56,7 @@ MINUTES               ?= 120
 VMLAB                 ?=
 
 .NOTPARALLEL:
-.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools man snapshot compile test test-integration mutate fuzz soak soak-roles clean
+.PHONY: help build binary dist packages source release repo aix install uninstall demo setup tools man site snapshot compile test test-integration mutate fuzz soak soak-roles clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -75,6 +75,9 @@ man: ## rewrite the generated parts of the manual pages
 snapshot: ## record what the coming release promises to keep compatible: make snapshot RELEASE=0.5.0
 	@[ -n '$(RELEASE)' ] || { echo 'usage: make snapshot RELEASE=0.5.0; see "Make a release" in CONTRIBUTING.md' >&2; exit 2; }
 	go test -vet=off -count=1 ./applets/internal/compattest -run TestPromises -snapshot '$(RELEASE)'
+
+site: ## the documents and manual pages as a static site with search, in dist/site; needs MkDocs and mandoc
+	@tools/site/build dist/site
 
 dist: ## static binaries for every target in dist/
 	@mkdir -p dist
