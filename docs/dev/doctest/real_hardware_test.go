@@ -31,7 +31,7 @@ func checkSteps(t *testing.T, pattern string) (steps []checkStep) {
 }
 
 // TestRealHardware_ZVM types the checklist's calls of smapictl and fence_zvmip against smapid.
-// The self-test does not wait for events.
+// The self-test does not wait for events, and the time limits are lifted, for a busy machine.
 func TestRealHardware_ZVM(t *testing.T) {
 	t.Parallel()
 	binary, dir := cmdtest.Build(t), t.TempDir()
@@ -44,7 +44,8 @@ func TestRealHardware_ZVM(t *testing.T) {
 	server.Dir = dir
 	address := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(startUntilReady(t, server))
 	simulated := strings.NewReplacer("haobox ", binary+" ", "vm.example.org", address,
-		"--listen 10m", "--listen 1ms", " &", "", "time ", "")
+		"--listen 10m", "--listen 1ms", " &", "", "time ", "",
+		"$smapi", "$smapi --timeout 5m", "$fence", "$fence --disable-timeout true")
 
 	variables := ""
 	for _, step := range checkSteps(t, `^\w+=`) {
