@@ -212,8 +212,10 @@ func (w *Why) lastError() LastError {
 }
 
 // writeHistory writes the decisions, newest first. The output before a failure stands below what has followed from it.
+// Decisions that one event has called for, such as a stop and a start, share a heading.
 func (w *Why) writeHistory(b *strings.Builder, zone *time.Location) {
 	outputs := w.Outputs
+	var heading Decision
 	writeOutputs := func(after time.Time) {
 		for ; len(outputs) > 0 && outputs[len(outputs)-1].Time.After(after); outputs = outputs[:len(outputs)-1] {
 			outputs[len(outputs)-1].write(b, zone)
@@ -226,8 +228,12 @@ func (w *Why) writeHistory(b *strings.Builder, zone *time.Location) {
 		if d.Time.Nanosecond() != 0 {
 			layout, latest = layout+".000", d.Time
 		}
-		writeOutputs(latest)
-		fmt.Fprintf(b, "\n%s  %s\n", d.Time.In(zone).Format(layout), d.InCommandVerbs().Cause)
+		sameEvent := d.Cause != "" && d.Cause == heading.Cause && heading.Time.Sub(d.Time) < time.Second
+		if !sameEvent {
+			writeOutputs(latest)
+			fmt.Fprintf(b, "\n%s  %s\n", d.Time.In(zone).Format(layout), d.InCommandVerbs().Cause)
+			heading = d
+		}
 		d.write(b)
 	}
 	writeOutputs(time.Time{})

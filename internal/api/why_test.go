@@ -67,6 +67,27 @@ It was restarted 2 times in a row.
 	}
 }
 
+func TestWhy_OneHeadingForOneEvent(t *testing.T) {
+	t.Parallel()
+	start := decision()
+	start.Candidates = nil
+	stop := api.Decision{Time: start.Time, Cause: start.Cause, Why: "its node is off", From: "started", To: "stopped"}
+	earlier := stop
+	earlier.Time = stop.Time.Add(-time.Minute)
+	w := api.Why{Decisions: []api.Decision{earlier, stop, start}}
+	want := `2010-03-31 01:46:40  node CNODE1 is off
+    stopped -> starting on CNODE2: best of the domain d
+    started -> stopped: its node is off
+
+2010-03-31 01:45:40  node CNODE1 is off
+    started -> stopped: its node is off
+`
+	_, history, _ := strings.Cut(w.Text(time.UTC), "\n\n")
+	if diff := cmp.Diff(want, history); diff != "" {
+		t.Errorf("(-want +got)\n%s", diff)
+	}
+}
+
 func TestWhy_PreferredOverAnotherNode(t *testing.T) {
 	t.Parallel()
 	for score, want := range map[int]string{1: "preferred", 2: "preferred", 3: "suitable"} {
