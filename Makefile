@@ -163,8 +163,8 @@ uninstall: build ## remove what install put there, but for configuration
 	rm -f '$(COMPDIR)/haobox' '$(ZSHDIR)/_haobox' '$(FISHDIR)/haobox.fish'
 	rm -rf '$(SHARE)/doc/haobox' '$(SHARE)/ansible/roles/haobox'
 
-demo: compile build ## run a web service on two nodes through moves, crashes and hangs
-	@bin/haobox demo service --luci $$([ -t 0 ] && echo --keep)
+demo: compile build ## add a service to two nodes, log one off, and ask why the service has moved
+	@bin/haobox demo
 
 compile:
 	@echo 'Compiling haobox. The first time, that is about 480 packages.'

@@ -21,10 +21,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -251,18 +253,38 @@ func Open(ctx context.Context, cfg Config) (*Bus, error) {
 	return b, nil
 }
 
-// Host makes this process the hub in dir until stop is called, without being a
-// node. Then the end of any node leaves the others undisturbed.
-func Host(dir string) (stop func(), err error) {
+// Host makes this process the hub in dir until stop is called, without being a node. Then the end of any node leaves
+// the others undisturbed. token is as in Config.
+func Host(dir string, token time.Duration) (stop func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	b := &Bus{cfg: Config{Dir: dir, Token: DefaultToken}}
+	b := &Bus{cfg: Config{Dir: dir, Token: max(token, minToken)}}
 	b.tryBecomeHub()
 	if b.hub == nil {
 		return nil, fmt.Errorf("cannot become the hub of the local engine in %s", dir)
 	}
 	return b.hub.stop, nil
+}
+
+// Unplug disconnects all processes of a node from the hub in dir at once, so the others see the node fail. If its
+// processes were killed one by one, the others would first see some of them die. The case of the name is ignored.
+func Unplug(ctx context.Context, dir, name string) error {
+	b, err := Open(ctx, Config{Dir: dir, Node: Node{ID: math.MaxUint32}, Observe: true})
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	first, err := b.Next(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range first.(Ring).Nodes {
+		if strings.EqualFold(n.Name, name) {
+			return b.Kill(ctx, n.ID)
+		}
+	}
+	return fmt.Errorf("%s: %w", name, ErrNoNode)
 }
 
 // follow starts to use the hub that sent the welcome h. b.mu is held, or b is not shared yet.

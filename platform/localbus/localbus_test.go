@@ -99,6 +99,28 @@ func TestBus_SocketIsForItsOwner(t *testing.T) {
 	}
 }
 
+// TestUnplug: a node with two processes fails as a whole, so neither of them is reported to have died.
+func TestUnplug(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	witness := open(t, dir, 1)
+	witness.join("g")
+	open(t, dir, 2).join("g")
+	open(t, dir, 2).join("g")
+	witness.members(3)
+	if err := Unplug(t.Context(), dir, "N2"); err != nil {
+		t.Fatal(err)
+	}
+	for _, remaining := range []int{2, 1} {
+		if left := witness.members(remaining).Left; len(left) != 1 || left[0].Reason != Failed {
+			t.Errorf("with %d members: %+v have left, want one that has failed", remaining, left)
+		}
+	}
+	if err := Unplug(t.Context(), dir, "n2"); !errors.Is(err, ErrNoNode) {
+		t.Errorf("a node that is gone: %v", err)
+	}
+}
+
 // TestBus_NextHub: members of a group survive the end of the hub, and are told
 // that everybody was alone for a moment.
 func TestBus_NextHub(t *testing.T) {

@@ -7,7 +7,6 @@
 //
 //	sandbox.Stage("/mnt", netip.MustParsePrefix("172.17.16.254/24")) // the stage
 //	sandbox.Plug("v1", address.Addr(), pid)                           // the stage, for a node
-//	sandbox.NewHost("c1", address)                                    // the stage, for a client
 //	sandbox.Node(ctx, address, binds)                                 // the node
 //	sandbox.Init(ctx, programs)                                       // the node
 //
@@ -53,17 +52,17 @@ func Stage(dir string, at netip.Prefix) error {
 	}
 	// Without an address of its own a bridge takes the lowest of its ports', and
 	// another one when that is unplugged: the stage would become unreachable.
-	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridge, HardwareAddr: MAC(at.Addr())}}
+	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: bridge, HardwareAddr: hardwareAddress(at.Addr())}}
 	if err := netlink.LinkAdd(br); err != nil {
 		return fmt.Errorf("create the bridge %s: %w", bridge, err)
 	}
 	return configure(bridge, at)
 }
 
-// MAC returns the hardware address for an IP address in the sandbox. It is locally
+// hardwareAddress returns the hardware address for an IP address in the sandbox. It is locally
 // administered (IEEE 802, section 8.4) and ends with the IP address's last four
 // bytes.
-func MAC(of netip.Addr) net.HardwareAddr {
+func hardwareAddress(of netip.Addr) net.HardwareAddr {
 	b := of.AsSlice()
 	return append(net.HardwareAddr{2, 0}, b[max(0, len(b)-4):]...)
 }
@@ -122,15 +121,10 @@ func configure(name string, at netip.Prefix) error {
 // gets the hardware address of at, to port, an interface of the stage. A cable
 // that port had before is taken away.
 func Plug(port string, at netip.Addr, pid int) error {
-	return plug(port, MAC(at), netlink.NsPid(pid))
-}
-
-// plug connects eth0 of a namespace, which netlink takes as a process number or
-// an open file (veth(4)).
-func plug(port string, mac net.HardwareAddr, namespace any) error {
 	_ = Unplug(port) // Usually there is none. If one stays, LinkAdd fails.
 	veth := &netlink.Veth{
-		LinkAttrs: netlink.LinkAttrs{Name: port}, PeerName: cable, PeerHardwareAddr: mac, PeerNamespace: namespace,
+		LinkAttrs: netlink.LinkAttrs{Name: port}, PeerName: cable, PeerHardwareAddr: hardwareAddress(at),
+		PeerNamespace: netlink.NsPid(pid),
 	}
 	if err := netlink.LinkAdd(veth); err != nil {
 		return fmt.Errorf("create the veth pair %s: %w", port, err)

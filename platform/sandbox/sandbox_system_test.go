@@ -57,13 +57,12 @@ func TestMain(m *testing.M) {
 const (
 	stageAt = "10.9.8.254/24"
 	nodeAt  = "10.9.8.1/24"
-	hostAt  = "10.9.8.100/24"
 )
 
 // absent is a folder that no machine has, so that a node gets an overlay for it.
 const absent = "/etc/haobox-sandbox-test"
 
-// TestSandbox puts a stage, a node and a host together, and sees that the machine
+// TestSandbox puts a stage and a node together, and sees that the machine
 // outside has nothing of it.
 func TestSandbox(t *testing.T) {
 	t.Parallel()
@@ -132,18 +131,9 @@ func stagePart(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	host, err := NewHost("c1", netip.MustParsePrefix(hostAt))
-	if err != nil {
-		return err
-	}
-	defer host.Close()
-	before, err := os.Readlink(threadNet)
-	if err != nil {
-		return err
-	}
 	address := netip.MustParsePrefix(nodeAt).Addr()
 	client := &http.Client{
-		Transport: &http.Transport{DisableKeepAlives: true, DialContext: host.DialContext}, Timeout: 10 * time.Second,
+		Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 10 * time.Second,
 	}
 	get := func() (string, error) {
 		answer, err := client.Get("http://" + address.String() + "/index.html")
@@ -159,19 +149,6 @@ func stagePart(ctx context.Context, dir string) error {
 		if err != nil && ctx.Err() != nil {
 			return fmt.Errorf("the web server of the node: %w\n%s", err, errs)
 		}
-	}
-	if mac, err := host.Neighbour(address); err != nil || mac.String() != "02:00:0a:09:08:01" {
-		return fmt.Errorf("the host finds the node at %v, %v, and not 02:00:0a:09:08:01", mac, err)
-	}
-	if mac, err := host.Neighbour(netip.MustParseAddr("10.9.8.77")); err != nil || mac != nil {
-		return fmt.Errorf("the host finds nobody's address at %v, %v", mac, err)
-	}
-	if _, err := host.DialContext(ctx, "tcp",
-		"localhost:80"); err == nil || !strings.Contains(err.Error(), "sandbox") {
-		return fmt.Errorf("a name was looked up: %v", err)
-	}
-	if now, err := os.Readlink(threadNet); err != nil || now != before {
-		return fmt.Errorf("the stage's thread was in %s, and is in %s, %v", before, now, err)
 	}
 	// What the node has in the place of the machine's folders is on the stage.
 	if text, err := os.ReadFile(dir + "/etc/from-node"); err != nil || string(text) != "hello" {
@@ -189,13 +166,6 @@ func stagePart(ctx context.Context, dir string) error {
 	}
 	if err := Unplug("v1"); err == nil {
 		return errors.New("a cable could be unplugged twice")
-	}
-	if err := dialWithoutPorts(ctx); err != nil {
-		return err
-	}
-	host.Close()
-	if _, err := host.DialContext(ctx, "tcp", address.String()+":80"); !errors.Is(err, net.ErrClosed) {
-		return fmt.Errorf("a connection from a host that is closed: %v", err)
 	}
 	if err := node.Signal(os.Interrupt); err != nil {
 		return err
@@ -318,34 +288,4 @@ func TestOutside(t *testing.T) {
 	if err := Unplug("haobox-no-port"); err == nil {
 		t.Error("a cable that there is not could be unplugged")
 	}
-}
-
-// dialWithoutPorts connects twice from a host with one local port. Package net then gets EADDRNOTAVAIL, and tries
-// again with another socket.
-func dialWithoutPorts(ctx context.Context) error {
-	host, err := NewHost("c2", netip.MustParsePrefix("10.9.8.101/24"))
-	if err != nil {
-		return err
-	}
-	defer host.Close()
-	l, err := net.Listen("tcp", netip.MustParsePrefix(stageAt).Addr().String()+":0")
-	if err != nil {
-		return err
-	}
-	defer l.Close()
-	err = host.in(func() error {
-		return os.WriteFile("/proc/sys/net/ipv4/ip_local_port_range", []byte("50000 50000"), 0)
-	})
-	if err != nil {
-		return err
-	}
-	first, err := host.DialContext(ctx, "tcp", l.Addr().String())
-	if err != nil {
-		return err
-	}
-	defer first.Close()
-	if _, err := host.DialContext(ctx, "tcp", l.Addr().String()); !errors.Is(err, unix.EADDRNOTAVAIL) {
-		return fmt.Errorf("a connection from a host without a free port: %v", err)
-	}
-	return nil
 }

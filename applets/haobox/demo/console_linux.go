@@ -11,15 +11,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	mathrand "math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/console/luci/lucihost"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/platform"
@@ -31,8 +30,7 @@ var standIns string
 
 const (
 	luciUser = "admin"
-	// nodeVariable names the folder of a node that runs ricci, and ricciVariable the
-	// address that ricci listens at.
+	// nodeVariable names the folder of a node, and ricciVariable the address at which its ricci listens.
 	nodeVariable  = "HAOBOX_DEMO_NODE"
 	ricciVariable = "HAOBOX_DEMO_RICCI"
 	// tlsHandshake is the first byte that a TLS client sends (RFC 8446, 5.1).
@@ -74,7 +72,7 @@ func writeFile(name, text string, mode os.FileMode) error {
 
 // prepareConsole gives the nodes what ricci needs. It is called before they boot.
 func (x *scene) prepareConsole() error {
-	door, err := net.FileListener(x.options.luciSocket)
+	door, err := net.FileListener(x.order.luciSocket)
 	if err != nil {
 		return fmt.Errorf("take over the port for luci: %w", err)
 	}
@@ -90,9 +88,6 @@ func (x *scene) prepareConsole() error {
 			writeFile(m.dir+"/usr/bin/apt-get", "", 0o644),
 			os.MkdirAll(m.dir+"/usr/sbin", 0o755),
 			os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvmip"), os.Symlink(x.self, m.dir+"/usr/sbin/fence_zvm"))
-		if !x.options.Playground {
-			errs = append(errs, writeFile(m.dir+"/scripted", "", 0o644))
-		}
 	}
 	return errors.Join(errs...)
 }
@@ -104,37 +99,37 @@ func (x *scene) ricciAddress(m *member) string {
 	return x.zvmAddress[:strings.LastIndex(x.zvmAddress, ".")] + address[strings.LastIndex(address, "."):]
 }
 
-// ricciPrograms are the two halves of ricci, or none if the demo has no luci. With
-// relocated, they keep all files in the node's folder.
-func (t tool) ricciPrograms(self string, relocated bool) []sandbox.Program {
-	own, env, user := t.env.Getenv(nodeVariable), t.env.Environ(), strconv.Itoa(os.Geteuid())
-	if own == "" {
-		return nil
-	}
-	if relocated {
-		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, config.PathVariable+"=") })
-		env = append(env, "HAOBOX_ROOT="+own, "HAOBOX_RUN="+own+"/r")
-	}
+// ricciPrograms are the two halves of ricci.
+func (t tool) ricciPrograms(self string) []sandbox.Program {
 	address := t.env.Getenv(ricciVariable)
 	if t.env.Getenv(engineVariable) == corosyncEngine {
 		address = "0.0.0.0" // The node has its own network namespace, and the others call it at corosync's address.
 	}
-	return []sandbox.Program{
-		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--worker"}, Env: env, Output: own + "/ricci.err"},
-		{Path: self, Args: []string{"ricci", "-f", "-u", user, "--listen", address}, Env: env,
-			Output: own + "/ricci.err"},
+	return []sandbox.Program{t.ricci(self, "--worker"), t.ricci(self, "--listen", address)}
+}
+
+// chooseRicciNetwork gives a demo without namespaces a part of the loopback network, because ricci's port is fixed. It
+// fails if the machine has a ricci of its own, which would get the calls for the demo's nodes.
+func (x *scene) chooseRicciNetwork() error {
+	// A random /24 lets several demos run at once. It keeps clear of 127.0.0.1, and of "haobox demo postgres".
+	x.zvmAddress = fmt.Sprintf("127.%d.%d.254", 32+mathrand.IntN(200), mathrand.IntN(256))
+	l, err := net.Listen("tcp", net.JoinHostPort(x.zvmAddress, strconv.Itoa(ricci.Port)))
+	if err != nil {
+		return fmt.Errorf("port %d is in use, probably by this machine's own ricci; "+
+			"run the demo as root and without --loopback, or on another machine", ricci.Port)
 	}
+	return l.Close()
 }
 
 func (x *scene) luciCommand(args ...string) platform.Cmd {
 	return platform.Cmd{Path: x.self, Args: append([]string{"luci", "--state", "/state"}, args...),
-		Env: append(commonEnviron(x.dir, x.enclosed), "HAOBOX_ROOT="+x.dir+"/luci", "TZ="+x.env.Getenv("TZ"))}
+		Env: append(commonEnviron(x.dir, x.inNamespaces), "HAOBOX_ROOT="+x.dir+"/luci", "TZ="+x.env.Getenv("TZ"))}
 }
 
 // configureLuci runs a command of luci that reads the password.
 func (x *scene) configureLuci(ctx context.Context, args ...string) error {
 	cmd := x.luciCommand(args...)
-	cmd.Stdin, cmd.Stdout, cmd.Limit = strings.NewReader(x.console.password+"\n"), io.Discard, actLimit
+	cmd.Stdin, cmd.Stdout, cmd.Limit = strings.NewReader(x.console.password+"\n"), io.Discard, waitLimit
 	_, err := x.run(ctx, "luci "+args[0], cmd)
 	return err
 }
@@ -153,7 +148,7 @@ func (x *scene) showCluster(ctx context.Context, nodes []*member) error {
 
 func (x *scene) awaitRicci(ctx context.Context, m *member) error {
 	listens := func(network, address string) bool {
-		c, err := net.DialTimeout(network, address, readyLimit)
+		c, err := net.DialTimeout(network, address, waitLimit)
 		return err == nil && c.Close() == nil
 	}
 	return x.eventually(ctx, "ricci of "+m.name+" answers", func() bool {
@@ -213,7 +208,7 @@ func (c *console) forward(ctx context.Context, browser net.Conn) {
 	} else if first[0] != tlsHandshake && c.roomAddress != "" {
 		to = c.roomAddress
 	}
-	server, err := net.DialTimeout("tcp", to, readyLimit)
+	server, err := net.DialTimeout("tcp", to, waitLimit)
 	if err != nil {
 		return
 	}

@@ -8,14 +8,15 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
-// demoPatience bounds the demonstration on a busy machine; it takes 16 s.
-const demoPatience = 5 * time.Minute
+// demoPatience bounds a demo on a busy machine. It is longer than the limit that the demo has itself.
+const demoPatience = 6 * time.Minute
 
 // telling is a story while it is told.
 type telling struct {
@@ -41,11 +42,14 @@ func (w *watchedBuffer) String() string {
 	return w.b.String()
 }
 
-// start is tell for any demo.
+// start starts a demo whose files may be in room. Ending ctx interrupts it.
 func start(ctx context.Context, t *testing.T, binary, room string, args ...string) *telling {
 	t.Helper()
 	s := &telling{cmd: exec.CommandContext(ctx, binary, append([]string{"demo"}, args...)...)}
-	s.cmd.Env = append(os.Environ(), "TMPDIR="+room, "SMAPID_INSTANT=1")
+	s.cmd.Env = append(os.Environ(), "TMPDIR="+room)
+	if slices.Contains(args, "luci") { // It has many nodes to fence. The other demos run as for a user.
+		s.cmd.Env = append(s.cmd.Env, "SMAPID_INSTANT=1")
+	}
 	s.cmd.Stdout, s.cmd.Stderr = &s.out, &s.errs
 	s.cmd.Cancel = func() error { return s.cmd.Process.Signal(os.Interrupt) }
 	s.cmd.WaitDelay = 20 * time.Second
@@ -90,7 +94,7 @@ func left(t *testing.T, binary, room string) (all []string) {
 			all = append(all, file)
 		}
 	}
-	for _, pattern := range []string{"/mnt/n[123]", room + "/*"} {
+	for _, pattern := range []string{"/mnt/CNODE[123]", room + "/*"} {
 		files, _ := filepath.Glob(pattern) // both are good
 		all = append(all, files...)
 	}
@@ -103,7 +107,7 @@ func shortFolder(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "")
 	if err == nil {
-		err = os.Chmod(dir, 0o777) // A demo gives up root.
+		err = os.Chmod(dir, 0o777|os.ModeSticky) // A demo gives up root.
 	}
 	if err != nil {
 		t.Fatal(err)

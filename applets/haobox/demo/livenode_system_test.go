@@ -89,9 +89,8 @@ func TestDemo_OnALiveNode(t *testing.T) {
 	}
 	before := state()
 	for _, c := range []struct{ args, until string }{
-		{"fence --logoff-delay=50ms", ""},
-		{"service --corosync --luci", "Act 3"},
-		{"service --loopback --luci", "Act 3"},
+		{"service", ""},
+		{"service", "web is running on n1"},
 		{"luci", "Ctrl-C"},
 		{"ksys", ""},
 	} {

@@ -28,7 +28,6 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/localbus"
 	"github.com/haobox/haobox/platform/sandbox"
 )
 
@@ -43,6 +42,12 @@ const (
 	logonPollInterval = 200 * time.Millisecond
 	// freeNodes is the number of nodes that belong to no cluster. They are the first in scene.nodes.
 	freeNodes = 3
+	// serviceAddress is the address of the web service, as in figure 1 of the manual.
+	serviceAddress = "172.17.16.3"
+	// debianModules is where Debian's apache2 has its modules.
+	debianModules = "/usr/lib/apache2/modules"
+	// pageDiskBytes is the size of the file system with the web page.
+	pageDiskBytes = 16 << 20
 	// qdiskBytes is the size of the quorum disk.
 	qdiskBytes = 16 << 20
 	// sharedDisk is the device of the manual's GFS2 file system.
@@ -62,21 +67,29 @@ type playground struct {
 	power sync.Mutex
 	// qdisk says that the nodes have a quorum disk.
 	qdisk bool
+	// apache says that they have Apache.
+	apache bool
+	// device is the loop device with the web page, or "".
+	device string
 }
 
 // runPlayground sets the playground up, and runs it until lifetime ends. ctx limits the setup.
 func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup) error {
 	p := &playground{scene: x, lifetime: lifetime}
 	x.story.heading("haobox demo: three clusters and three free nodes in luci")
-	x.nodes = x.members(freeNodes)
-	slices.SortFunc(x.nodes, func(a, b *member) int { return strings.Compare(a.name, b.name) })
+	if !x.inNamespaces {
+		if err := x.chooseRicciNetwork(); err != nil {
+			return err
+		}
+		p.noteOmission("namespaces: %s;", x.order.WhyConfined)
+		p.noteOmission("so there are no addresses, file systems, Apache or quorum disk")
+	}
+	// The third node skips serviceAddress.
+	x.nodes = []*member{x.member("CNODE1", 1), x.member("CNODE2", 2), x.member("CNODE3", 4)}
 	free := x.nodes
 	shown := x.showcases() // This appends their nodes to x.nodes.
 	if err := p.prepare(ctx, shown); err != nil {
 		return err
-	}
-	for _, text := range x.omissions {
-		x.story.log("left out", "%s", text)
 	}
 	for _, m := range x.nodes {
 		if err := x.boot(lifetime, m); err != nil {
@@ -106,6 +119,11 @@ func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup
 	return nil
 }
 
+// noteOmission says what this machine cannot show, and why.
+func (p *playground) noteOmission(format string, args ...any) {
+	p.story.log("left out", format, args...)
+}
+
 // hints has all that somebody needs to follow the manual.
 func (p *playground) hints() string {
 	var b strings.Builder
@@ -123,7 +141,7 @@ func (p *playground) hints() string {
 	if p.inNamespaces {
 		row("IP address", serviceAddress+"/24")
 	}
-	if p.web.name == "apache2" {
+	if p.apache {
 		row("Apache", "with its defaults")
 	}
 	row("script", "/etc/init.d/demo, which only pretends to run")
@@ -141,9 +159,9 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	err := p.startVM(p.lifetime, "--listen", "tls:"+p.zvmAddress+":44444", "--tls-write-cert",
 		"/zvm.pem", "--on-logon",
 		`touch "`+p.dir+`/$1.logon"`)
-	errs := []error{err, p.prepareConsole(), p.hostEngine(p.engine())}
+	errs := []error{err, p.prepareConsole(), p.writeHosts()}
 	for _, s := range shown {
-		errs = append(errs, s.install(p.scene), p.hostEngine(s.nodes[0].engine))
+		errs = append(errs, s.install(p.scene), hostEngine(p.lifetime, s.nodes[0].engine))
 	}
 	for _, m := range p.nodes {
 		errs = append(errs, writeFile(m.dir+"/etc/init.d/demo", dummyInitScript(m, "demo"), 0o755),
@@ -157,7 +175,8 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	if err := errors.Join(errs...); err != nil || !p.inNamespaces {
 		return err
 	}
-	if p.web.name != "apache2" {
+	p.apache = apacheInstalled()
+	if !p.apache {
 		p.noteOmission("Apache: Debian's apache2 is not installed")
 	}
 	if err := p.makeDisks(ctx); err != nil {
@@ -166,18 +185,37 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	return sandbox.Bind{From: p.dir + "/hosts", At: "/etc/hosts"}.Mount() // for luci
 }
 
-// hostEngine keeps the hub of an embedded engine out of the nodes. If it crashed
-// with one, the others would lose each other, too.
-func (p *playground) hostEngine(engine string) error {
-	dir, embedded := strings.CutPrefix(engine, "local:")
-	if !embedded {
-		return nil
+// writeHosts writes the /etc/hosts of the nodes.
+func (p *playground) writeHosts() error {
+	hosts := "127.0.0.1 localhost\n"
+	for _, m := range p.nodes {
+		address, _, _ := strings.Cut(m.address, "/")
+		hosts += address + " " + m.name + "\n"
 	}
-	stop, err := localbus.Host(dir)
-	if err == nil {
-		context.AfterFunc(p.lifetime, stop)
-	}
-	return err
+	return writeFile(p.dir+"/hosts", hosts, 0o644)
+}
+
+// apacheInstalled reports whether the machine has Debian's apache2, with the modules that apacheConf loads.
+func apacheInstalled() bool {
+	files := []string{"/usr/sbin/apache2", debianModules + "/mod_mpm_event.so", debianModules + "/mod_authz_core.so"}
+	return !slices.ContainsFunc(files, func(file string) bool {
+		_, err := os.Stat(file)
+		return err != nil
+	})
+}
+
+// apacheConf is a small configuration for Debian's apache2.
+func apacheConf(serverRoot, pages string) string {
+	return fmt.Sprintf(`ServerRoot "%[1]s"
+ServerName www
+User www-data
+Group www-data
+LoadModule mpm_event_module %[3]s/mod_mpm_event.so
+LoadModule authz_core_module %[3]s/mod_authz_core.so
+Listen 80
+DocumentRoot "%[2]s"
+ErrorLog "/var/log/httpd.log"
+`, serverRoot, pages, debianModules)
 }
 
 // makeDevices makes the /dev of the nodes, which has none of the machine's disks.
@@ -218,9 +256,36 @@ func (p *playground) disguiseDisk() error {
 	return errors.Join(errs...)
 }
 
+// makeDisk makes a file system with the page on a loop device, which all nodes see.
+func (p *playground) makeDisk(ctx context.Context) error {
+	page, file := p.dir+"/page", p.dir+"/disk"
+	if err := writeFile(page+"/index.html", "<h1>Cluster Test Page</h1>\n", 0o644); err != nil {
+		return err
+	}
+	if err := writeFile(file, "", 0o600); err != nil {
+		return err
+	}
+	if err := os.Truncate(file, pageDiskBytes); err != nil {
+		return err
+	}
+	mkfs := platform.Cmd{
+		Path: "/sbin/mkfs.ext4", Args: []string{"mkfs.ext4", "-q", "-F", "-d", page, file}, Limit: waitLimit,
+	}
+	if _, err := p.run(ctx, "mkfs.ext4", mkfs); err != nil {
+		return err
+	}
+	dev, err := sandbox.Loop(file)
+	if err != nil {
+		return err
+	}
+	p.device = dev.Name()
+	context.AfterFunc(p.lifetime, func() { _ = dev.Close() })
+	return nil
+}
+
 // makeDisks makes the manual's file system and its quorum disk.
 func (p *playground) makeDisks(ctx context.Context) error {
-	if err := p.makeDisk(ctx, p.lifetime); err != nil {
+	if err := p.makeDisk(ctx); err != nil {
 		return err
 	}
 	if err := p.disguiseDisk(); err != nil {
@@ -247,7 +312,7 @@ func (p *playground) makeDisks(ctx context.Context) error {
 	context.AfterFunc(p.lifetime, func() { loop.Close() })
 	_, err = p.run(ctx, "mkqdisk",
 		platform.Cmd{Path: p.self, Args: []string{"mkqdisk", "-c", loop.Name(), "-l", "QDISK"},
-			Stdin: strings.NewReader("y\n"), Stdout: io.Discard, Limit: mkfsLimit})
+			Stdin: strings.NewReader("y\n"), Stdout: io.Discard, Limit: waitLimit})
 	if err == nil {
 		err = copyDevice(loop.Name(), p.dir+"/dev/dasdq")
 	}
@@ -265,7 +330,7 @@ func (t tool) runPlaygroundNode(ctx context.Context, dir, address string) error 
 	if err := sandbox.LimitRoot(); err != nil {
 		return err
 	}
-	limited, cancel := context.WithTimeout(ctx, actLimit)
+	limited, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	if at, err := netip.ParsePrefix(address); err == nil { // boot passes a valid address, or none.
 		own := t.env.Getenv(nodeVariable)
@@ -289,8 +354,7 @@ func (t tool) runPlaygroundNode(ctx context.Context, dir, address string) error 
 	}
 	boot := sandbox.Program{Path: dir + "/bin/systemctl", Args: []string{"systemctl", "default"}, Env: t.env.Environ(),
 		Output: t.env.Getenv(nodeVariable) + "/node.err", Once: true}
-	const relocated = false // The mounts above, or else HAOBOX_ROOT, keep the files of ricci in the node's folder.
-	return sandbox.Init(ctx, append(t.ricciPrograms(self, relocated), boot))
+	return sandbox.Init(ctx, append(t.ricciPrograms(self), boot))
 }
 
 // rebootOnLogon boots each node that z/VM has logged on or that wants a reboot, until
@@ -324,7 +388,7 @@ func (p *playground) rebootOnLogon() (stop func()) {
 func (p *playground) crash(ctx context.Context, m *member) {
 	p.power.Lock()
 	defer p.power.Unlock()
-	if m.isAlive() && p.powerOff(ctx, p.dir, m.name) == nil {
+	if m.isAlive() && p.powerOff(ctx, p.dir, m.guest()) == nil {
 		<-m.ended
 	}
 }
@@ -337,7 +401,7 @@ func (p *playground) openRoom(all *sync.WaitGroup) error {
 		return fmt.Errorf("open a port for the machine room: %w", err)
 	}
 	p.console.roomAddress = l.Addr().String()
-	s := &http.Server{Handler: http.HandlerFunc(p.serveRoom), ReadHeaderTimeout: readyLimit}
+	s := &http.Server{Handler: http.HandlerFunc(p.serveRoom), ReadHeaderTimeout: waitLimit}
 	context.AfterFunc(p.lifetime, func() { s.Close() })
 	all.Go(func() { _ = s.Serve(l) })
 	return nil
@@ -370,4 +434,27 @@ func (p *playground) serveRoom(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	fmt.Fprintf(w, roomPage, html.EscapeString(r.Host), rows.String(), html.EscapeString(p.hints()))
+}
+
+// writeOnScript makes the program that runs others as on a node, and returns the command that calls it.
+func (x *scene) writeOnScript() (command string, err error) {
+	script := "#!/bin/sh\n# usage: on NODE PROGRAM [ARGUMENT...]\nn=$1\ncase $n in\n" +
+		"'') echo 'usage: on NODE PROGRAM [ARGUMENT...]' >&2; exit 2;;\n"
+	for _, m := range x.nodes {
+		script += m.name + ") export"
+		for _, kv := range x.environ(m) {
+			k, v, _ := strings.Cut(kv, "=")
+			script += " " + k + "='" + v + "'"
+		}
+		script += ";;\n"
+	}
+	script += "*) echo \"on: there is no node '$n'\" >&2; exit 2;;\nesac\nshift\ncase $1 in\n" +
+		"'') echo 'usage: on NODE PROGRAM [ARGUMENT...]' >&2; exit 2;;\nesac\n"
+	if x.inNamespaces {
+		script += "exec nsenter -t \"$(cut -d ' ' -f 1 '" + x.dir + "'/\"$n\".pid)\" -m -n -p -- \"$@\"\n"
+	} else {
+		script += "exec \"$@\"\n"
+	}
+	file := x.dir + "/on"
+	return x.enter + file, os.WriteFile(file, []byte(script), 0o755)
 }

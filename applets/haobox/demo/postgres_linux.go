@@ -27,7 +27,6 @@ import (
 	"github.com/haobox/haobox/internal/sim/smapid"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 // databaseConf has the address and port of the simulated z/VM, and the port of the servers filled in.
@@ -65,6 +64,9 @@ shared_buffers = 8MB
 dynamic_shared_memory_type = mmap
 `
 
+// insertPause is the time between two rows of the client.
+const insertPause = 5 * time.Millisecond
+
 // database is the story of "haobox demo postgres".
 type database struct {
 	*scene
@@ -98,20 +100,20 @@ func (t tool) runPostgresDemo(ctx context.Context) error {
 	if os.Geteuid() == 0 {
 		return errors.New(`PostgreSQL does not run as root; try "runuser -u nobody haobox demo postgres"`)
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("find the running binary: %w", err)
-	}
-	return t.runConfined(ctx, self,
-		stageOrder{serviceOptions: serviceOptions{Nodes: 2, Postgres: programs, Logoff: demoLogoff}})
+	return t.runConfined(ctx, stageOrder{Demo: postgresDemo, Postgres: programs})
 }
 
 // playDatabase sets the scene and plays the acts.
 func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup) error {
-	d := &database{scene: x}
+	port, release, err := reservePort()
+	if err != nil {
+		return err
+	}
+	defer release()
+	d := &database{scene: x, port: port}
 	defer d.freeMemory()
-	_, d.port, _ = strings.Cut(x.address, ":")
-	s, n2, n1 := x.story, x.nodes[0], x.nodes[1]
+	s, n1, n2 := x.story, x.member("CNODE1", 1), x.member("CNODE2", 2)
+	x.nodes = []*member{n2, n1} // The first one always survives.
 	s.heading("haobox demo: a replicated PostgreSQL that loses no commit")
 	if err := d.prepareDatabase(ctx, lifetime); err != nil {
 		return err
@@ -124,7 +126,7 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 	s.log("client", "inserts rows, one after the other, on whichever server accepts them")
 	switchOver := func() error { _, err := x.command(ctx, n2, "haobox", "service", "move", "db", n1.name); return err }
 	logOff := func() error {
-		if err := proc.KillTree(n1.proc.PID()); err != nil {
+		if err := x.powerOff(ctx, x.dir, n1.guest()); err != nil {
 			return err
 		}
 		<-n1.ended
@@ -190,7 +192,7 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 				fmt.Sprintf(serverConf, strings.TrimPrefix(m.name, "CNODE"), m.dir), 0o600),
 			writeFile(m.dir+"/etc/pg/pg_hba.conf", "local all all trust\n", 0o600),
 			writeFile(m.dir+"/etc/pg/pg_ident.conf", "", 0o600),
-			os.Symlink("/proc", m.dir+"/proc"), os.Symlink(d.options.Postgres, m.dir+"/pgbin"),
+			os.Symlink("/proc", m.dir+"/proc"), os.Symlink(d.order.Postgres, m.dir+"/pgbin"),
 		); err != nil {
 			return err
 		}
@@ -204,15 +206,15 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 		{"initdb", "--no-sync", "--no-locale", "--wal-segsize=1", "-A", "trust", "-U", "postgres", "-D", data},
 		{"postgres", "--single", "-D", data, "-c", "exit_on_error=on", "postgres"},
 	} {
-		program := d.options.Postgres + "/" + args[0]
+		program := d.order.Postgres + "/" + args[0]
 		if _, err := d.run(ctx, args[0], platform.Cmd{
-			Path: program, Args: append([]string{program}, args[1:]...), Dir: d.dir, Limit: actLimit,
+			Path: program, Args: append([]string{program}, args[1:]...), Dir: d.dir, Limit: waitLimit,
 			Stdin: strings.NewReader(strings.ReplaceAll(login, "\n", " ") + "; CREATE TABLE t (n int)\n"),
 		}); err != nil {
 			return err
 		}
 	}
-	d.story.log("initdb", "has created a database with %s", d.options.Postgres)
+	d.story.log("initdb", "has created a database with %s", d.order.Postgres)
 	return nil
 }
 
@@ -303,7 +305,7 @@ func (d *database) ask(ctx context.Context, m *member, sql string) ([][]string, 
 
 // write inserts rows until ctx ends. After an error it tries the other node.
 func (d *database) write(ctx context.Context) {
-	for n, try := 0, 0; d.env.Clock.Sleep(ctx, pollInterval/2) == nil; try++ {
+	for n, try := 0, 0; d.env.Clock.Sleep(ctx, insertPause) == nil; try++ {
 		conn, err := d.connect(ctx, d.nodes[try%len(d.nodes)])
 		if err != nil {
 			continue
@@ -315,7 +317,7 @@ func (d *database) write(ctx context.Context) {
 				d.rowsMu.Lock()
 				d.acknowledged, d.answeredAt = append(d.acknowledged, n), append(d.answeredAt, d.env.Clock.Now())
 				d.rowsMu.Unlock()
-				err = d.env.Clock.Sleep(ctx, pollInterval/2)
+				err = d.env.Clock.Sleep(ctx, insertPause)
 			}
 		}
 		conn.Close()

@@ -1,429 +1,231 @@
-// This file has the nodes of a demo, and the hidden commands that are the demo's processes. A node is a process that
-// starts the daemons, as init does. With root, each node has its own namespaces. Without, the "smaller story" runs:
-// all nodes share the loopback network. The stage is the process that starts the nodes.
+// This file has "haobox demo service", which "make demo" runs. It types what a user would type: each command line that
+// it prints is run by a shell, and is followed by its real output. docs/tutorials/demo.md has a transcript.
+//
+// The nodes n1 and n2 are processes on the loopback interface, for root as for everybody else. They are guests of a
+// simulated z/VM, which kills the processes of a guest that it logs off.
 
 package demo
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
-	"net/netip"
 	"os"
-	"path/filepath"
-	"slices"
-	"strings"
-	"syscall"
-	"time"
 
-	"github.com/urfave/cli/v2"
-
-	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/proc"
-	"github.com/haobox/haobox/platform/sandbox"
 )
 
-const (
-	// exitNoStage is the status of the stage that could not be set up.
-	exitNoStage = 3
-	// stageAddress is where the simulated z/VM is.
-	stageAddress = "172.17.16.254/24"
-	// clientHost is the last part of the client's address.
-	clientHost = 100
-	// serviceAddress is the address of the web service, as in figure 1 of the HAO manual.
-	serviceAddress = "172.17.16.3"
-	// loopbackAddress stands for it where no address can be added.
-	loopbackAddress = "127.17.16.3"
-	// engineVariable, which daemons read, and its value for corosync.
-	engineVariable = "HAOBOX_ENGINE"
-	corosyncEngine = "corosync"
-	// minFreeBytes is the free space that a demo without namespaces needs. Our choice: it writes a tenth of that,
-	// mostly logs.
-	minFreeBytes = 4 << 20
-	// maxParentLength is how long its folder may be: a socket's path has at most 107
-	// bytes (unix(7)), and this story adds "/d-0123456789/nBILLING1/r/haobox/ricci-worker.sock".
-	maxParentLength = 107 - 50
-	// mkfsLimit bounds making a file system of 16 MiB.
-	mkfsLimit = 20 * time.Second
-	// exitPause is the time between two checks whether a killed node is gone.
-	exitPause = 20 * time.Millisecond
-	// dumpedLines is how many lines of each log are shown after a failure.
-	dumpedLines = 12
-)
+// serviceConf is the cluster.conf before the service is added. It has the port of the simulated z/VM filled in.
+// With its long post_join_delay, a node that is slow to start is not fenced.
+const serviceConf = `<cluster name="demo" config_version="1">
+  <cman two_node="1" expected_votes="1"/>
+  <logging to_syslog="no"/>
+  <clusternodes>
+    <clusternode name="n1" nodeid="1">
+      <fence><method name="power"><device name="zvm" port="N1"/></method></fence>
+    </clusternode>
+    <clusternode name="n2" nodeid="2">
+      <fence><method name="power"><device name="zvm" port="N2"/></method></fence>
+    </clusternode>
+  </clusternodes>
+  <fencedevices>
+    <fencedevice name="zvm" agent="fence_zvmip" ipaddr="127.0.0.1" ipport="%s" disable_ssl="1" login="CMANAGER"
+                 passwd="SECRET"/>
+  </fencedevices>
+  <fence_daemon post_join_delay="300" fence_race="none"/>
+  <rm/>
+</cluster>
+`
 
-// daemonFolders are where a distribution has corosync.
-var daemonFolders = []string{"/usr/sbin", "/sbin"}
-
-// corosyncInstalled reports whether a node would find corosync.
-func corosyncInstalled() bool {
-	return slices.ContainsFunc(daemonFolders, func(dir string) bool {
-		info, err := os.Stat(dir + "/corosync")
-		return err == nil && info.Mode()&0o111 != 0
-	})
+// tour is one run of "haobox demo service".
+type tour struct {
+	*scene
+	n1, n2 *member
+	// webAddress is where the web server listens, on whichever node runs it.
+	webAddress string
 }
 
-// errOnlyByDemo is for a process of a demo that somebody has started by hand, outside the limits of a stage.
-var errOnlyByDemo = exit.Errorf(cmdline.ExitUsage, "haobox demo: only a demo may start this process")
-
-// demoParts returns the hidden commands that are the processes of a demo. Each needs at least args operands. A further
-// one, such as the address of a node, is optional, and arg returns "" for it if it is missing.
-func (t tool) demoParts() []*cli.Command {
-	part := func(name string, args int, run func(ctx context.Context, arg func(int) string) error) *cli.Command {
-		return &cli.Command{Name: name, Hidden: true, Usage: "a process of demo service",
-			Action: func(c *cli.Context) error {
-				// A resource agent starts the web server, and passes no variables on.
-				inDemo := t.env.Getenv(storyVariable) != "" || name == "service-web"
-				if c.NArg() < args || !inDemo {
-					return errOnlyByDemo
-				}
-				return run(c.Context, c.Args().Get)
-			}}
-	}
-	return []*cli.Command{
-		part("service-stage", 1, func(ctx context.Context, arg func(int) string) error {
-			return t.runStage(ctx, arg(0))
-		}),
-		part("service-node", 2, func(ctx context.Context, arg func(int) string) error {
-			return t.runNode(ctx, arg(0), arg(1), arg(2))
-		}),
-		part("luci-node", 2, func(ctx context.Context, arg func(int) string) error {
-			return t.runPlaygroundNode(ctx, arg(0), arg(2))
-		}),
-		part("service-off", 2, func(ctx context.Context, arg func(int) string) error {
-			return t.powerOff(ctx, arg(0), arg(1))
-		}),
-		part("service-freeze", 2, func(_ context.Context, arg func(int) string) error {
-			pid, err := nodePID(arg(0), arg(1))
-			if err == nil {
-				proc.StopTree(pid)
-			}
-			return err
-		}),
-		part("service-web", 2, func(ctx context.Context, arg func(int) string) error {
-			return t.serveFiles(ctx, arg(0), arg(1))
-		}),
-	}
+func (t tool) runServiceDemo(ctx context.Context) error {
+	return t.runConfined(ctx, stageOrder{Demo: serviceDemo})
 }
 
-// makeStoryDir makes a folder for the smaller story: where so many bytes have room, a
-// script may be run, and the path of a socket is short enough.
-func (t tool) makeStoryDir(room uint64) (dir string, err error) {
-	var faults []string
-	for _, parent := range []string{os.TempDir(), t.env.Getenv("XDG_RUNTIME_DIR"), "/dev/shm", "/var/tmp"} {
-		if !filepath.IsAbs(parent) {
-			continue
-		}
-		err := sandbox.Fits(parent, room)
-		if err == nil && len(parent) > maxParentLength {
-			err = fmt.Errorf("%s: the name is too long for a socket", parent)
-		}
-		if err == nil {
-			dir, err = os.MkdirTemp(parent, "d-")
-			if err == nil {
-				return dir, nil
-			}
-		}
-		faults = append(faults, err.Error())
-	}
-	return "", fmt.Errorf("no directory for the demo's files (set TMPDIR): %s", strings.Join(faults, "; "))
-}
-
-// freePort is a port that nobody listens on at the moment.
-func freePort(address string) (string, error) {
-	l, err := net.Listen("tcp", address+":0")
+// playService sets the scene and plays the five parts.
+func (x *scene) playService(ctx, lifetime context.Context) error {
+	port, release, err := reservePort()
 	if err != nil {
-		return "", fmt.Errorf("find a free port at %s: %w", address, err)
-	}
-	defer l.Close()
-	_, port, err := net.SplitHostPort(l.Addr().String())
-	return port, err
-}
-
-// member is a node of the story: a process, and what it has started.
-type member struct {
-	// dir has the node's files, and dir/r is its /run. The names are short, because the path of a socket is limited.
-	// port is its interface at the bridge of the stage.
-	name, dir, port, address string
-	engine                   string // "" is that of the scene
-	proc                     platform.Process
-	ended                    chan struct{}
-	daemons                  api.Client
-}
-
-// members returns n nodes. The first is CNODE2. It hosts the hub through which the embedded cluster engine connects
-// the nodes, so it is never frozen.
-func (x *scene) members(n int) []*member {
-	// 172.17.16.3 is the address of the service.
-	return []*member{x.member("CNODE2", 2), x.member("CNODE1", 1), x.member("CNODE3", 4)}[:n]
-}
-
-// member describes a node. host is the last part of its address.
-func (x *scene) member(name string, host int) *member {
-	short := strings.TrimPrefix(name, "CNODE")
-	m := &member{
-		name: name, dir: x.dir + "/n" + short, port: "v" + short, address: fmt.Sprintf("172.17.16.%d/24", host),
-	}
-	m.daemons.Dial = func(ctx context.Context, d api.Daemon) (net.Conn, error) {
-		return dialUnix(m.dir + "/r" + strings.TrimPrefix(d.Socket(), "/run"))(ctx)
-	}
-	return m
-}
-
-func dialUnix(socket string) func(context.Context) (net.Conn, error) {
-	return func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", socket) }
-}
-
-// boot starts a node and connects it.
-func (x *scene) boot(ctx context.Context, m *member) error {
-	run := m.dir + "/r"
-	if err := os.RemoveAll(run); err != nil {
 		return err
 	}
-	if err := os.RemoveAll(m.dir + "/shm"); err != nil {
+	defer release()
+	r := &tour{scene: x, n1: x.member("n1", 1), n2: x.member("n2", 2), webAddress: "127.0.0.1:" + port}
+	x.nodes = []*member{r.n1, r.n2}
+	x.story.say("Two nodes, n1 and n2, start on this machine as guests of a simulated z/VM.")
+	x.story.say("The daemons, the commands and their output are real.")
+	if err := r.startCluster(ctx, lifetime); err != nil {
 		return err
 	}
-	for _, d := range []string{run, m.dir + "/var/log/cluster", m.dir + "/var/lib/corosync", m.dir + "/etc/corosync",
-		m.dir + "/shm"} {
-		if err := os.MkdirAll(d, 0o755); err != nil {
+	for _, part := range []func(context.Context) error{r.addService, r.logOff, r.askWhy, r.fence, r.failOverKSYS} {
+		if err := part(ctx); err != nil {
 			return err
 		}
 	}
-	args := []string{"haobox", "demo", "service-node", x.dir, m.name}
-	if x.options.Playground {
-		args[2] = "luci-node"
-	}
-	if x.inNamespaces {
-		args = append(args, m.address)
-	}
-	errs, err := os.OpenFile(m.dir+"/node.err", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer errs.Close()
-	if m.proc, err = x.env.Runner.Start(ctx,
-		platform.Cmd{Path: x.self, Args: args, Env: x.environ(m), Stderr: errs, Private: x.inNamespaces}); err != nil {
-		return err
-	}
-	m.ended = make(chan struct{})
-	pidFile := filepath.Join(x.dir, m.name+".pid")
-	err = os.WriteFile(pidFile, fmt.Append(nil, m.proc.PID()), 0o600)
-	go func(p platform.Process, ended chan struct{}) {
-		_, _ = p.Wait()
-		_ = os.Remove(pidFile) // the number may go to another process
-		close(ended)
-	}(m.proc, m.ended)
-	if err != nil {
-		return err
-	}
-	if x.inNamespaces {
-		return sandbox.Plug(m.port, netip.MustParsePrefix(m.address).Addr(), m.proc.PID())
-	}
+	x.story.say("\nThe demo is over, and leaves nothing behind. To see the web console, run \"haobox demo luci\".")
 	return nil
 }
 
-// environ is the environment of a node's programs, and of tools that ask it.
-func (x *scene) environ(m *member) []string {
-	out := append(commonEnviron(x.dir, x.enclosed),
-		"PATH="+x.dir+"/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME="+m.dir, "TZ="+x.env.Getenv("TZ"),
-		"TERM="+x.env.Getenv("TERM"), engineVariable+"="+cmp.Or(m.engine, x.engine()), "HAOBOX_NODE="+m.name,
-		// A node that cannot stop something would try to reboot.
-		"HAOBOX_HARD_DOWN=/bin/true",
-	)
-	if x.options.Luci {
-		out = append(out, nodeVariable+"="+m.dir, ricciVariable+"="+x.ricciAddress(m),
-			"SSL_CERT_FILE="+x.dir+"/zvm.pem")
-	}
-	// In namespaces, mounts put the files of a node at their usual paths. Otherwise, variables lead to its folder.
-	if x.inNamespaces && x.options.Playground {
-		return out
-	}
-	if x.inNamespaces {
-		return append(out, config.PathVariable+"="+m.conf())
-	}
-	return append(out, "HAOBOX_ROOT="+m.dir, "HAOBOX_RUN="+m.dir+"/r")
-}
+// home is the working directory of the commands.
+func (r *tour) home() string { return r.dir + "/home" }
 
-// engine is what keeps the nodes together, as HAOBOX_ENGINE names it.
-func (x *scene) engine() string {
-	if x.corosync {
-		return corosyncEngine
+// startCluster boots the nodes, and waits until each has shown that it can fence the other.
+func (r *tour) startCluster(ctx, lifetime context.Context) error {
+	if err := r.linkApplets(); err != nil {
+		return err
 	}
-	return "local:" + x.dir + "/bus"
-}
-
-func (m *member) conf() string { return m.dir + "/etc/cluster/cluster.conf" }
-
-// runNode is process 1 of a node: it starts the daemons. address is "" without
-// namespaces.
-func (t tool) runNode(ctx context.Context, dir, name, address string) error {
-	self, err := os.Executable()
-	if err != nil {
-		return cmdline.Fail("haobox demo service: find the running binary: %v", err)
+	if err := errors.Join(os.Mkdir(r.home(), 0o755), os.Symlink(r.self, r.home()+"/haobox")); err != nil {
+		return err
 	}
-	if err := sandbox.LimitRoot(); err != nil {
-		return cmdline.Fail("haobox demo service: %s: %v", name, err)
+	if err := r.startVM(lifetime); err != nil {
+		return err
 	}
-	own := dir + "/n" + strings.TrimPrefix(name, "CNODE")
-	if address != "" {
-		at, err := netip.ParsePrefix(address)
-		if err != nil {
-			return cmdline.Fail("haobox demo service: %v", err)
-		}
-		limited, cancel := context.WithTimeout(ctx, actLimit)
-		defer cancel()
-		binds := []sandbox.Bind{{From: own + "/r", At: "/run"}, {From: own + "/var/log", At: "/var/log"},
-			{From: own + "/var/lib", At: "/var/lib"},
-			{From: own + "/etc/cluster", At: "/etc/cluster"}}
-		onCorosync := t.env.Getenv(engineVariable) == corosyncEngine
-		if onCorosync {
-			binds = append(binds, sandbox.Bind{From: own + "/shm", At: "/dev/shm"},
-				sandbox.Bind{From: own + "/etc/corosync", At: "/etc/corosync"},
-				sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"})
-		}
-		if err := sandbox.Node(limited, at, binds); err != nil {
-			return cmdline.Fail("haobox demo service: %s: %v", name, err)
-		}
-		if onCorosync {
-			join := platform.Cmd{Path: self, Args: []string{"cman_tool", "join", "-w", "-n", name}}
-			if _, err := t.run(limited, "cman_tool join", join); err != nil {
-				return cmdline.Fail("haobox demo service: %s: %v", name, err)
-			}
+	for _, m := range r.nodes {
+		if err := errors.Join(
+			writeFile(m.conf(), fmt.Sprintf(serviceConf, r.simulator.port), 0o600),
+			writeFile(m.dir+webScriptPath, r.webScript(m, r.webAddress), 0o755),
+			os.MkdirAll(m.dir+"/usr/sbin", 0o755), os.Symlink(r.self, m.dir+"/usr/sbin/fence_zvmip"),
+		); err != nil {
+			return err
 		}
 	}
-	// Without namespaces, HAOBOX_ROOT is set already. With them, only some folders are the node's own.
-	relocateRicci := address != ""
-	err = sandbox.Init(ctx, append([]sandbox.Program{
-		{Path: self, Args: []string{"fenced", "-D", "-q", "--join"}, Env: t.env.Environ(),
-			Output: own + "/fenced.err"},
-		{Path: self, Args: []string{"rgmanager", "-f"}, Env: t.env.Environ(), Output: own + "/rgmanager.err"},
-	}, t.ricciPrograms(self, relocateRicci)...))
-	if err != nil {
-		return cmdline.Fail("haobox demo service: %s: %v", name, err)
+	if err := r.bootAll(ctx, lifetime); err != nil {
+		return err
 	}
-	return nil
+	return r.awaitHealth(ctx)
 }
 
-// run runs a program and returns its output: standard error, and standard output unless
-// cmd redirects it. An exit status other than 0 is an error that begins with what.
-func (t tool) run(ctx context.Context, what string, cmd platform.Cmd) (string, error) {
-	var out strings.Builder
-	cmd.Stderr = &out
-	if cmd.Stdout == nil {
-		cmd.Stdout = &out
-	}
-	res, err := t.env.Runner.Run(ctx, cmd)
-	if err == nil && !res.OK() {
-		err = fmt.Errorf("%s: exit status %d: %s", what, res.ExitCode, strings.TrimSpace(out.String()))
-	}
-	return out.String(), err
+// awaitHealth waits until "haobox status" finds nothing that needs attention or is in progress.
+func (r *tour) awaitHealth(ctx context.Context) error {
+	_, err := r.command(ctx, r.n1, "haobox", "status", "--wait-for", "good", "--timeout", waitLimit.String())
+	return err
 }
 
-// powerOff is the simulated z/VM's logoff of a guest: the network is gone first,
-// then all processes.
-func (t tool) powerOff(ctx context.Context, dir, name string) error {
-	pid, err := nodePID(dir, name)
+func (r *tour) addService(ctx context.Context) error {
+	r.story.heading("1. Add a web service")
+	add := fmt.Sprintf("haobox service add web --script %s --prefer n1,n2 --health http://%s/",
+		webScriptPath, r.webAddress)
+	if err := r.typeOn(ctx, r.n1, add); err != nil {
+		return err
+	}
+	if err := r.awaitHealth(ctx); err != nil {
+		return err
+	}
+	r.story.say("")
+	return r.typeOn(ctx, r.n1, "haobox status")
+}
+
+func (r *tour) logOff(ctx context.Context) error {
+	r.story.heading("2. Log off its node, while a client asks for the page every 10 ms")
+	c := newClient(r.env.Clock, "http://"+r.webAddress+"/")
+	first, err := c.ask(ctx)
 	if err != nil {
 		return err
 	}
-	_ = sandbox.Unplug("v" + strings.TrimPrefix(name, "CNODE")) // there is none on loopback addresses
-	if err := proc.KillTree(pid); err != nil && !errors.Is(err, syscall.ESRCH) {
-		return cmdline.Fail("haobox demo service: end %s: %v", name, err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, readyLimit)
-	defer cancel()
-	for syscall.Kill(pid, 0) == nil {
-		if t.env.Clock.Sleep(ctx, exitPause) != nil {
-			return fmt.Errorf("waited for %v until %s is gone", phrase.Duration(readyLimit), name)
-		}
-	}
-	return nil
-}
-
-// nodePID is the number of a node's first process.
-func nodePID(dir, name string) (pid int, err error) {
-	text, err := os.ReadFile(filepath.Join(dir, name+".pid"))
-	if err != nil {
-		return 0, cmdline.Fail("haobox demo service: there is no node %s: %v", name, err)
-	}
-	if _, err := fmt.Sscan(string(text), &pid); err != nil || pid < 2 {
-		return 0, cmdline.Fail("haobox demo service: %s.pid is %q, which is not a process ID", name, text)
-	}
-	return pid, nil
-}
-
-// serveFiles is the demo's own web server.
-func (t tool) serveFiles(ctx context.Context, address, dir string) error {
-	// A group of its own, by which the script ends it.
-	if err := syscall.Setpgid(0, 0); err != nil && !errors.Is(err, syscall.EPERM) {
-		return cmdline.Fail("haobox demo service: make a process group: %v", err)
-	}
-	// Not http.FileServer: it answers /index.html with a redirect.
-	page := func(w http.ResponseWriter, r *http.Request) {
-		text, err := os.ReadFile(dir + "/index.html")
-		if err != nil {
-			http.NotFound(w, r)
-			return
-		}
-		_, _ = w.Write(text) // the client may be gone
-	}
-	s := &http.Server{Addr: address, Handler: http.HandlerFunc(page), ReadHeaderTimeout: readyLimit}
-	stop := context.AfterFunc(ctx, func() { _ = s.Close() })
+	asking, stop := context.WithCancel(ctx)
 	defer stop()
-	if err := s.ListenAndServe(); err != nil && !errors.Is(err, http.ErrServerClosed) {
-		return cmdline.Fail("haobox demo service: serve %s at %s: %v", dir, address, err)
+	outages := make(chan outage, 1)
+	go func() { outages <- c.awaitOtherPage(asking, first) }()
+	if err := r.typeHere(ctx, "smapid ctl logoff n1    # like FORCE by a z/VM operator"); err != nil {
+		return err
+	}
+	if err := r.eventually(ctx, "n2 answers the client", func() bool { return len(outages) > 0 }); err != nil {
+		return err
+	}
+	o := <-outages
+	r.story.say("\nThe client got \"%s\", then %s, and then \"%s\".",
+		o.before.page, phrase.Count(o.failures, "error"), o.after.page)
+	r.story.say("The outage lasted %.1f s.", o.length().Seconds())
+	return nil
+}
+
+func (r *tour) askWhy(ctx context.Context) error {
+	r.story.heading("3. Ask what has happened")
+	if err := r.eventually(ctx, "the failover is complete", func() bool { return r.hasTakenOver(ctx) }); err != nil {
+		return err
+	}
+	// The older part of the history is about the trial of the new service.
+	if err := r.typeOn(ctx, r.n2, "haobox why web | head -n 12"); err != nil {
+		return err
+	}
+	r.story.say("")
+	return r.typeOn(ctx, r.n2, "haobox why n1")
+}
+
+// hasTakenOver reports whether n2 has finished fencing n1, and runs a service that passes its health check.
+func (r *tour) hasTakenOver(ctx context.Context) bool {
+	domain, err := r.n2.daemons.FenceDomain(ctx)
+	if err != nil || len(domain.Victims) > 0 {
+		return false
+	}
+	st, err := r.n2.daemons.Status(ctx)
+	if err != nil {
+		return false
+	}
+	web := st.Service("service:web")
+	return web != nil && web.State == api.ServiceStarted && web.Health.State == api.HealthPassing
+}
+
+func (r *tour) fence(ctx context.Context) error {
+	r.story.heading("4. Use only the fence agent, for example under Pacemaker: a symlink is all it needs")
+	return r.typeHere(ctx,
+		"ln -s haobox fence_zvmip",
+		"./fence_zvmip --ip 127.0.0.1 --ipport "+r.simulator.port+" --disable-ssl \\\n"+
+			"    --username CMANAGER --password SECRET --plug "+spareGuest+" --action off",
+		"smapid ctl guest "+spareGuest)
+}
+
+func (r *tour) failOverKSYS(ctx context.Context) error {
+	r.story.heading("5. Fail over KSYS on AIX: a simulated PowerHA calls the real scripts")
+	if err := r.typeHere(ctx,
+		"phasim init --defined --nodes ksys1,ksys2 --domain lab aix",
+		"phasim --dir aix inject --after 60 ksys1 node crash",
+		"phasim --dir aix run --until group=ksys2",
+	); err != nil {
+		return err
+	}
+	r.story.say("\nT+ counts simulated seconds. With rc=1, the monitor asks PowerHA to run startksys.")
+	return nil
+}
+
+// typeOn types a command line on a node.
+func (r *tour) typeOn(ctx context.Context, m *member, line string) error {
+	return r.typeLine(ctx, m.name+"# ", line, r.environ(m))
+}
+
+// typeHere types command lines on the machine that has the simulators.
+func (r *tour) typeHere(ctx context.Context, lines ...string) error {
+	env := append(commonEnviron(r.dir, r.inNamespaces), r.searchPath(), "SMAPID_CONTROL="+r.dir+zvmSocket)
+	for _, line := range lines {
+		if err := r.typeLine(ctx, "$ ", line, env); err != nil {
+			return err
+		}
 	}
 	return nil
 }
 
-// command runs an applet as on a node, and returns what it prints.
-func (x *scene) command(ctx context.Context, m *member, args ...string) (string, error) {
-	env := x.environ(m)
-	if x.inNamespaces {
-		env = append(env, "HAOBOX_RUN="+m.dir+"/r") // the node has it as /run
-	}
-	if x.inNamespaces && x.options.Playground {
-		env = append(env, "HAOBOX_ROOT="+m.dir)
-	}
-	return x.run(ctx, strings.Join(args, " "), platform.Cmd{Path: x.self, Args: args, Env: env, Limit: readyLimit})
-}
-
-// signalWeb sends a signal to all processes of the web server of a node.
-func (x *scene) signalWeb(m *member, signal syscall.Signal) error {
-	n := 0
-	for _, pid := range proc.Tree(m.proc.PID()) {
-		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		isWebServer := err == nil && strings.Contains(string(line), x.web.mark)
-		if isWebServer && proc.Kill(pid, int(signal)) == nil {
-			n++
-		}
-	}
-	if n == 0 {
-		return fmt.Errorf("found no process of the web server on %s", m.name)
+// typeLine prints a command line after a prompt, has a shell run it, and prints its output as it comes.
+func (r *tour) typeLine(ctx context.Context, prompt, line string, env []string) error {
+	r.story.command(prompt, line)
+	result, err := r.env.Runner.Run(ctx, platform.Cmd{
+		Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>&1; " + line}, Env: env, Dir: r.home(),
+		Stdout: r.env.Stdout, Limit: waitLimit,
+	})
+	switch {
+	case err != nil:
+		return err
+	case result.TimedOut:
+		return fmt.Errorf("the last command has not ended within %s", phrase.Duration(waitLimit))
+	case !result.OK():
+		return fmt.Errorf("the last command has failed with exit status %d", result.ExitCode)
 	}
 	return nil
-}
-
-// dumpLogs prints the last lines of the nodes' logs, to show why the story stopped.
-func (x *scene) dumpLogs(to io.Writer) {
-	for _, m := range x.nodes {
-		for _, f := range []string{"node.err", "ricci.err", "fenced.err", "rgmanager.err",
-			"var/log/cluster/corosync.log"} {
-			text, _ := os.ReadFile(filepath.Join(m.dir, f))
-			lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-			for _, l := range lines[max(0, len(lines)-dumpedLines):] {
-				if l != "" {
-					fmt.Fprintf(to, "%s %s: %s\n", m.name, f, l)
-				}
-			}
-		}
-	}
 }

@@ -43,7 +43,7 @@ func (x *scene) showcases() []*showcase {
 	for i, s := range all {
 		for n := 1; n <= s.size; n++ {
 			m := x.member(fmt.Sprint(s.name, n), 10*(i+1)+n)
-			m.engine = "local:" + x.dir + "/" + s.name
+			m.engine = embeddedEngine + x.dir + "/" + s.name
 			s.nodes = append(s.nodes, m)
 			x.nodes = append(x.nodes, m)
 		}
@@ -78,7 +78,6 @@ func (s *showcase) conf(x *scene) string {
 	if s.size == 2 {
 		line(`  <cman two_node="1" expected_votes="1"/>`)
 	}
-	// The first crash may wait for post_join_delay too: it does if fenced dies before the rest of its node.
 	line(`  <logging to_syslog="no"/>` + "\n" + `  <fence_daemon post_join_delay="10"/>` + "\n  <clusternodes>")
 	for i, m := range s.nodes {
 		line(`    <clusternode name="%s" nodeid="%d">`, m.name, i+1)

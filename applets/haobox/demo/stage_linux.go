@@ -1,8 +1,9 @@
 // This file starts the stage, the process that plays a demo. All other processes of the demo descend from the stage,
 // and so share its limits. These keep a demo from touching the real machine, in one of two ways:
-//   - An enclosed stage has its own namespaces and its own root folder. That needs root.
-//   - A confined stage has no namespaces, and is confined to the demo's folder. It never runs as root.
-// The "whole story" also gives each node its own namespaces. In the "smaller story", the nodes share one network.
+//   - An enclosed stage has its own namespaces and its own root folder. That needs root, and only "haobox demo luci"
+//     uses it. Each of its nodes gets namespaces too.
+//   - A confined stage has no namespaces, and is confined to the demo's folder. It never runs as root, and its nodes
+//     share the loopback interface.
 // A confined stage has a "guard": a process that removes its processes and its folder, even if this command is killed.
 
 package demo
@@ -13,12 +14,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -26,13 +25,13 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/sandbox"
+	"github.com/haobox/haobox/platform/statedir"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -41,65 +40,82 @@ const (
 	enclosedDir = "/mnt"
 	// loopbackNetwork is all that a demo without namespaces connects to.
 	loopbackNetwork = "127.0.0.0/8"
+	// stageAddress is where the simulated z/VM is in an enclosure.
+	stageAddress = "172.17.16.254/24"
+	// exitNoStage is the status of a stage that could not be enclosed.
+	exitNoStage = 3
+	// minFreeBytes is the free space that a demo without namespaces needs. Our choice: it writes a tenth of that,
+	// mostly logs.
+	minFreeBytes = 4 << 20
+	// maxParentLength is how long the name of the folder may be in which it makes its own. A socket's path has at most
+	// 107 bytes (unix(7)), and a demo adds "/d-0123456789/BILLING1/r/haobox/ricci-worker.sock".
+	maxParentLength = 107 - 49
 )
 
-// stageOrder tells the stage what to play, and where.
+// These are the demos that need a stage.
+const (
+	serviceDemo  = "service"
+	luciDemo     = "luci"
+	postgresDemo = "postgres"
+)
+
+// stageOrder tells the stage what to play, and where. It travels as JSON.
 type stageOrder struct {
-	serviceOptions
-	Dir string `json:"dir"`
+	// Demo is serviceDemo, luciDemo or postgresDemo.
+	Demo string `json:"demo"`
+	Dir  string `json:"dir"`
 	// Enclosed says that the stage has namespaces.
 	Enclosed bool `json:"enclosed"`
-	// WhySmaller says why the nodes get no namespaces of their own. It is "" if they get them.
-	WhySmaller string `json:"why_smaller"`
+	// WhyConfined says why "haobox demo luci" has none.
+	WhyConfined string `json:"why_confined"`
 	// LeftRoot says that root has started the demo, and the stage is another user's.
 	LeftRoot bool `json:"left_root"`
+	// Postgres is the folder of PostgreSQL's programs.
+	Postgres string `json:"postgres"`
+	// luciSocket is the listening socket through which a browser reaches luci.
+	luciSocket *os.File
 }
 
-// runServiceDemo tells the whole story in namespaces, or the smaller one where they cannot be had.
-func (t tool) runServiceDemo(ctx context.Context, o serviceOptions) error {
+// runLuciDemo runs the stage in namespaces, or without them where they cannot be had.
+func (t tool) runLuciDemo(ctx context.Context, loopback bool) error {
+	socket, err := listenForLuci()
+	if err != nil {
+		return err
+	}
+	defer socket.Close()
+	order := stageOrder{Demo: luciDemo, luciSocket: socket}
+	switch {
+	case loopback:
+		order.WhyConfined = "--loopback was given"
+	case os.Geteuid() != 0:
+		order.WhyConfined = `they need root, or "unshare -Ur" before the command`
+	default:
+		order.WhyConfined, err = t.runEnclosed(ctx, order)
+		if err != nil || order.WhyConfined == "" {
+			return err
+		}
+	}
+	return t.runConfined(ctx, order)
+}
+
+// findSelf returns the running binary, if it has the daemons that a demo needs.
+func (t tool) findSelf() (string, error) {
 	if !slices.ContainsFunc(t.all, func(e applet.Entry) bool { return e.Answers("rgmanager") }) {
-		return errNoCluster
+		return "", errNoCluster
 	}
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find the running binary: %w", err)
+		return "", fmt.Errorf("find the running binary: %w", err)
 	}
-	if o.Corosync && !corosyncInstalled() {
-		return fmt.Errorf("--corosync: there is no corosync in %s; install it, or run the demo without --corosync",
-			strings.Join(daemonFolders, " or "))
-	}
-	if o.Luci {
-		if o.luciSocket, err = listenForLuci(); err != nil {
-			return err
-		}
-		defer o.luciSocket.Close()
-	}
-	order := stageOrder{serviceOptions: o}
-	// "haobox demo fence" always plays the smaller story, although as root its stage is enclosed.
-	if o.FenceOnly {
-		order.WhySmaller = `"haobox demo service" uses them`
-	}
-	// why says why the stage has no namespaces. It is "" once an enclosed stage has run.
-	why := `they need root, or "unshare -Ur" before the command`
-	if o.Loopback {
-		why = "--loopback was given"
-	} else if os.Geteuid() == 0 {
-		why, err = t.runEnclosed(ctx, self, order)
-		if err != nil || why == "" {
-			return err
-		}
-	}
-	if o.Corosync {
-		return fmt.Errorf("--corosync: no namespaces for its nodes: %s", why)
-	}
-	if !o.FenceOnly {
-		order.WhySmaller = why
-	}
-	return t.runConfined(ctx, self, order)
+	return self, nil
 }
 
 // runEnclosed runs the stage in namespaces, or else says why it cannot have them.
-func (t tool) runEnclosed(ctx context.Context, self string, order stageOrder) (whyNot string, err error) {
+func (t tool) runEnclosed(ctx context.Context, order stageOrder) (whyNot string, err error) {
+	self, err := t.findSelf()
+	if err != nil {
+		return "", err
+	}
 	order.Dir, order.Enclosed = enclosedDir, true
 	end := t.runStageProcess(ctx, self, order)
 	switch {
@@ -115,7 +131,11 @@ func (t tool) runEnclosed(ctx context.Context, self string, order stageOrder) (w
 }
 
 // runConfined runs the stage without namespaces. Root gives up its rights first.
-func (t tool) runConfined(ctx context.Context, self string, order stageOrder) error {
+func (t tool) runConfined(ctx context.Context, order stageOrder) error {
+	self, err := t.findSelf()
+	if err != nil {
+		return err
+	}
 	program, err := os.Open(self)
 	if err != nil {
 		return err
@@ -150,6 +170,68 @@ func (t tool) runConfined(ctx context.Context, self string, order stageOrder) er
 	return t.verdict(ctx, order, end)
 }
 
+// makeStoryDir makes the folder of a confined stage, with room for so many bytes, in the first place that is suitable.
+func (t tool) makeStoryDir(room uint64) (string, error) {
+	var faults []string
+	for _, parent := range []string{os.TempDir(), t.env.Getenv("XDG_RUNTIME_DIR"), "/dev/shm", "/var/tmp"} {
+		if !filepath.IsAbs(parent) {
+			continue
+		}
+		dir, err := makeDirIn(parent, room)
+		if err == nil {
+			return dir, nil
+		}
+		faults = append(faults, err.Error())
+	}
+	return "", fmt.Errorf("no directory for the demo's files (set TMPDIR): %s", strings.Join(faults, "; "))
+}
+
+// makeDirIn makes a folder in parent, if a demo can work there.
+func makeDirIn(parent string, room uint64) (string, error) {
+	if err := sandbox.Fits(parent, room); err != nil {
+		return "", err
+	}
+	if len(parent) > maxParentLength {
+		return "", fmt.Errorf("%s: the name is too long for a socket", parent)
+	}
+	dir, err := os.MkdirTemp(parent, "d-")
+	if err != nil {
+		return "", err
+	}
+	state, err := statedir.Open(dir) // The KSYS scripts refuse a folder that other users could replace.
+	if err != nil {
+		return "", errors.Join(err, os.Remove(dir))
+	}
+	return dir, state.Close()
+}
+
+// startGuard has a process watch this one, and take away what the story in dir
+// leaves even if this process is killed: processes, frozen or not, and the
+// folder. tidy, called at the end, has the guard do that at once.
+func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), err error) {
+	if err := os.WriteFile(filepath.Join(dir, storyFile), nil, 0o600); err != nil {
+		return nil, err
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	// It has a process group of its own, where no Ctrl-C finds it.
+	guard, err := t.env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
+		Path: self, Args: []string{"haobox", "demo", "guard", dir}, Stdin: r, Dir: "/",
+		Env: t.stageEnviron(dir, false),
+	})
+	if err != nil {
+		w.Close()
+		return nil, fmt.Errorf("start the demo's cleanup process: %w", err)
+	}
+	return func() {
+		w.Close()
+		_, _ = guard.Wait()
+	}, nil
+}
+
 func copyProgram(from io.Reader, name string) error {
 	to, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o700)
 	if err != nil {
@@ -177,11 +259,10 @@ func (t tool) runStageProcess(ctx context.Context, self string, order stageOrder
 		Env:    t.stageEnviron(order.Dir, order.Enclosed),
 		Stdout: t.env.Stdout, Stderr: &errs, Private: order.Enclosed, Grace: stopGrace,
 	}
-	if !order.Keep {
-		cmd.Limit = serviceLimit + stopGrace // The stage has that limit too, and can say what it has waited for.
-	}
-	if order.Luci {
+	if order.Demo == luciDemo {
 		cmd.Stdin = order.luciSocket // The stage inherits the listening socket as its standard input.
+	} else {
+		cmd.Limit = demoLimit + stopGrace // The stage has that limit too, and can say what it has waited for.
 	}
 	end.Result, end.err = t.env.Runner.Run(ctx, cmd)
 	end.stderr = strings.TrimSpace(errs.String())
@@ -191,14 +272,14 @@ func (t tool) runStageProcess(ctx context.Context, self string, order stageOrder
 // verdict prints the logs of a stage that has failed, and returns its error, which is its last line.
 func (t tool) verdict(ctx context.Context, order stageOrder, end stageEnd) error {
 	switch {
-	case ctx.Err() != nil && order.Keep:
+	case ctx.Err() != nil && order.Demo == luciDemo: // Ctrl-C is its normal end.
 		return nil
 	case ctx.Err() != nil:
 		return errors.New("interrupted")
 	case end.err != nil:
 		return end.err
 	case end.TimedOut:
-		return fmt.Errorf("it took longer than %v", phrase.Duration(serviceLimit))
+		return fmt.Errorf("it took longer than %v", phrase.Duration(demoLimit))
 	case end.OK():
 		return nil
 	case end.stderr == "":
@@ -236,10 +317,10 @@ func commonEnviron(dir string, enclosed bool) []string {
 		"DBUS_SYSTEM_BUS_ADDRESS=unix:path=" + dir + "/no-bus"}
 }
 
-// runStage is the process that has the client, the simulated z/VM and the nodes.
+// runStage is the process that has the simulated z/VM and the nodes.
 func (t tool) runStage(ctx context.Context, text string) error {
 	var order stageOrder
-	if err := json.Unmarshal([]byte(text), &order); err != nil || order.check() != nil {
+	if err := json.Unmarshal([]byte(text), &order); err != nil {
 		return errOnlyByDemo
 	}
 	order.luciSocket = os.Stdin // See runStageProcess.
@@ -247,7 +328,7 @@ func (t tool) runStage(ctx context.Context, text string) error {
 	if err != nil {
 		return cmdline.Fail("find the running binary: %v", err)
 	}
-	x := &scene{tool: t, self: self, dir: order.Dir, options: order.serviceOptions, enclosed: order.Enclosed}
+	x := &scene{tool: t, self: self, dir: order.Dir, order: order, zvmAddress: "127.0.0.1"}
 	if order.LeftRoot { // Root must not run what that user can write.
 		x.enter = fmt.Sprintf("setpriv --reuid=%d --regid=%[1]d --clear-groups ", sandbox.Nobody)
 	}
@@ -256,12 +337,7 @@ func (t tool) runStage(ctx context.Context, text string) error {
 			return exit.Errorf(exitNoStage, "%v", err)
 		}
 	}
-	if order.Enclosed && order.WhySmaller == "" {
-		err = x.performInNamespaces(ctx)
-	} else {
-		err = x.performOnLoopback(ctx, order.WhySmaller)
-	}
-	if err != nil {
+	if err := x.perform(ctx); err != nil {
 		return cmdline.Fail("%v", err)
 	}
 	return nil
@@ -275,63 +351,18 @@ func (x *scene) enclose() (err error) {
 	if x.self, err = sandbox.Enclose(x.self); err != nil {
 		return err
 	}
-	if err := sandbox.Stage(x.dir, netip.MustParsePrefix(stageAddress)); err != nil || !x.options.Playground {
+	if err := sandbox.Stage(x.dir, netip.MustParsePrefix(stageAddress)); err != nil {
 		return err
 	}
+	x.inNamespaces, x.corosync = true, corosyncInstalled()
+	x.zvmAddress, _, _ = strings.Cut(stageAddress, "/")
 	return makeDevices(x.dir)
 }
 
-// performInNamespaces plays the whole story, in which each node has namespaces of its own.
-func (x *scene) performInNamespaces(ctx context.Context) (err error) {
-	x.inNamespaces = true
-	playgroundHasCorosync := x.options.Playground && corosyncInstalled()
-	x.corosync = x.options.Corosync || playgroundHasCorosync
-	x.zvmAddress, _, _ = strings.Cut(stageAddress, "/")
-	x.address, x.web = serviceAddress+":80", x.chooseWeb()
-	x.host, err = sandbox.NewHost("c1", netip.MustParsePrefix(fmt.Sprintf("172.17.16.%d/24", clientHost)))
-	if err != nil {
-		return fmt.Errorf("make the client's host: %w", err)
-	}
-	defer x.host.Close()
-	return x.perform(ctx)
-}
-
-// performOnLoopback plays the smaller story: the nodes share one network, and nothing is mounted.
-func (x *scene) performOnLoopback(ctx context.Context, why string) error {
-	port, err := freePort(loopbackAddress)
-	if err != nil {
-		return err
-	}
-	x.zvmAddress, x.address, x.web = "127.0.0.1", loopbackAddress+":"+port, x.ownWeb()
-	x.noteOmission("namespaces: %s", why)
-	x.noteOmission("so the nodes are processes on the loopback interface;")
-	if err := x.chooseRicciNetwork(); err != nil && x.options.Playground {
-		return fmt.Errorf("%w; run the demo as root and without --loopback, or on another machine", err)
-	} else if err != nil {
-		x.options.Luci = false
-		x.noteOmission("luci: %v;", err)
-	}
-	if x.options.Playground {
-		x.noteOmission("addresses, file systems, Apache and the quorum disk")
-		return x.perform(ctx)
-	}
-	x.noteOmission("the address %s as a resource: %s is everywhere already;", serviceAddress, loopbackAddress)
-	x.noteOmission("the file system: only root can mount one;")
-	x.noteOmission("apache2 and nginx: the web server is the demo's own")
-	return x.perform(ctx)
-}
-
-// chooseRicciNetwork gives a demo with luci a part of the loopback network, because ricci's port is fixed. It fails
-// if the machine has a ricci of its own, which would get the calls for the demo's nodes.
-func (x *scene) chooseRicciNetwork() error {
-	if !x.options.Luci {
-		return nil
-	}
-	// A random /24 lets several demos run at once. It keeps clear of 127.0.0.1 and of loopbackAddress.
-	x.zvmAddress = fmt.Sprintf("127.%d.%d.254", 32+rand.IntN(200), rand.IntN(256))
-	l, err := net.Listen("tcp", net.JoinHostPort(x.zvmAddress, strconv.Itoa(ricci.Port)))
-	if err != nil {
-		return fmt.Errorf("port %d is in use, probably by this machine's own ricci", ricci.Port)
-	}
-	return l.Close()
+// corosyncInstalled reports whether a node would find corosync.
+func corosyncInstalled() bool {
+	return slices.ContainsFunc([]string{"/usr/sbin", "/sbin"}, func(dir string) bool {
+		info, err := os.Stat(dir + "/corosync")
+		return err == nil && info.Mode()&0o111 != 0
+	})
 }

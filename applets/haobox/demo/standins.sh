@@ -4,8 +4,8 @@
 # ricci can run there without touching the machine.
 node=${HAOBOX_DEMO_NODE:?only for the nodes of haobox demo}
 
-# running DAEMON: start has left a file, or "demo service" started it.
-running() { [ -e "$node/r/$1.job" ] || { [ -e "$node/scripted" ] && [ -S "$node/r/haobox/$1.sock" ]; }; }
+# running DAEMON: start has left a file.
+running() { [ -e "$node/r/$1.job" ]; }
 
 start() {
 	running "$1" && return
@@ -62,10 +62,6 @@ show() {
 systemctl() {
 	case $1 in --no-ask-password | --quiet) shift ;; esac
 	if [ "$1" = show ]; then show "$4"; return; fi
-	if [ -e "$node/scripted" ]; then
-		echo 'this demo starts and stops its nodes itself; try "haobox demo luci"' >&2
-		exit 1
-	fi
 	case $* in
 	enable*haobox-cluster.target*) : >"$node/enabled" ;;
 	disable*haobox-cluster.target*) rm -f "$node/enabled" ;;

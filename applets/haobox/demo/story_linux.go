@@ -1,18 +1,17 @@
+// This file has the story: the text that a demo prints.
+
 package demo
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 )
 
-// story prints a demonstration: lines with the time since its start. One
-// goroutine at a time may use it.
+// story prints a demo. One goroutine at a time may use it.
 type story struct {
 	out   io.Writer
 	start time.Time
@@ -29,19 +28,35 @@ type story struct {
 const (
 	clearLine = "\r\x1b[K"
 	bold      = "\x1b[1m"
+	title     = "\x1b[1;36m" // bold cyan
 	faint     = "\x1b[2m"
 	plain     = "\x1b[m"
 )
 
-// log prints what happened now, by whom.
-func (s *story) log(who, format string, args ...any) {
-	s.logAt(s.now(), who, format, args...)
+// progressDelay is after what time of waiting the story says what for. Our choice.
+const progressDelay = 300 * time.Millisecond
+
+func newStory(env platform.Env) *story {
+	s := &story{out: env.Stdout, now: env.Clock.Now, start: env.Clock.Now()}
+	s.isTerminal = proc.IsTerminal(env.Stdout) && env.Getenv("TERM") != "dumb"
+	s.color = s.isTerminal && env.Getenv("NO_COLOR") == "" // no-color.org
+	return s
 }
 
-// logAt prints what happened at a time.
-func (s *story) logAt(when time.Time, who, format string, args ...any) {
+// say prints a line of prose.
+func (s *story) say(format string, args ...any) {
 	s.clearProgress()
-	fmt.Fprintf(s.out, "%8.3f s  %-12s %s\n", when.Sub(s.start).Seconds(), who, fmt.Sprintf(format, args...))
+	fmt.Fprintf(s.out, format+"\n", args...)
+}
+
+// log prints what somebody has just done, with the time since the start.
+func (s *story) log(who, format string, args ...any) {
+	s.say("%8.3f s  %-12s %s", s.now().Sub(s.start).Seconds(), who, fmt.Sprintf(format, args...))
+}
+
+// command prints a command line as typed at a prompt.
+func (s *story) command(prompt, line string) {
+	s.say("%s%s", prompt, s.paint(bold, line))
 }
 
 // paint is a text in a colour, if there are any.
@@ -50,6 +65,22 @@ func (s *story) paint(color, text string) string {
 		return text
 	}
 	return color + text + plain
+}
+
+// showProgress shows, on a terminal, for what the story waits. It is called again and again, until clearProgress.
+func (s *story) showProgress(what string) {
+	now := s.now()
+	if s.waitingSince.IsZero() {
+		s.waitingSince = now
+	}
+	if !s.isTerminal || now.Sub(s.waitingSince) < progressDelay {
+		return
+	}
+	line := fmt.Sprintf("Waiting until %s (%.0f s)", what, now.Sub(s.waitingSince).Seconds())
+	if line != s.progressLine {
+		fmt.Fprint(s.out, clearLine+s.paint(faint, line))
+	}
+	s.progressLine = line
 }
 
 // clearProgress takes back what showProgress has shown.
@@ -63,33 +94,5 @@ func (s *story) clearProgress() {
 
 // heading starts a part of the story.
 func (s *story) heading(text string) {
-	s.clearProgress()
-	fmt.Fprintf(s.out, "\n%s\n\n", s.paint(bold, text))
-}
-
-// startGuard has a process watch this one, and take away what the story in dir
-// leaves even if this process is killed: processes, frozen or not, and the
-// folder. tidy, called at the end, has the guard do that at once.
-func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), err error) {
-	if err := os.WriteFile(filepath.Join(dir, storyFile), nil, 0o600); err != nil {
-		return nil, err
-	}
-	r, w, err := os.Pipe()
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	// It has a process group of its own, where no Ctrl-C finds it.
-	guard, err := t.env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
-		Path: self, Args: []string{"haobox", "demo", "guard", dir}, Stdin: r, Dir: "/",
-		Env: t.stageEnviron(dir, false),
-	})
-	if err != nil {
-		w.Close()
-		return nil, fmt.Errorf("start the demo's cleanup process: %w", err)
-	}
-	return func() {
-		w.Close()
-		_, _ = guard.Wait()
-	}, nil
+	s.say("\n%s\n", s.paint(title, text))
 }

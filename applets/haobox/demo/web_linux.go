@@ -1,116 +1,123 @@
+// This file has the web service of "haobox demo service": a server whose page names its node, the script that starts
+// and stops it, and a client that measures an outage.
+
 package demo
 
 import (
+	"context"
 	"fmt"
-	"os"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/haobox/haobox/platform"
 )
 
-// debianModules is where Debian's apache2 has its modules.
-const debianModules = "/usr/lib/apache2/modules"
+const (
+	// webScriptPath is where each node has the script of the service.
+	webScriptPath = "/srv/web.sh"
+	// requestInterval is the pause between two requests of the client.
+	requestInterval = 10 * time.Millisecond
+	// maxPageBytes is how much of a page the client reads.
+	maxPageBytes = 100
+)
 
-// chooseWeb is Debian's apache2, else nginx, else the demo's own web server.
-func (x *scene) chooseWeb() webServer {
-	has := func(files ...string) bool {
-		for _, f := range files {
-			if _, err := os.Stat(f); err != nil {
-				return false
-			}
-		}
-		return true
-	}
-	switch {
-	case has("/usr/sbin/apache2", debianModules+"/mod_mpm_event.so", debianModules+"/mod_authz_core.so"):
-		return webServer{
-			name: "apache2", mark: "/usr/sbin/apache2",
-			resource: fmt.Sprintf(
-				`<apache name="ZHA-WEB" server_root="%s/httpd" config_file="httpd.conf" shutdown_wait="0"/>`, x.dir),
-		}
-	case has("/usr/sbin/nginx"):
-		return x.scriptWeb("nginx", "nginx")
-	}
-	return x.ownWeb()
-}
-
-func (x *scene) ownWeb() webServer { return x.scriptWeb("the demo's own web server", "service-web") }
-
-// scriptWeb is a web server under a script; the file is looked up below the
-// node's root.
-func (x *scene) scriptWeb(name, mark string) webServer {
-	file := "/web"
-	if x.inNamespaces {
-		file = x.dir + "/web"
-	}
-	return webServer{name: name, mark: mark, resource: fmt.Sprintf(`<script name="ZHA-WEB" file="%s"/>`, file)}
-}
-
-// prepareWeb writes the configuration of the web server, or its script.
-func (x *scene) prepareWeb() error {
-	root := x.dir + "/www"
-	var command string
-	switch x.web.name {
-	case "apache2":
-		return os.WriteFile(x.dir+"/httpd/httpd.conf", []byte(apacheConf(x.dir+"/httpd", root)), 0o644)
-	case "nginx":
-		conf := x.dir + "/nginx.conf"
-		if err := os.WriteFile(conf,
-			fmt.Appendf(nil, `daemon off; pid /run/nginx.pid; error_log /var/log/nginx-error.log; events {}
-http { access_log off; client_body_temp_path /run/nginx-1; proxy_temp_path /run/nginx-2;
-fastcgi_temp_path /run/nginx-3; uwsgi_temp_path /run/nginx-4; scgi_temp_path /run/nginx-5;
-server { listen %s; root %s; } }
-`, x.address, root), 0o644); err != nil {
-			return err
-		}
-		// nginx writes over its environment, by which rgmanager finds the
-		// processes of a service; the shell that waits for it does not.
-		command = "setsid /bin/sh -c '/usr/sbin/nginx -c " + conf + "; exit'"
-	default:
-		command = "'" + x.dir + "/bin/haobox' demo service-web " + x.address + " '" + root + "'"
-	}
+// webScript returns the init script of a node's web server. A start returns when the server listens, and a stop when
+// it is gone. rgmanager limits both.
+func (x *scene) webScript(m *member, address string) string {
 	const script = `#!/bin/sh
-P='%[1]s'
-p=
-[ -f "$P" ] && read -r p <"$P"
-alive() {
-	[ -n "$p" ] && [ -r "/proc/$p/status" ] || return 1
-	while read -r k v x; do [ "$k" != State: ] || break; done <"/proc/$p/status" || return 1
-	[ "$v" != Z ] && [ "$v" != X ]
-}
+export %[1]s='%[2]s'
+pidfile='%[3]s/r/web.pid'
+running() { [ -f "$pidfile" ] && read -r pid <"$pidfile" && kill -0 "$pid" 2>/dev/null; }
 case $1 in
 start)
-	alive && exit 0
-	%[2]s >/dev/null 2>&1 </dev/null &
-	echo $! >"$P";;
+	running && exit
+	{ '%[2]s/bin/haobox' demo service-web %[4]s %[5]s </dev/null 2>&1 & echo $! >"$pidfile"; } |
+		{ read -r said && echo "$said" && [ "$said" = listening ]; } ;;
 stop)
-	[ -n "$p" ] || exit 0
-	kill -- -"$p" 2>/dev/null || kill "$p" 2>/dev/null
-	kill -s CONT -- -"$p" 2>/dev/null
-	for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20; do alive || break; sleep 0.1; done
-	kill -s KILL -- -"$p" 2>/dev/null
-	rm -f "$P";;
-status) alive;;
+	running && kill -s KILL "$pid"
+	while running; do sleep 0.01; done
+	rm -f "$pidfile" ;;
+status) running || exit 3 ;;
 esac
 `
-	if x.inNamespaces {
-		return os.WriteFile(x.dir+"/web", fmt.Appendf(nil, script, "/run/ZHA-WEB.pid", command), 0o755)
-	}
-	for _, m := range x.nodes {
-		if err := writeFile(m.dir+"/web", fmt.Sprintf(script, m.dir+"/r/ZHA-WEB.pid", command), 0o755); err != nil {
-			return err
-		}
-	}
-	return nil
+	return fmt.Sprintf(script, storyVariable, x.dir, m.dir, address, m.name)
 }
 
-// apacheConf is a small configuration for Debian's apache2.
-func apacheConf(serverRoot, pages string) string {
-	return fmt.Sprintf(`ServerRoot "%[1]s"
-ServerName www
-User www-data
-Group www-data
-LoadModule mpm_event_module %[3]s/mod_mpm_event.so
-LoadModule authz_core_module %[3]s/mod_authz_core.so
-Listen 80
-DocumentRoot "%[2]s"
-ErrorLog "/var/log/httpd.log"
-`, serverRoot, pages, debianModules)
+// serveWeb is the web server of a node. It prints "listening" for its script, and runs until ctx ends.
+func (t tool) serveWeb(ctx context.Context, address, node string) error {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(t.env.Stdout, "listening")
+	page := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "Hello from "+node) }
+	server := &http.Server{Handler: http.HandlerFunc(page), ReadHeaderTimeout: waitLimit}
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	return server.Serve(listener)
+}
+
+// client asks a web server for its page, each time over a new connection. It needs no short timeout, which a busy
+// machine could exceed: on the loopback interface, a request to a dead server fails at once.
+type client struct {
+	url   string
+	clock platform.Clock
+	http  http.Client
+}
+
+func newClient(clock platform.Clock, url string) *client {
+	return &client{
+		url: url, clock: clock,
+		http: http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit},
+	}
+}
+
+// response is a page, and when it has arrived.
+type response struct {
+	page string
+	at   time.Time
+}
+
+// outage is what a client sees of a failover.
+type outage struct {
+	// before is the last response of the old server, and after the first of the new one.
+	before, after response
+	// failures counts the requests between them.
+	failures int
+}
+
+func (o outage) length() time.Duration { return o.after.at.Sub(o.before.at) }
+
+// ask makes one request.
+func (c *client) ask(ctx context.Context) (response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url, nil)
+	if err != nil {
+		return response{}, err
+	}
+	answer, err := c.http.Do(request)
+	if err != nil {
+		return response{}, err
+	}
+	defer answer.Body.Close()
+	page, err := io.ReadAll(io.LimitReader(answer.Body, maxPageBytes))
+	return response{page: string(page), at: c.clock.Now()}, err
+}
+
+// awaitOtherPage asks until it gets another page than first. If ctx ends before that, outage.after is zero.
+func (c *client) awaitOtherPage(ctx context.Context, first response) outage {
+	o := outage{before: first}
+	for c.clock.Sleep(ctx, requestInterval) == nil {
+		next, err := c.ask(ctx)
+		switch {
+		case err != nil:
+			o.failures++
+		case next.page == first.page:
+			o = outage{before: next}
+		default:
+			o.after = next
+			return o
+		}
+	}
+	return o
 }

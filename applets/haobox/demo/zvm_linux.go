@@ -1,3 +1,5 @@
+// This file runs smapid, the simulated z/VM, for a demo.
+
 package demo
 
 import (
@@ -14,11 +16,13 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// Limits of the demonstration: a machine that is busy may be slow, but not
-// that slow.
 const (
-	readyLimit = 20 * time.Second
-	stopGrace  = 5 * time.Second
+	// stopGrace is how long a process of a demo may take to end before it is killed. Our choice.
+	stopGrace = 5 * time.Second
+	// zvmSocket is where "smapid ctl" reaches the simulator, in the demo's folder.
+	zvmSocket = "/smapid.sock"
+	// spareGuest is a guest that is not a node.
+	spareGuest = "LINUX3"
 )
 
 // zvm is smapid as a child.
@@ -29,29 +33,25 @@ type zvm struct {
 	client smapid.Client
 }
 
-// startZVM starts smapid with guests, which listens on a port of the address at,
-// and waits until it is ready.
-func (t tool) startZVM(
-	ctx context.Context, self, dir, at, guests string, logoff time.Duration, more ...string,
-) (*zvm, error) {
-	const socket, ready = "/smapid.sock", "/ready" // dir is its root folder
+// startZVM starts smapid with further options, and waits until it listens on a port of the address at.
+func (t tool) startZVM(ctx context.Context, self, dir, at string, options ...string) (*zvm, error) {
+	const ready = "/ready" // dir is its root folder
 	var errs bytes.Buffer
 	proc, err := t.env.Runner.Start(ctx, platform.Cmd{
 		Path: self, Grace: stopGrace, Stderr: &errs, Env: append(t.env.Environ(), host.RootVariable+"="+dir),
-		Args: append(
-			[]string{"smapid", "--listen", "tcp:" + at + ":0", "--guests", guests, "--authorize", "CMANAGER:SECRET",
-				"--control", socket, "--ready-file", ready, "--logoff-delay", logoff.String()}, more...),
+		Args: append([]string{"smapid", "--listen", "tcp:" + at + ":0", "--authorize", "CMANAGER:SECRET",
+			"--control", zvmSocket, "--ready-file", ready}, options...),
 	})
 	if err != nil {
 		return nil, err
 	}
 	z := &zvm{proc: proc, ended: make(chan platform.Result, 1)}
-	z.client.Socket.Dial = dialUnix(dir + socket)
+	z.client.Socket.Dial = dialUnix(dir + zvmSocket)
 	go func() {
 		res, _ := proc.Wait()
 		z.ended <- res
 	}()
-	limit, stop := t.env.Clock.After(readyLimit)
+	limit, stop := t.env.Clock.After(waitLimit)
 	defer stop()
 	for {
 		text, err := os.ReadFile(dir + ready)
@@ -59,7 +59,7 @@ func (t tool) startZVM(
 			z.port, _, _ = strings.Cut(strings.Fields(addr)[0], ",")
 			return z, nil
 		}
-		tick, stopTick := t.env.Clock.After(10 * time.Millisecond)
+		tick, stopTick := t.env.Clock.After(pollInterval)
 		select {
 		case <-tick:
 		case res := <-z.ended:
@@ -69,22 +69,13 @@ func (t tool) startZVM(
 		case <-limit:
 			stopTick()
 			z.stop()
-			return nil, fmt.Errorf("smapid was not ready after %v", phrase.Duration(readyLimit))
+			return nil, fmt.Errorf("smapid was not ready after %v", phrase.Duration(waitLimit))
 		case <-ctx.Done():
 			stopTick()
 			z.stop()
 			return nil, ctx.Err()
 		}
 	}
-}
-
-// log is the operator's log so far.
-func (z *zvm) log(ctx context.Context) ([]smapid.LogLine, error) {
-	lines, err := z.client.Log(ctx, 0, 0)
-	if err != nil {
-		return nil, fmt.Errorf("read the operator's log from smapid: %w", err)
-	}
-	return lines, nil
 }
 
 // stop ends smapid.

@@ -93,7 +93,7 @@ func New(t testing.TB) *Network {
 	for name := range strings.FieldsSeq("fenced rgmanager fence_zvmip") {
 		check(t, os.Symlink(w.binary, w.dir+"/bin/"+name))
 	}
-	stopHub, err := localbus.Host(w.dir + "/bus")
+	stopHub, err := localbus.Host(w.dir+"/bus", localbus.DefaultToken)
 	check(t, err)
 	// At the end of its input, the guard kills all that has HAOBOX_STORY=dir.
 	guard := &exec.Cmd{Path: w.binary, Args: []string{"haobox", "demo", "guard", w.dir}}
