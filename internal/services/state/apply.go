@@ -368,6 +368,9 @@ func (s *State) startIsAhead(r *Record) bool {
 	if s.awaitsRoom(r) || r.HealthCheck.Start.Waiting {
 		return true
 	}
+	if r.StoppedByHand || s.LeftAlone(r) {
+		return false // An administrator has intervened since the request, so free capacity would not start it.
+	}
 	return s.Successors.needsReservedRoom(r) && s.Successors.mayGetRoom(r)
 }
 
