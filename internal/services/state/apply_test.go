@@ -26,6 +26,7 @@ func TestApply_Timer(t *testing.T) {
 		{"the service is stopping", story(lacksSubtree, retryIn(0), asks("stop", 0)),
 			"web stopping on 1, partial, again in 0"},
 		{"a refresh is due", story(isUndecided, func(w *world) { w.now += 9 }), webRuns + ", asks [1 2 3]"},
+		{"the better node has failed it since", story(due, brokenOn(2)), webRuns},
 	})
 }
 
@@ -50,6 +51,14 @@ func TestApply_Reports(t *testing.T) {
 			"web stopping on 1"},
 		{"a request during an adoption", story(isAdopting, asks("freeze", 0)),
 			webRuns + "; = Temporary failure; try again"},
+	})
+}
+
+func TestApply_ReasonEndsWithItsReport(t *testing.T) {
+	noDisk := reports(ReportCheckFailed, ReportMsg{Reason: "no disk"})
+	checkAnswers(t, func(w *world) any { return w.web.TaskCause }, []rule{
+		{"a failure quotes its agent", noDisk, "status check of service:web failed: no disk"},
+		{"the next one does not", story(noDisk, ends(true, true), checkFails), "status check of service:web failed"},
 	})
 }
 
@@ -162,6 +171,10 @@ func TestApply_ConsequencesHaveConsequences(t *testing.T) {
 			"web starting on 1; x starting on 3; db stopping on 2"},
 		{"a refresh ends if nobody can be asked", story(isInstance, isStopped, notJoined(1), asks("refresh", 0)),
 			"web stopped; = Success"},
+		{"an event runs its script only once", story(another("db", 2), func(w *world) {
+			w.event(true, whenWeb(api.ServiceRecoverable), "")
+			w.st.Policy.Triggers[0].Orders = []ServiceRequest{Restart{Service: "service:db"}}
+		}, checkFails, about("db", ends(true, true))), "web recoverable on 1; db started on 2"},
 	})
 }
 

@@ -168,6 +168,7 @@ func TestConstraint_NoLongerMet(t *testing.T) {
 func TestConstraint_Blocker(t *testing.T) {
 	stops, first := isStopping(record.AfterStopStay), func(w *world) { w.pol().StopsFirst = true }
 	avoids, follows := requires(apartFrom("web")), requires(beside("web"))
+	stuck := func(w *world) { w.web.HealthCheck.StopRetryAt = w.now + stopRetryPause }
 	checkAnswers(t, func(w *world) any { return nameOrNone(w.st.Constraints.Blocker(w.web)) }, []rule{
 		{"a start waits for room", story(isStarting, another("app", 1, avoids)), "app"},
 		{"only on its node", story(isStarting, another("app", 2, avoids)), "none"},
@@ -184,6 +185,8 @@ func TestConstraint_Blocker(t *testing.T) {
 		{"that has stopped", story(stops, another("app", 0, needsWeb, first)), "none"},
 		{"that is soft", story(stops, another("app", 2, needsWeb, first, dependsSoftly)), "none"},
 		{"on another service", story(stops, another("app", 2, avoids, needsDB, first)), "none"},
+		{"a stop does not wait for one that has just failed", story(stops, another("app", 1, follows, stuck)), "none"},
+		{"a start still does", story(isStarting, another("app", 1, avoids, stuck)), "app"},
 	})
 }
 

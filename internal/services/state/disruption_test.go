@@ -53,9 +53,11 @@ func TestDisruption(t *testing.T) {
 	stopping := story(hasCheck, isSilent)
 	restarted := story(recovers(recoverRestartDisable), stopping, ends(true, true))
 	reverted := story(stopping, ends(false, true))
+	oneRestart := func(w *world) { w.pol().MaxRestarts = 1 }
 	usesUpRestarts := func(w *world) { w.pol().MaxRestarts = 1; w.web.CountRestart(w.now) }
 	checkAnswers(t, summary, []rule{
-		{"a failed stop is reverted", story(stopping, ends(false)), "web starting on 1 | so it stays on lnx1"},
+		{"a failed stop is reverted", story(stopping, ends(false)),
+			"web starting on 1 | stop of service:web on lnx1 failed: parts of it may still be running"},
 		{"so is that of a move that goes back",
 			story(hasCheck, asks("relocate", 2), ends(true, true), rejects, ends(false)), "web starting on 2"},
 		{"not if the node leaves",
@@ -63,10 +65,13 @@ func TestDisruption(t *testing.T) {
 		{"or the service was removed", story(stopping, isRemoved, ends(false)), failed},
 		{"or is a role that the scheduler refuses there",
 			story(stopping, relates(Relations{Roles: []Role{{Of: dns}}}), onlyOn(2), ends(false)), failed},
-		{"which stops no other service", story(stopping, onlyOn(2), ends(false)), "web starting on 1"},
+		{"unlike one that it accepts", story(stopping, relates(Relations{Roles: []Role{{Of: dns}}}), ends(false)),
+			"web starting on 1"},
+		{"the refusal stops no other service", story(stopping, onlyOn(2), ends(false)), "web starting on 1"},
 		{"nor the next stop by a person", story(reverted, asks("stop", 0), ends(false)), failed},
 		{"nor any after a pass", story(reverted, serves, later(stopRetryPause), checkFails, ends(false)), failed},
 		{"a failed start is followed by no stop", story(stopping, ends(false, false)), webRuns + " | neither stopped"},
+		{"however long it has taken", story(stopping, ends(false), later(stopRetryPause), ends(false)), webRuns},
 		{"nor is a failed status check", story(reverted, later(stopRetryPause-1), checkFails), webRuns},
 		{"until the pause is over", story(reverted, later(stopRetryPause), checkFails), "web recoverable on 1"},
 		{"a fault of the storage is its own",
@@ -76,9 +81,28 @@ func TestDisruption(t *testing.T) {
 		{"the policy applies after a pass", story(restarted, serves, usesUpRestarts, checkFails, ends(true)),
 			"web disabled"},
 		{"the restart of the check is not counted",
-			story(func(w *world) { w.pol().MaxRestarts = 1 }, restarted, serves, checkFails, ends(true)),
-			"web starting on 1"},
+			story(oneRestart, restarted, serves, checkFails, ends(true)), "web starting on 1"},
+		{"unless the limit only moves the service",
+			story(oneRestart, stopping, ends(true, true), serves, checkFails, ends(true)), "web starting on 3"},
+		{"any other restart is", story(oneRestart, recovers(recoverRestartDisable), checkFails, ends(true, true),
+			checkFails, ends(true)), "web disabled"},
+		{"the policy relocate still applies",
+			story(recovers(recoverRelocate), stopping, ends(true, true), checkFails, ends(true)), "web starting on 2"},
+		{"a check that has stopped nothing changes no policy",
+			story(recovers(recoverDisable), stopping, checkFails, ends(true)), "web disabled"},
 	})
+}
+
+// The owner goes on with its status checks only in a new epoch.
+func TestDisruption_IgnoredFailureIsAcknowledged(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	story(hasCheck, isSilent, ends(false, true))(w)
+	epoch := w.web.Epoch
+	w.checkFails()
+	if !w.web.StartedAtRest() || w.web.Epoch != epoch+1 {
+		t.Errorf("%s, in epoch %d after %d", w, w.web.Epoch, epoch)
+	}
 }
 
 func TestDisruption_Dependents(t *testing.T) {
@@ -92,5 +116,34 @@ func TestDisruption_Dependents(t *testing.T) {
 			about("app", reports(ReportHeld, ReportMsg{OK: true}), checkFails, ends(true))), "app disabled"},
 		{"a stop for another reason is not reverted",
 			story(another("app", 2, needsWeb), checkFails, about("app", ends(false))), "app failed"},
+		{"it starts beside a service that can be neither stopped nor started",
+			story(hasCheck, isSilent, another("app", 0, needsWeb, byHand), ends(false, false)), "app starting on 3"},
+	})
+}
+
+// web requires an instance of dns on its node. It is stopped for a condition, and that stop fails.
+func TestDisruption_WhichPrerequisitesCount(t *testing.T) {
+	const reverted, failed = "web starting on 1", "web failed"
+	stopFails := func(own, other step) step { return story(instances(own, other), timerFires, ends(false)) }
+	needsDNS, fine := requires(beside("dns")), story()
+	checkAnswers(t, summary, []rule{
+		{"its instance fails the check", story(needsDNS, stopFails(isUnhealthy, isHealthy)), reverted},
+		{"a person has disabled it since", story(needsDNS, stopFails(story(isUnhealthy, isDisabled), fine)), failed},
+		{"only that of another node fails", story(needsDNS, stopFails(isDisabled, isUnhealthy)), failed},
+		{"another condition is false",
+			story(requires(append(beside("dns"), onNode("lnx2")...)), stopFails(fine, fine)), failed},
+	})
+}
+
+// web promotes dns, and its stop for a health check fails.
+func TestDisruption_InstanceBelowARole(t *testing.T) {
+	below := func(steps ...step) step {
+		return story(dnsEverywhere, relates(Relations{Roles: []Role{{Of: dns}}}), hasCheck, isSilent,
+			about("dns@lnx1", steps...), ends(false))
+	}
+	checkAnswers(t, func(w *world) any { return w.st.RecordOn(dns, 1).State }, []rule{
+		{"its stop for a check is reverted too", below(hasCheck, isSilent), "starting"},
+		{"not that by a person", below(asks("stop", 0)), "stopping"},
+		{"nor one that is over", below(func(w *world) { w.web.Revertible = true }), "started"},
 	})
 }

@@ -106,6 +106,42 @@ func TestHealthCheck_Shown(t *testing.T) {
 	})
 }
 
+func TestHealthCheck_StartTimeIsShown(t *testing.T) {
+	checkAnswers(t, func(w *world) any { return w.st.HealthChecks.Of(w.web).StartSeconds }, []rule{
+		{"from the start to the first pass", story(restarted, later(7), serves), "7"},
+	})
+}
+
+// A restart for the check has helped. The service is told to be backing off only if a recovery will follow.
+func TestHealthCheck_BackOffIsShown(t *testing.T) {
+	helped := story(hasCheck, isSilent, ends(true, true), serves)
+	checkAnswers(t, func(w *world) any {
+		return fmt.Sprintf("status: %t, why: %t",
+			w.st.HealthChecks.Of(w.web).BackingOff, strings.Contains(w.said(), "to pass by itself"))
+	}, []rule{
+		{"it fails again", story(helped, isSilent), "status: true, why: true"},
+		{"after the back-off", story(helped, later(30), isSilent), "status: false, why: false"},
+		{"the check has no result", story(helped, isUnclear), "status: false, why: false"},
+	})
+}
+
+// The server answers with errors.
+func TestHealthCheck_SaysThatNothingIsDone(t *testing.T) {
+	checkAnswers(t, func(w *world) any { rejects(w); return strings.Contains(w.said(), "is not restarted") }, []rule{
+		{"as a rule", hasCheck, "true"},
+		{"not if a move is taken back", story(hasCheck, asks("relocate", 2), ends(true, true)), "false"},
+		{"or a migration", migrated, "false"},
+	})
+}
+
+func TestHealthCheck_PageMayChange(t *testing.T) {
+	answers := sees(0, healthcheck.Report{State: api.HealthPassing, PageOK: true})
+	checkAnswers(t, func(w *world) any { return w.web.HealthCheck.Report.PageOK }, []rule{
+		{"a recovery must bring the old answer back", story(answers, checkFails, ends(true)), "true"},
+		{"a disable forgets it", story(answers, asks("disable", 0), ends(true)), "false"},
+	})
+}
+
 func TestHealthCheck_Peers(t *testing.T) {
 	up := story(hasCheck, serves)
 	cutOff := story(up, sees(2, failReport), sees(3, failReport))
@@ -232,6 +268,8 @@ func TestHealthCheck_NewChance(t *testing.T) {
 		{"or disables it", past(asks("disable", 0), ends(true)), "[]"},
 		{"a restart is none", past(asks("restart", 0), ends(true)), "[1 2]"},
 		{"nor the standby of another node", past(orders(Standby{Node: 3})), "[1 2]"},
+		{"nor the return from a node where it has failed",
+			story(hasCheck, asks("relocate", 2), ends(true, true), isSilent), "[2]"},
 	})
 }
 
@@ -244,6 +282,10 @@ func TestHealthCheck_WhatAStartProves(t *testing.T) {
 		{"with one", story(hasCheck, restart), "[1] 0 true"},
 		{"during a recovery", story(isUnhealthy, restart), "[1] 0 true"},
 		{"the ports tell how long it took", story(restart, later(7), listens), "[] 7 false"},
+		{"with known ports", story(listens, restart), "[1] 0 true"},
+		{"that are ignored", story(listens, func(w *world) { w.pol().Health.IgnoreSockets = true }, restart),
+			"[] 0 true"},
+		{"in version 8", story(oldRelease, listens, restart), "[] 0 true"},
 	})
 }
 
@@ -340,6 +382,11 @@ func TestHealthCheck_Switchover(t *testing.T) {
 	const stays = "0 [1] false"
 	playCases(t, []databaseCase{
 		{"the primary fails", "2 [1 2] true", fails(nodeA, story())},
+		{"and cannot be demoted", "db starting on 1", func(d database) any {
+			fails(nodeA, story())(d)
+			d.done(d.r, false)
+			return d.r.Summary()
+		}},
 		{"a standby fails", "0 [3] false", fails(nodeC, story())},
 		{"no other passes", stays, fails(nodeA, about("pg@b", func(w *world) { w.web.HealthState = "" }))},
 		{"the role is busy", stays, fails(nodeA, isBusy)},

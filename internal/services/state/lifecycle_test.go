@@ -28,6 +28,7 @@ func TestLifecycle_StartEnds(t *testing.T) {
 		{"its conditions have changed", story(checkFails, ends(true), prefersNode2, ends(true)),
 			webRuns + ", moves in 6"},
 		{"a person has chosen the node", story(starts, prefersNode2, ends(true)), webRuns + "; = Success"},
+		{"also in version 8", story(oldRelease, starts, prefersNode2, ends(true)), webRuns + "; = Success"},
 		{"it has just come back", story(checkFails, ends(true), prefersNode2,
 			func(w *world) { w.web.BackAtOrigin = true }, ends(true)), webRuns},
 		{"its node has gone on standby", story(checkFails, ends(true), onStandby(1), ends(true)),
@@ -138,6 +139,7 @@ func TestLifecycle_Notices(t *testing.T) {
 			"[pre-stop pre-stop]"},
 		{"a probe", second(asks("refresh", 0)), "[]"},
 		{"the node is off", second(nodeFails(2), sends(3, SafeMsg{Node: 2, Ring: 8})), "[post-stop]"},
+		{"a stop is reverted", second(hasCheck, isSilent, ends(false)), "[pre-stop pre-start]"},
 	})
 }
 
@@ -150,6 +152,7 @@ func TestLifecycle_InstancesWaitForTheirFormerSelf(t *testing.T) {
 		{"a person cannot hurry them", story(cloned, about("web@lnx2", asks("enable", 0))),
 			"web@lnx2 stopped, not known; web stopping on 1; = Temporary failure; try again"},
 		{"they start after its stop", story(cloned, ends(true)), "web@lnx2 starting on 2, not known"},
+		{"however long that takes", story(cloned, timerFires, ends(true)), "web@lnx2 starting on 2, not known"},
 		{"not if that has failed", story(cloned, ends(false), node2Comes),
 			"web@lnx2 stopped, not known; web failed, may run on 1"},
 	})

@@ -416,3 +416,12 @@ func TestNodes_IdleStartsServices(t *testing.T) {
 		{"an unknown node", idle(9), webRuns},
 	})
 }
+
+func TestNodes_ServiceIsKnownToHaveStopped(t *testing.T) {
+	checkRules(t, []rule{
+		{"its owner has failed, and is idle",
+			story(underLock, nodeFails(1), sends(3, SafeMsg{Node: 1, Ring: 12, Idle: true})), "web stopped"},
+		{"its owner says so as it leaves", sends(1, ReleaseMsg{"service:web"}),
+			"web starting on 3 | node lnx1 is leaving: is no longer running on lnx1"},
+	})
+}

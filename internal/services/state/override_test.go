@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/haobox/haobox/internal/cluster"
 )
 
 func brings(all ...Setting) step { return joins(2, JoinMsg{Settings: all}) }
@@ -29,6 +31,32 @@ func TestOverride_Requests(t *testing.T) {
 		{"saved maintenance mode",
 			story(isStopped, brings(Setting{What: SettingMaintenance, On: true, MadeAt: 1, Until: 2000})),
 			"web stopped"},
+	})
+}
+
+func TestOverride_TemporaryStandby(t *testing.T) {
+	checkRules(t, []rule{
+		{"it moves the services", orders(Standby{Node: 1, Temporary: true}),
+			webRuns + "; = Success; move service:web"},
+		{"it needs a running rgmanager", story(nodeLeft(2), orders(Standby{Node: 2, Temporary: true})),
+			webRuns + "; = Target node dead / nonexistent"},
+	})
+}
+
+func TestOverride_WhichStandbyLasts(t *testing.T) {
+	temporary, lasting := orders(Standby{Node: 2, Temporary: true}), orders(Standby{Node: 2})
+	saved := func(on bool) step { return brings(chosen("lnx2", SettingStandby, on, 5000)) }
+	replaced := func(w *world) {
+		see(w.planner, 8, cluster.Died, members(1)[0], cluster.Member{Node: 2, Instance: 9}, members(3)[0])
+	}
+	checkAnswers(t, func(w *world) any { return w.st.Node(2).Standby }, []rule{
+		{"a temporary one ends with rgmanager", story(temporary, nodeLeft(2)), "false"},
+		{"also if a new one takes its place at once", story(temporary, replaced), "false"},
+		{"it does not shorten one that is active", story(lasting, temporary, nodeLeft(2)), "true"},
+		{"a person makes it last", story(temporary, lasting, nodeLeft(2)), "true"},
+		{"so does a saved standby", story(temporary, saved(true), nodeLeft(2)), "true"},
+		{"the saved end of a standby leaves it alone", story(temporary, saved(false)), "true"},
+		{"but ends a lasting one", story(lasting, saved(false)), "false"},
 	})
 }
 

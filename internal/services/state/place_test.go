@@ -56,6 +56,20 @@ func TestPlace_WaitNamesEachNode(t *testing.T) {
 	})
 }
 
+// web would start on node 2, beside db.
+func TestPlace_NamesThePreference(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		story(isStopped, another("db", 2))(w)
+		placement := w.st.Placer.Place(w.web, 0)
+		return w.st.Placer.verdictText(w.web, placement.Candidate(3))
+	}, []rule{
+		{"a lasting one", constrained(resource.Constraints{Prefer: beside("db")}),
+			"does not meet the preference service:db"},
+		{"one for the start", constrained(resource.Constraints{PreferAtStart: beside("db")}),
+			"does not meet the start preference service:db"},
+	})
+}
+
 func firstGap(w *world, kind whatif.Kind, nodes ...string) string {
 	return whatif.Answer{Gaps: w.st.Depart(whatif.Departure{Kind: kind, Nodes: nodes}, w.st.now).Gaps}.Why()
 }
@@ -99,6 +113,7 @@ func TestPlace_Again(t *testing.T) {
 	second := story(isStopped, inDomain(1, 2, 3), barredFrom(1))
 	checkAnswers(t, func(w *world) any { return w.st.Placer.placeAgain(w.web).Node }, []rule{
 		{"on the best node", ranOn(1), "3"},
+		{"a new one too", isNew, "3"},
 		{"an ordered service on its last one", story(ordered, ranOn(1)), "1"},
 		{"if it has had one", story(ordered, ranOn(0)), "3"},
 		{"unless it prefers another", story(relates(Relations{Ordered: true,

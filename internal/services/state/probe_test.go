@@ -14,6 +14,7 @@ func TestProbe_Rules(t *testing.T) {
 		{"a node that has not joined is not asked", story(notJoined(2), missed), webRuns + ", asks [3]"},
 		{"one that has failed is waited for", story(nodeFails(2), missed),
 			webRuns + ", asks [2 3] | it may be running on lnx2"},
+		{"even if no member can be asked", story(nodeFails(2), notJoined(3), missed), webRuns + ", asks [2]"},
 		{"a guest is found", story(missed, func(w *world) { w.says(2, ReportProbed, ReportMsg{OK: true}) }),
 			"web started on 2 | the nodes were probed for service:web: it is already running there"},
 		{"a new one is nowhere", story(isGuest, isStopped, func(w *world) { w.web.LocationKnown = false },

@@ -164,5 +164,12 @@ func TestRole_Shown(t *testing.T) {
 		{"the instance with a score is stopped", "eligible ", wait(func(d database) {
 			d.scored("1").stop().ask("disable", d.instance(nodeA))
 		})},
+		{"the standby has all data, but another role has no score", "eligible b", wait(func(d database) {
+			d.witnessed().stop().restartInstance(nodeB)
+			lose(d, nodeA)
+			d.hold("-", atRecord, atRecord)
+			p := d.st.PolicyOf(d.r)
+			p.Roles = append(p.Roles, Role{Of: pg, Scores: []string{"none"}})
+		})},
 	})
 }

@@ -25,9 +25,32 @@ func TestReadiness_Form(t *testing.T) {
 	if want := "[] [{a fs 1 no disk false}] 50 [{c   false}] no bus 1000\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	for _, y := range []Readiness{{Checking: true}, {ResetDue: true}, {Shortfalls: found}, {Firewall: x.Firewall}} {
+	for _, y := range []Readiness{
+		{Checking: true}, {ResetDue: true}, {Shortfalls: found}, {Firewall: x.Firewall}, {Outages: found},
+		{Inventories: api.Inventories{Digest: "1"}}, {NeverRan: []string{"a"}},
+	} {
 		if same := y; y.Equal(Readiness{}) || !y.Equal(same) {
 			t.Errorf("%+v does not equal just itself", y)
+		}
+	}
+}
+
+// A node compares its list with the one that has arrived. If they differed, it would send it again and again.
+func TestReadiness_NeverRan(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name           string
+		version        uint8
+		services, want int
+	}{
+		{"some services", Version, 3, 3},
+		{"too many", Version, maxNeverRan + 1, maxNeverRan},
+		{"in version 8", Oldest, 3, 0},
+	} {
+		x := Readiness{NeverRan: []string{"service:old"}}
+		x.SetNeverRan(make([]string, tc.services), tc.version)
+		if len(x.NeverRan) != tc.want {
+			t.Errorf("%s: %d are listed, want %d", tc.name, len(x.NeverRan), tc.want)
 		}
 	}
 }

@@ -49,7 +49,9 @@ func passes(seconds int64) step { return func(w *world) { w.now += seconds; time
 
 func TestReconfigure_RunningServices(t *testing.T) {
 	const moves = webRuns + "; move service:web"
+	const refused = webRuns + "; = Failed; service running on original owner"
 	away := inDomain(2, 1)
+	startsEarly := story(away, isStopped, proposes(), loads(1), hasNews, timerFires, ends(true))
 	checkRules(t, []rule{
 		{"an unrelated change", story(away, changes()), webRuns},
 		{"in version 8", story(oldRelease, away, changes()), moves},
@@ -69,6 +71,35 @@ func TestReconfigure_RunningServices(t *testing.T) {
 			loads(1, 2, 3)), webRuns + "; = Success; move service:web"},
 		{"a preference changes during it", story(prefersNode2, proposes(), hasNews, timerFires, loads(1, 2, 3)),
 			webRuns + ", moves in 6"},
+		{"a planned move is due during it", story(prefersNode2, moveIn(3), proposes(), passes(3), loads(1, 2, 3)),
+			webRuns + ", moves in 6"},
+		{"news do not prolong the wait for a member",
+			story(proposes(newDomain(2, 1)), loads(1, 2), hasNews, timerFires, passes(6)), moves},
+		{"a start during it is followed by a failback", story(startsEarly, loads(2, 3)), moves},
+		{"not that of an instance", story(isInstance, startsEarly, loads(2, 3)), webRuns},
+		{"nor a restart after it", story(away, changes(), reports(ReportChanged, ReportMsg{}), ends(true, true)),
+			webRuns},
+		{"the move off a node on standby is asked for again",
+			story(onStandby(1), proposes(), asks("relocate", 0), loads(2)), refused + "; move service:web"},
+		{"another move is not", story(prefersNode2, proposes(), asks("relocate", 0), loads(1, 2, 3)), refused},
+		{"a request waits for the failback of a guest",
+			story(isGuest, isBusy, changes(newDomain(2, 1)), asks("stop", 0), ends(true)), "web migrating on 1, to 2"},
+	})
+}
+
+// The standby of node 2 ends while the members load a new configuration.
+func TestReconfigure_WhichFailbacksWait(t *testing.T) {
+	returns := func(loaded ...cluster.NodeID) step {
+		return story(onStandby(2), proposes(), loads(loaded...), orders(EndStandby{Node: 2}))
+	}
+	better := inDomain(2, 1)
+	checkAnswers(t, func(w *world) any { return w.web.Reevaluate.Failback }, []rule{
+		{"its domain prefers that node", story(better, returns(3)), "true"},
+		{"its conditions may", story(prefersNode2, returns(3)), "true"},
+		{"nothing does", returns(3), "false"},
+		{"the node lacks something else", story(better, unreadyOn(2), returns(2)), "false"},
+		{"the service is disabled", story(better, isDisabled, returns(3)), "false"},
+		{"in version 8", story(oldRelease, better, returns(3)), "false"},
 	})
 }
 
@@ -94,13 +125,15 @@ func TestReconfigure_StoppedServices(t *testing.T) {
 		{"the change makes room", story(isStopped, onlyOn(2), another("db", 2, isExclusive),
 			changes(func(p *Policy) { p.Services[1].Exclusive = 0 })), "web starting on 2"},
 		{"a crash during the change", story(inDomain(2), proposes(), checkFails, ends(true), loads(2)),
-			"web starting on 2"},
+			"web starting on 2 | configuration 2 was applied on lnx2: best node"},
 		{"a node leaves during it", story(isStopped, byHand, inDomain(2), proposes(), nodeLeft(1), loads(2)),
 			"web starting on 2"},
+		{"in version 8, a node on standby ends no stop by hand",
+			story(oldRelease, onStandby(2), changes(), isStopped, byHand, loads(2)), "web stopped"},
 	})
 }
 
-// web prefers node 2, and a person has moved it to node 3.
+// web prefers node 2, but has been put on another node.
 func TestReconfigure_PassedOver(t *testing.T) {
 	moved := story(prefersNode2, asks("relocate", 3), ends(true, true))
 	news := story(hasNews, timerFires)
@@ -110,6 +143,11 @@ func TestReconfigure_PassedOver(t *testing.T) {
 		{"in version 8", story(oldRelease, moved, news), "true"},
 		{"another node is better", story(moved, prefers("lnx1"), news), "true"},
 		{"the condition goes and comes", story(moved, prefers("lnx3"), news, prefers("lnx2"), news), "true"},
+		{"a person has migrated it", story(isGuest, prefersNode2, asks("migrate", 3), ends(true), news), "false"},
+		{"its start has failed on node 2", story(prefersNode2, isStopped, node2Comes, ends(false, true, true),
+			reports(ReportHeld, ReportMsg{}), news), "false"},
+		{"a change has restarted it in place",
+			story(prefersNode2, reports(ReportChanged, ReportMsg{}), ends(true, true), news), "false"},
 	})
 }
 
@@ -127,6 +165,13 @@ func TestBan_Retry(t *testing.T) {
 			func(w *world) { w.st.markDirty(mayBeUnblocked, w.web) },
 			timerFires), "web starting on 2"},
 		{"in version 8", story(oldRelease, banned), "web stopped"},
+		{"an earlier retry stays", story(retryIn(9), banned), "web stopped, again in 9"},
+		{"a later one is brought forward", story(retryIn(4000), banned), "web stopped, again in 3600"},
+		{"one that is due now is not the last", story(retryIn(0), banned), "web stopped, again in 3600"},
+		{"a guest that has found a node needs none", story(isGuest, isStopped, barredFrom(1), node2Comes),
+			"web stopped, asks [1 2]"},
+		{"nor a service that must stay disabled", story(isStopped, barredFrom(1),
+			hasSettings(chosen("service:web", SettingDisabled, true, 1)), node2Comes), "web disabled"},
 	})
 }
 
@@ -138,6 +183,17 @@ func TestBan_Status(t *testing.T) {
 		"no node may run it (lnx1: was fenced for it repeatedly, and is banned until 1970-01-01 01:16:40 UTC; " +
 			`the others: not in the restricted failover domain); fix the cause, then run "haobox service start web" ` +
 			"to retry at once"}})
+}
+
+func TestBan_Verdict(t *testing.T) {
+	checkAnswers(t, func(w *world) any {
+		placement := w.st.Placer.Place(w.web, 0)
+		return w.st.Placer.verdictText(w.web, placement.Candidate(2))
+	}, []rule{
+		{"the end is this node's time of day", story(barredFrom(2), func(w *world) { w.st.ClockOffset = 60 }),
+			"was fenced for it repeatedly, and is banned until 1970-01-01 01:17:40 UTC"},
+		{"another obstacle has no end", story(barredFrom(2), onStandby(2)), "is on standby"},
+	})
 }
 
 func TestBan_Doubles(t *testing.T) {

@@ -224,6 +224,9 @@ func TestRequests_Effects(t *testing.T) {
 			"web disabled, may run on 1; = Warning; see system logs"},
 		{"enable prefers the node that is asked", story(isStopped, inDomain(2), enable), "web starting on 3"},
 		{"unless the service has preferences", story(isStopped, prefersNode2, enable), "web starting on 2"},
+		{"or those for its start",
+			story(isStopped, constrained(resource.Constraints{PreferAtStart: onNode("lnx2")}), enable),
+			"web starting on 2"},
 		{"of both kinds", story(isStopped,
 			constrained(resource.Constraints{Prefer: onNode("lnx2"), PreferAtStart: onNode("lnx2")}),
 			enable), "web starting on 2"},
@@ -272,6 +275,11 @@ func TestRequests_EachGetsOneReply(t *testing.T) {
 			story(waits, sends(2, RequestMsg{ID: 2, Request: Enable{Service: "service:web", ByDomain: true}})),
 			"[Temporary failure; try again]"},
 		{"nobody has asked for the unproven start", story(isUnproven, asks("stop", 0)), "[]"},
+		{"a failed node keeps it from taking the room", story(waits, nodeFails(1),
+			hasSettings(chosen("service:db", SettingDisabled, true, 1)), about("db", ends(true))),
+			"[Temporary failure; try again]"},
+		{"a move cannot be taken back",
+			story(hasCheck, asks("relocate", 2), ends(true, true), rejects, ends(false)), "[Failure]"},
 	})
 }
 

@@ -45,6 +45,8 @@ func TestStart_WhereTheApplicationRan(t *testing.T) {
 		return fmt.Sprint("node ", w.web.Owner)
 	}, []rule{
 		{"a new service", isNew, "node 1"},
+		{"that was held back for a change",
+			story(isNew, func(w *world) { w.web.LastOwner, w.web.KeepsNode = 0, true }), "node 1"},
 		{"one that has run", story(), "node 3"},
 		{"another node is preferred", story(isNew, inDomain(2, 1)), "node 2"},
 		{"the node is on standby", story(isNew, onStandby(1)), "node 3"},

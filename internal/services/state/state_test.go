@@ -78,6 +78,32 @@ func TestSnapshot_Sum(t *testing.T) {
 	}
 }
 
+func TestSnapshot_CarriesTheClusterTime(t *testing.T) {
+	t.Parallel()
+	st, err := Restore(newWorld(t).st.SnapshotAt(1234), Version)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if st.LastStamp() != 1234 {
+		t.Errorf("the new member has the time %d", st.LastStamp())
+	}
+}
+
+// Inventories may be large, and no forecast needs them.
+func TestSnapshot_ForecastHasNoInventories(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.st.Node(2).Readiness.Inventories.Digest = "1"
+	st, err := Restore(w.st.ForecastSnapshot(), Version)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sent, kept := st.Node(2).Readiness.Inventories.Digest, w.st.Node(2).Readiness.Inventories.Digest
+	if sent != "" || kept != "1" {
+		t.Errorf("the snapshot has the inventories %q, and the state %q", sent, kept)
+	}
+}
+
 func TestSnapshot_Invalid(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(s *State, r *Record){
