@@ -182,7 +182,7 @@ func (p *preparation) stayOut(ctx context.Context, err error) error {
 	if !errors.As(err, &reason) {
 		return err
 	}
-	wasIn := stayout.Current(p.Env.FS) == nil
+	wasIn := !stayout.HasBegun(p.Env.FS)
 	failed := stayout.Begin(p.Env.FS, reason)
 	// corosync is running, and has to end. A restart stops the daemons in order. The start then repeats the
 	// preparation, which keeps the node out unless it can catch up.

@@ -335,7 +335,7 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 	v := s.decide()
 	// v.take is the node whose file this node should fetch, and v.refusal a reason to stay out.
 	keepsOwnFile := v.take == nil && v.refusal == nil
-	if keepsOwnFile || stayout.Current(env.FS) != nil {
+	if keepsOwnFile || stayout.HasBegun(env.FS) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reactLimit)

@@ -31,6 +31,8 @@ type Reason struct {
 	Remedy string `json:"remedy"`
 	// WrongMachine says that the node's fence devices control another machine, so that nobody must use them.
 	WrongMachine bool `json:"wrong_machine,omitempty"`
+	// unknown says that the record cannot be read, so that there may be none.
+	unknown bool
 }
 
 // Problem returns the reason as a sentence, without the remedy.
@@ -38,17 +40,30 @@ func (r *Reason) Problem() string { return "this node stays out of the cluster: 
 
 func (r *Reason) Error() string { return r.Problem() + "; " + r.Remedy }
 
-// Current returns why this node stays out, or nil if it does not.
+// Current returns why this node stays out, or nil if it is known not to. A record that cannot be read is a reason too.
 func Current(files platform.FS) *Reason {
 	text, err := files.ReadFile(reasonPath)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	}
+	if err != nil {
+		return &Reason{
+			Text:   "it cannot find out whether it may join: " + err.Error(),
+			Remedy: `repair that file or its disk, and run "haobox node start"`, unknown: true,
+		}
 	}
 	var r Reason
 	if json.Unmarshal(text, &r) != nil || r.Text == "" {
 		return &Reason{Text: reasonPath + " is damaged", Remedy: `"haobox node start" checks the node again`}
 	}
 	return &r
+}
+
+// HasBegun reports whether this node is known to have been taken out already. If it is not, a check that finds a reason
+// must still stop corosync.
+func HasBegun(files platform.FS) bool {
+	r := Current(files)
+	return r != nil && !r.unknown
 }
 
 // Record makes r the current reason.

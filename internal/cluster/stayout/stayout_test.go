@@ -1,6 +1,7 @@
 package stayout_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster/stayout"
@@ -25,7 +26,7 @@ func TestBegin(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := stayout.Current(files); got == nil || *got != *reason {
+		if got := stayout.Current(files); got == nil || *got != *reason || !stayout.HasBegun(files) {
 			t.Fatalf("the reason is %v", got)
 		}
 		for _, name := range []string{stayout.CorosyncPath, corosyncconf.Path} {
@@ -36,5 +37,23 @@ func TestBegin(t *testing.T) {
 		if err := stayout.End(files); err != nil || stayout.Current(files) != nil {
 			t.Errorf("the node still stays out: %v", err)
 		}
+	}
+}
+
+// A record that cannot be read keeps the node out, but does not prove that corosync has been stopped.
+func TestCurrent_Unreadable(t *testing.T) {
+	t.Parallel()
+	files := platformtest.NewEnv(t).FS
+	if reason := stayout.Current(files); reason != nil {
+		t.Fatalf("a node without a record stays out: %v", reason)
+	}
+	if err := files.MkdirAll("/var/lib/haobox/stays-out.json", 0o755); err != nil { // Not even root can read that.
+		t.Fatal(err)
+	}
+	if reason := stayout.Current(files); reason == nil || !strings.Contains(reason.Text, "stays-out.json") {
+		t.Errorf("the reason is %v, want one that names the file", reason)
+	}
+	if stayout.HasBegun(files) {
+		t.Error("the node counts as taken out")
 	}
 }
