@@ -176,11 +176,18 @@ func clusterName(env platform.Env) string {
 	return ""
 }
 
-// checkOwnCorosync refuses a machine whose corosync and key belong to other software. Only a
-// corosync.conf that can be read shows that. Without one the machine is not refused, so that it can still be wiped.
+// checkOwnCorosync refuses a machine whose corosync and key may belong to other software. One without a corosync.conf
+// is not refused, so that it can still be wiped.
 func checkOwnCorosync(env platform.Env) error {
 	text, err := env.FS.ReadFile(corosyncconf.Path)
-	if err == nil && corosyncconf.Foreign(text) {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("find out whether another cluster uses corosync and its key: %w; "+
+			"repair that file, or move it away if none does", err)
+	}
+	if corosyncconf.Foreign(text) {
 		return fmt.Errorf("%s was not created by haobox, so another cluster may use corosync and its key; "+
 			"move that file away if none does", corosyncconf.Path)
 	}
