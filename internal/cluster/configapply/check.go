@@ -66,6 +66,10 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	if err != nil {
 		return plan, err
 	}
+	live.Links, err = n.linksAtStake(ctx, old, next, live.Members)
+	if err != nil {
+		return plan, err
+	}
 	plan = confchange.Compare(old, next, live)
 	n.checkMachine(ctx, &plan, old, next)
 	acceptableChange := plan.Err() == nil && len(plan.Differences) > 0
@@ -138,6 +142,23 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	}
 	live.CutOff = !status.Quorate && n.hasLostMembers(ctx)
 	return live, err
+}
+
+// linksAtStake returns confchange.Cluster.Links. It is nil unless next takes a link away from corosync.
+func (n *Node) linksAtStake(ctx context.Context, old, next *config.Config, members []int) (map[int][]int, error) {
+	removesLink := len(corosyncconf.Ports(next)) < len(corosyncconf.Ports(old))
+	if !removesLink || !n.managesCorosync() {
+		return nil, nil
+	}
+	connected, err := engine.ConnectedLinks(ctx, corosync.Config{Limit: AskLimit})
+	if err != nil {
+		return nil, fmt.Errorf("ask corosync which links work: %w", err)
+	}
+	links := map[int][]int{}
+	for _, id := range members { // corosync reaches its own node on link 0, which always remains.
+		links[id] = connected[cluster.NodeID(id)]
+	}
+	return links, nil
 }
 
 // observe is status within AskLimit, for a node whose running configuration is conf.

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -70,21 +71,26 @@ func InDomain(ctx context.Context, cfg corosync.Config) (bool, error) {
 // Such a node need not be a member: its corosync may have another byte order, and
 // then the two never form a cluster.
 func Linked(ctx context.Context, cfg corosync.Config) ([]cluster.NodeID, error) {
-	c, err := corosync.DialCMap(ctx, cfg)
+	links, err := ConnectedLinks(ctx, cfg)
+	return slices.Sorted(maps.Keys(links)), err
+}
+
+// ConnectedLinks returns the numbers of the links on which corosync of this node reaches each node. It leaves out a
+// node that is reached on none.
+func ConnectedLinks(ctx context.Context, cfg corosync.Config) (map[cluster.NodeID][]int, error) {
+	c, err := dialStatistics(ctx, cfg)
 	if err != nil {
 		return nil, translate(err)
 	}
 	defer c.Close()
-	if err := c.Statistics(ctx); err != nil {
-		return nil, translate(err)
-	}
 	keys, err := c.Keys(ctx, "stats.knet.node")
 	if err != nil {
 		return nil, translate(err)
 	}
-	var ids []cluster.NodeID
+	links := map[cluster.NodeID][]int{}
 	for _, k := range keys {
-		var node, link uint32
+		var node cluster.NodeID
+		var link int
 		if !strings.HasSuffix(k, ".connected") {
 			continue
 		}
@@ -92,9 +98,8 @@ func Linked(ctx context.Context, cfg corosync.Config) ([]cluster.NodeID, error) 
 			continue
 		}
 		if up, err := c.Uint(ctx, k); err == nil && up == 1 {
-			ids = append(ids, cluster.NodeID(node))
+			links[node] = append(links[node], link)
 		}
 	}
-	slices.Sort(ids)
-	return slices.Compact(ids), nil
+	return links, nil
 }

@@ -173,6 +173,9 @@ type Cluster struct {
 	Moves []Move
 	// Absent has each node of the new file that is not a member, with the addresses at which this node would call it.
 	Absent []string
+	// Links has the numbers of the links on which this node reaches each member, by its id. It is only needed
+	// if the new file removes a link.
+	Links map[int][]int
 	// KeyChanges is true if the new file makes this node encrypt with another key, or with none.
 	KeyChanges bool
 	// DLM is true while dlm_controld runs on this node.
@@ -355,6 +358,9 @@ func (c *comparison) network() {
 			c.Refuse(what+" gets a different port", inTwoChanges)
 		}
 	}
+	if len(now) < len(was) {
+		c.remainingLinks(len(now))
+	}
 	active := func(conf *config.Config, links int) bool { return links > 1 && conf.Totem.RRPMode == "active" }
 	if len(now) > 1 && active(c.old, len(was)) != active(c.next, len(now)) {
 		c.Refuse("rrp_mode changes", stopAll)
@@ -369,5 +375,17 @@ func (c *comparison) network() {
 			`"haobox security key" changes the key of a running cluster; or `+stopAll)
 	} else {
 		c.add(Live, "keyfile or secauth changes, and the key in use stays", "")
+	}
+}
+
+// remainingLinks refuses to keep only the first count links if none of them leads to some member. The cluster would
+// split at the reload, and a node would be fenced.
+func (c *comparison) remainingLinks(count int) {
+	for _, n := range c.old.Nodes {
+		working := c.live.Links[n.ID]
+		if len(working) > 0 && slices.Min(working) >= count {
+			c.Refuse(fmt.Sprintf("link %d is removed, but no remaining link to %s works", slices.Min(working), n.Name),
+				`repair the other network first; "haobox status" shows what is down`)
+		}
 	}
 }

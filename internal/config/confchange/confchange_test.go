@@ -126,6 +126,10 @@ func TestCompare(t *testing.T) {
 
 		{"a ring is added", pair, two, pair, ringed, nil, Live, "ring 1 (altname) is added"},
 		{"a ring is removed", pair, ringed, pair, two, nil, Live, "ring 1 (altname) is removed"},
+		{"a ring that is down is removed", pair, ringed, pair, two,
+			func(c *Cluster) { c.Links = map[int][]int{2: {0}} }, Live, "is removed"},
+		{"the only ring that works is removed", pair, ringed, pair, two,
+			func(c *Cluster) { c.Links = map[int][]int{2: {1}} }, Refused, "no remaining link to b works"},
 		{"a ring moves", pair, ringed, pair, ringed, moves(2, 1, 1), Steps, "on ring 1"},
 		{"a ring gets a port", pair, ringed, pair, strings.Replace(ringed, `"a2"`, `"a2" port="99"`, 1), nil,
 			Refused, "a different port"},
