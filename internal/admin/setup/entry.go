@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -176,7 +177,8 @@ func AddNode(doc *xmldoc.Document, e Entry, inviter string) (Passwords, error) {
 			like, conf.Name)
 	}
 	if rings := len(model.AltNames); rings != len(e.AltNames) {
-		return nil, fmt.Errorf("the nodes have %d additional rings: use --altname once for each", rings)
+		return nil, fmt.Errorf("the nodes have %s: use --altname once for each, with this machine's address there",
+			phrase.Count(rings, "additional link"))
 	}
 	node, err := e.addTo(doc, id)
 	if err != nil {

@@ -168,6 +168,13 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 	if o.NodeName != "" && !localnode.StackOf(m.Env).HasNetwork() {
 		return e, nil
 	}
+	isOwn := func(a netip.Addr) bool { return slices.Contains(host.Local(), a) }
+	for _, name := range o.AltNames { // corosync would not start without such an address.
+		if !slices.ContainsFunc(Resolve(ctx, m.Env, name), isOwn) {
+			return e, fmt.Errorf("%s is not an address of this machine: correct --altname, or set up that interface",
+				name)
+		}
+	}
 	address, err := m.address(ctx, o, hostname, peer)
 	e.Address = address.String()
 	return e, err

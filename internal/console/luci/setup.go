@@ -58,7 +58,7 @@ func (r memberPages) particularsSection(o setup) *section {
 		{Name: "guest", Label: "Guest Name", Value: o.Guest, Default: "as reported by the hypervisor, or the hostname",
 			Help: "The node's name at the fence device (--guest)."},
 		{Name: "altnames", Label: "Names on Further Rings", Value: strings.Join(o.AltNames, " "),
-			Help: "One for each additional ring, separated by spaces (--altname)."},
+			Help: "One for each additional link, separated by spaces (--altname)."},
 	}}
 	if r.may(access.Configure) { // Such an option can name a program.
 		s.Fields = append(s.Fields, field{Name: fenceOptionsField, Label: "Fence Options",

@@ -70,6 +70,9 @@ func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
 	if !terms.Secret {
 		t.Join += " " + t.Token
 	}
+	if guest.New && len(local.AltNames) > 0 {
+		rpc.Progress(ctx, `Add "--altname ADDRESS" to the command for each additional link of the cluster.`)
+	}
 	names := append(local.Names(), guest.From...)
 	missing, _ := firewall.Check(ctx, env, names, []string{fmt.Sprint(peer.Port, "/tcp")}) // Unknown is not blocked.
 	if missing != nil {
