@@ -65,7 +65,7 @@ func (nc nodeCommands) nodeSet() *cli.Command {
 			&cli.StringFlag{Name: "name", Usage: "the node's new host `NAME`", Destination: &to.Name},
 			&cli.StringFlag{Name: "address", Usage: "the node's new IP `ADDRESS`", Destination: &to.Address},
 			&cmdline.FuncFlag{Name: "altname", Arg: "ADDRESS",
-				Usage: "the node's address on an additional ring; repeat for each ring",
+				Usage: "the node's new ADDRESS on an existing additional link; repeat for each link",
 				Set:   cmdline.NeverFails(func(name string) { to.AltNames = append(to.AltNames, name) })},
 			dryRunFlag(), jsonFlag(),
 		},

@@ -300,7 +300,7 @@ func (sc setupCommands) join() *cli.Command {
 			&cli.StringSliceFlag{Name: "fingerprint",
 				Usage: "trust the certificate of this machine's fence device if it has this `SHA256` fingerprint"},
 			&cli.StringSliceFlag{Name: "altname",
-				Usage: "this machine's `NAME` on an additional ring; repeat for each ring"},
+				Usage: "this machine's `NAME` or address on an additional link; repeat for each link"},
 			&cli.IntFlag{Name: "port", Usage: "the TCP `PORT` on HOST", DefaultText: "11111, then 11112"}),
 		Action: sc.runJoin,
 	}

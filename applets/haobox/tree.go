@@ -65,12 +65,13 @@ func (t tool) unlisted() []*cli.Command {
 func (t tool) cluster() *cli.Command {
 	conn := t.connection
 	return &cli.Command{
-		Name: "cluster", Usage: "start, stop and back up the cluster; maintenance mode, luci, metrics",
+		Name: "cluster", Usage: "start, stop and back up the cluster; maintenance mode, links, luci, metrics",
 		Subcommands: []*cli.Command{
 			lifecycleCommands{conn}.start(),
 			lifecycleCommands{conn}.stop(),
 			conn.remote(maintenanceCommands{conn}.maintenance()),
 			conn.remote(operationCommands{conn}.command()),
+			conn.remote(linkCommands{conn}.command()),
 			luciCommands{t.terminal}.command(),
 			conn.remote(metricsCommands{conn}.command()),
 			backupCommands{conn}.backup(),

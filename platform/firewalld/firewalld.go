@@ -198,6 +198,11 @@ func (c *Conn) Add(rules ...Rule) (added []Rule) {
 // Prune removes each Rule with a priority from all zones in both scopes, except those in keep. It returns those that
 // the runtime configuration had.
 func (c *Conn) Prune(priority int, keep []Rule) (removed []Rule) {
+	return c.Remove(priority, func(r Rule) bool { return !slices.Contains(keep, r) })
+}
+
+// Remove is like Prune, but removes only the rules for which unwanted returns true.
+func (c *Conn) Remove(priority int, unwanted func(Rule) bool) (removed []Rule) {
 	var zones [2][]string
 	c.call(object, "zone.getZones", &zones[Runtime])
 	c.call(object+"/config", "config.getZoneNames", &zones[Permanent])
@@ -207,7 +212,7 @@ func (c *Conn) Prune(priority int, keep []Rule) (removed []Rule) {
 				to, _ := netip.ParseAddr(x.values["destination address"])
 				r := Rule{Zone: zone, Priority: priority, To: to, Port: x.port()}
 				// A rule is one of ours only if Rule.String gives the same text, with this priority.
-				if x.text != r.String() || slices.Contains(keep, r) {
+				if x.text != r.String() || !unwanted(r) {
 					continue
 				}
 				c.change(scope, zone, "removeRichRule", x.text)

@@ -25,6 +25,7 @@ var notDrawn = map[string][]string{
 	"it changes nothing in the cluster":                                 {"config.plan", "report.make"},
 	"it needs a stopped cluster, and a round begins with a running one": {"config.apply_stopped", "config.store"},
 	"the lab has no consoles, alerts or qdevice":                        {"trust.*", "alert.*", "qdevice.remove"},
+	"the lab has one network":                                           {"link.*"},
 	"the lab has no Prometheus":                                         {"metrics.*"},
 	"the judge needs the same votes in each round":                      {"qdisk.add", "qdisk.remove"},
 	"the judge needs the same nodes in each round": {

@@ -1,6 +1,7 @@
 package nodeapi
 
 import (
+	"github.com/haobox/haobox/internal/admin/cluster/link"
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/admin/fencedevice"
 	"github.com/haobox/haobox/internal/admin/monitor/alerting"
@@ -39,6 +40,7 @@ func Table(node clusterops.Local) rpc.Table {
 	drills := drill.Handlers{Operations: LongOperations(node)}
 	disk, monitor := qdisk.Handlers{Node: node}, alerting.Handlers{Node: node}
 	observer, data := nodeview.NewHandlers(node.Env), appdata.Node{Env: node.Env}
+	links := link.Handlers{Node: node}
 	return rpc.Table{
 		// The state of the cluster
 		clusterops.GetHealth.Handle(general.GetHealth),
@@ -102,6 +104,12 @@ func Table(node clusterops.Local) rpc.Table {
 		qdisk.GetStatus.Handle(disk.GetStatus),
 		qdisk.Inspect.Handle(disk.Inspect),
 		qdisk.GetNode.Handle(disk.GetNode),
+
+		// Heartbeat links
+		link.Add.Handle(links.Add),
+		link.Remove.Handle(links.Remove),
+		link.Inspect.Handle(links.Inspect),
+		link.SetFirewall.Handle(links.SetFirewall),
 
 		// Alerts and metrics
 		alerting.ListAlerts.Handle(monitor.ListAlerts),

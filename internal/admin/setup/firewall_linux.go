@@ -34,7 +34,7 @@ func (m Machine) openFirewall(ctx context.Context) {
 	missing, err := firewall.Check(ctx, m.Env, firewall.Hosts(conf), firewall.Ports(conf))
 	if ports := firewall.Describe(missing); missing != nil && m.MayOpen(ports) {
 		m.Sayf("opening %s in firewalld, now and permanently", ports)
-		err = firewall.Open(ctx, m.Env, conf)
+		err = firewall.Open(ctx, m.Env, conf, firewall.Ports(conf))
 	} else if missing != nil {
 		m.Sayf(`warning: the firewall blocks %s; "haobox doctor --fix" opens the ports`, ports)
 	}

@@ -213,19 +213,30 @@ func Check(ctx context.Context, env platform.Env, names, ports []string) (missin
 	return missing, nil
 }
 
-// Open opens the ports of a cluster that are closed. It fails if they stay so.
-func Open(ctx context.Context, env platform.Env, conf *config.Config) error {
+// Open opens those of some ports that are closed to the nodes of a cluster. It fails if they stay so.
+func Open(ctx context.Context, env platform.Env, conf *config.Config, ports []string) error {
 	var left []firewalld.Rule
 	err := With(ctx, env, func(c *firewalld.Conn) {
 		nodes := Resolve(ctx, env, Hosts(conf)...)
-		c.Add(nodes.Missing(c, Ports(conf))...)
-		left = nodes.Missing(c, Ports(conf))
+		c.Add(nodes.Missing(c, ports)...)
+		left = nodes.Missing(c, ports)
 	})
 	if err == nil && left != nil {
 		err = fmt.Errorf(`another rule refuses %s; see "firewall-cmd --list-all-zones"`, Describe(left))
 	}
 	if err != nil {
 		return fmt.Errorf("open the cluster's ports in the firewall: %w", err)
+	}
+	return nil
+}
+
+// ClosePort removes the rules that Open has added for a port.
+func ClosePort(ctx context.Context, env platform.Env, port string) error {
+	err := With(ctx, env, func(c *firewalld.Conn) {
+		c.Remove(ClusterPriority, func(r firewalld.Rule) bool { return r.Port == port })
+	})
+	if err != nil {
+		return fmt.Errorf("close port %s in the firewall: %w", port, err)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -29,8 +30,12 @@ func SetIdentity(doc *xmldoc.Document, name string, to Identity) error {
 		return fmt.Errorf("the cluster has no node %s", name)
 	}
 	rings := node.Elem.ChildrenNamed("altname")
-	if to.AltNames != nil && len(to.AltNames) != len(rings) {
-		return fmt.Errorf("node %s has %d additional rings: give a name or address for each", name, len(rings))
+	if len(to.AltNames) > len(rings) {
+		return fmt.Errorf(`node %s has %s, and --altname only changes an address: `+
+			`add a link to all nodes with "haobox cluster link add"`, name, phrase.Count(1+len(rings), "link"))
+	}
+	if to.AltNames != nil && len(to.AltNames) < len(rings) {
+		return fmt.Errorf("node %s has %d additional links: give a name or address for each", name, len(rings))
 	}
 	for _, other := range conf.Nodes {
 		taken := strings.EqualFold(other.Name, to.Name) || other.Host() == to.Address

@@ -22,10 +22,14 @@ func TestSetIdentity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, to := range []edit.Identity{{Name: "B2"}, {Address: "10.0.0.1"}, {AltNames: []string{"one", "two"}}} {
+	for _, to := range []edit.Identity{{Name: "B2"}, {Address: "10.0.0.1"}} {
 		if edit.SetIdentity(doc, "b", to) == nil {
 			t.Errorf("%+v is accepted", to)
 		}
+	}
+	err = edit.SetIdentity(doc, "b", edit.Identity{AltNames: []string{"one", "two"}})
+	if err == nil || !strings.Contains(err.Error(), `"haobox cluster link add"`) {
+		t.Errorf("the refusal of a further link does not name the command that adds one: %v", err)
 	}
 	err = edit.SetIdentity(doc, "b", edit.Identity{Name: "x", Address: "10.0.0.22", AltNames: []string{"y"}})
 	want := strings.NewReplacer("OLD", "x", "GUEST", ` port="b"`, "RING", "y", "10.0.0.2", "10.0.0.22").Replace(text)
