@@ -104,7 +104,6 @@ release: ## all that a release has, with SBOMs, BUILDINFO and SHA256SUMS, in dis
 	$(MAKE) packages aix source
 	rm -rf dist/release && mkdir dist/release
 	cp dist/packages/* dist/source/* $(addprefix dist/haobox-,$(subst /,-,$(DIST))) dist/release/
-	tools/pack-aix '$(VERSION)' dist/release dist/haobox-aix-ppc64
 	$(call SIGN,dist/release/*.src.rpm dist/release/*.aix*.rpm)
 	cd dist/release && go version -m $(addprefix haobox-,$(subst /,-,$(DIST))) >BUILDINFO
 	cd dist/release && export LC_ALL=C && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .
@@ -115,9 +114,11 @@ repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KE
 	$(MAKE) packages
 	tools/repo '$(KEY)' '$(or $(URL),file://$(CURDIR)/dist/repo)' dist/packages dist/repo
 
-aix: ## only the binary for AIX, in dist/
-	@mkdir -p dist
-	GOOS=aix GOARCH=ppc64 $(BUILD) -o dist/haobox-aix-ppc64 .
+aix: ## the RPM of the KSYS scripts for AIX, in dist/packages
+	@command -v rpmbuild >/dev/null || { echo 'make aix: rpmbuild is missing; install the package rpm on Debian, or rpm-build elsewhere' >&2; exit 1; }
+	$(MAKE) dist DIST=aix/ppc64
+	rm -f dist/packages/*.aix*.rpm
+	tools/pack-aix '$(VERSION)' dist/packages dist/haobox-aix-ppc64
 
 # Only the commands that are installed get completion. The other names of the binary belong to other programs, which
 # keep theirs: those of resource agents (ip, named), of Pacemaker (crm_mon), and of what phasim simulates.
@@ -242,7 +243,7 @@ nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual mach
 		'make test-browser' 'make test-api-client' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
 		'make vmlab VMLAB="memory-runs-out memory-runs-out-with-swap"' \
 		'make lab LAB=update-refused' 'make lab-recipes' 'make check CHECKS=nightly' \
-		'make lab LAB=pacemaker-with-our-packages' 'tools/check vulnerabilities'
+		'make lab LAB=pacemaker-with-our-packages' 'make lab LAB="readme-pacemaker readme-cluster"' 'tools/check vulnerabilities'
 
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon
 	RAPID_SEED=0 go test -count=1 -timeout 0 \
@@ -342,7 +343,7 @@ lab-cases: tools ## as root: all cases of docs/dev/faults.md once; takes hours
 
 lab-suite: export LAB_SUITE = $(SUITE)
 lab-suite: export LAB_PLAIN ?= all
-lab-suite: tools ## as root: the README's commands and the cases in LAB, on the Debian SUITE
+lab-suite: tools ## as root: the tutorial's four commands and the cases in LAB, on the Debian SUITE
 	tools/lab/run -2 -j 2 -o bin/lab four-commands start-and-stop $(LAB)
 
 lab-postgres: export LAB_SUITE = $(SUITE)
