@@ -28,7 +28,7 @@ USAGE:
 YOUR FIRST CLUSTER:
    n1# haobox init web --zvm vm.example.org --user HAO
    n2# haobox join n1 TOKEN
-   n1# haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/srv/www --unit nginx
+   n1# haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/var/www/html --unit nginx
    n1# haobox drill
 `
 
