@@ -1,126 +1,72 @@
 package doctest
 
+// The tests in this file keep README.md short, and check that a test stands behind each of its commands.
+// Most of those tests need root, so this file only reads their sources.
+
 import (
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
-
-	"github.com/haobox/haobox/applets"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-// TestCommands checks the table of commands.md against the one of the binary; go
-// test ./docs -run TestCommands -update rewrites it.
-func TestCommands(t *testing.T) {
-	atTop(t)
-	const head, end = "| applet | what it is | installed as |\n|---|---|---|\n", "\n\n"
-	const page = "docs/reference/commands.md"
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, rest, ok := strings.Cut(string(text), head)
-	if !ok {
-		t.Fatalf("%s has no table that starts with %q", page, head)
-	}
-	table, after, _ := strings.Cut(rest, end)
-	var want []string
-	for _, e := range applets.All() {
-		links := make([]string, len(e.Links))
-		for i, l := range e.Links {
-			links[i] = "`" + l + "`"
-		}
-		want = append(want,
-			fmt.Sprintf("| [`%s`](../../man/%s.%d) | %s | %s |",
-				e.Name, e.Name, e.Section, e.Summary, strings.Join(links, " ")))
-	}
-	if goldentest.Updating() {
-		if err := os.WriteFile(page, []byte(before+head+strings.Join(want, "\n")+end+after), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	if diff := cmp.Diff(strings.Join(want, "\n"), table); diff != "" {
-		t.Errorf("the table in %s (-want +got):\n%s", page, diff)
-	}
-}
+const readmePage = "README.md"
 
-// TestServices_Example: the service of services.md is valid in a cluster, and every
-// attribute is one of its agents.
-func TestServices_Example(t *testing.T) {
+// TestReadme_Length checks that the README stays short.
+func TestReadme_Length(t *testing.T) {
 	atTop(t)
-	text, err := os.ReadFile("docs/how-to/services/services.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, found := strings.Cut(string(text), "    <service ")
-	service, _, closed := strings.Cut(rest, "</service>")
-	if !found || !closed {
-		t.Fatal("docs/how-to/services/services.md has no <service>")
-	}
-	doc, err := config.Parse("docs/how-to/services/services.md", []byte(`<cluster name="c" config_version="1">
-<cman two_node="1" expected_votes="1"/>
-<clusternodes><clusternode name="a" nodeid="1"><fence><method name="1"><device name="f" port="N"/></method></fence>
-</clusternode>
-<clusternode name="b" nodeid="2"><fence><method name="1"><device name="f" port="M"/></method></fence></clusternode>
-</clusternodes>
-<fencedevices><fencedevice name="f" agent="fence_zvmip"/></fencedevices>
-<rm><service `+service+`</service></rm></cluster>`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, i := range config.Validate(doc, config.Options{}).Issues {
-		t.Errorf("%v", i)
-	}
-}
-
-// TestReadme: the README fits on two screens. TestReadme_FenceAgent runs its example.
-func TestReadme(t *testing.T) {
-	atTop(t)
-	const maxLines = 60
-	text, err := os.ReadFile("README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := strings.Count(string(text), "\n"); n > maxLines {
+	const maxLines = 105
+	if n := strings.Count(readPages(t, readmePage)[readmePage], "\n"); n > maxLines {
 		t.Errorf("README.md has %d lines, want at most %d: move something to docs", n, maxLines)
 	}
 }
 
-// TestIndex: the users' index and that of the contributors each list their pages exactly once. The decisions have
-// their own index.
-func TestIndex(t *testing.T) {
-	atTop(t)
-	const users, contributors = "docs/README.md", "docs/dev/README.md"
-	listed := map[string]map[string]int{users: {}, contributors: {}}
-	for index, text := range readPages(t, users, contributors) {
-		for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(text, -1) {
-			listed[index][filepath.Join(filepath.Dir(index), link[1])]++
+// readmeCommands returns the commands of the README, without prompts and comments. A command is a line of a code
+// block, or a code span of several words.
+func readmeCommands(t *testing.T) (commands []string) {
+	t.Helper()
+	text := regexp.MustCompile(`\\\n +`).ReplaceAllString(readPages(t, readmePage)[readmePage], "")
+	for _, line := range regexp.MustCompile(`(?m)^    (?:\w+# )?(.*?)(?: +# .*)?$`).FindAllStringSubmatch(text, -1) {
+		commands = append(commands, line[1])
+	}
+	for _, span := range regexp.MustCompile("`([^`]*)`").FindAllStringSubmatch(text, -1) {
+		if strings.Contains(span[1], " ") {
+			commands = append(commands, span[1])
 		}
 	}
-	err := filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
-		isDecision := filepath.Dir(page) == "docs/dev/adr" && filepath.Base(page) != "README.md"
-		if filepath.Ext(page) != ".md" || page == users || isDecision {
-			return err
+	return commands
+}
+
+// scriptCode returns the scripts that match the patterns as one text, without their comment lines.
+func scriptCode(t *testing.T, patterns ...string) string {
+	t.Helper()
+	var code strings.Builder
+	for _, text := range readPages(t, patterns...) {
+		code.WriteString(regexp.MustCompile(`(?m)^\s*#.*`).ReplaceAllString(text, ""))
+	}
+	return code.String()
+}
+
+// TestReadme_Commands checks that some test runs each command of the README. The tests of the three ways in take a
+// command from the README by its first words. The scripts of CI spell theirs out.
+func TestReadme_Commands(t *testing.T) {
+	atTop(t)
+	const typingTests = "tools/lab/cases/readme-* testdata/integration/ksys_readme.txtar"
+	commands, isTyped := readmeCommands(t), map[string]bool{}
+	call := regexp.MustCompile(`(?:types \S+|readme_command|type\.sh \S+) '([^']+)'`)
+	for _, match := range call.FindAllStringSubmatch(scriptCode(t, strings.Fields(typingTests)...), -1) {
+		first := slices.IndexFunc(commands, func(command string) bool { return strings.HasPrefix(command, match[1]) })
+		if first < 0 {
+			t.Errorf("a test types %q, but no command of README.md begins so", match[1])
+			continue
 		}
-		index := users
-		forContributors := strings.HasPrefix(page, "docs/dev/") || strings.HasPrefix(page, "docs/rules/")
-		if forContributors && page != contributors {
-			index = contributors
+		isTyped[commands[first]] = true
+	}
+	ci := strings.ReplaceAll(scriptCode(t, ".ci/run", "tools/check"), "make -s ", "make ")
+	for _, command := range commands {
+		isInCI := regexp.MustCompile(`[\s'(]` + regexp.QuoteMeta(command) + `[\s']`).MatchString(ci)
+		if !isTyped[command] && !isInCI {
+			t.Errorf("no test runs %q of README.md: add it to .ci/run, tools/check or one of %s", command, typingTests)
 		}
-		if n := listed[index][page]; n != 1 {
-			t.Errorf("%s lists %s %d times, want once", index, page, n)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -1,6 +1,7 @@
 package doctest
 
 import (
+	"bufio"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -63,4 +64,27 @@ func TestRealHardware_ZVM(t *testing.T) {
 			t.Fatalf("%s: %v; want %q at the end of:\n%s", step.command, err, step.output, out)
 		}
 	}
+}
+
+// startUntilReady starts a server, and returns what it prints up to and including the line "ready".
+func startUntilReady(t *testing.T, server *exec.Cmd) string {
+	t.Helper()
+	pipe, err := server.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server.Stderr = server.Stdout
+	if err := server.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = server.Wait() }) // The end of the test's context kills it.
+	var printed strings.Builder
+	for lines := bufio.NewScanner(pipe); lines.Scan(); {
+		printed.WriteString(lines.Text() + "\n")
+		if lines.Text() == "ready" {
+			return printed.String()
+		}
+	}
+	t.Fatalf("%v ended before it was ready: %s", server, printed.String())
+	return ""
 }
