@@ -134,56 +134,22 @@ func (o *specOptions) flag(name, arg, text string) cli.Flag {
 		Set: cmdline.NeverFails(func(value string) { o.add(name, value) })}
 }
 
-func (o *specOptions) flags() []cli.Flag {
-	check := func(attr, arg, text string) cli.Flag {
-		return o.flag("health-"+attr, arg, text)
+func (o *specOptions) flags() (all []cli.Flag) {
+	for _, option := range service.Options() {
+		if option.Arg == "" {
+			all = append(all, &cli.BoolFlag{Name: option.Name, Usage: option.Usage})
+		} else {
+			all = append(all, o.flag(option.Name, option.Arg, option.Usage))
+		}
 	}
-	seconds := func(attr, text string, preset time.Duration) cli.Flag {
-		return check(attr, "SECONDS", fmt.Sprintf("%s (default: %.0f)", text, preset.Seconds()))
-	}
-	return []cli.Flag{
-		o.flag("ip", "ADDRESS", "an IP address that moves with the service, such as 10.0.0.5/24"),
-		o.flag("fs", "DEVICE:DIR", "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www"),
-		o.flag("lvm", "GROUP", "an LVM volume group, activated only where the service runs"),
-		o.flag("unit", "UNIT", "a systemd unit, such as nginx"),
-		o.flag("script", "FILE", "a script that supports start, stop and status"),
-		o.flag("resource", "TYPE,KEY=VALUE...", "any other resource, or attributes of one"),
-		o.flag("prefer", "NODE,...", "the preferred nodes, best first"),
-		&cli.BoolFlag{Name: "only", Usage: "run the service only on the preferred nodes"},
-		&cli.BoolFlag{Name: "stay", Usage: "do not fail back when a preferred node returns"},
-		o.flag(resource.AttrRecovery, "WHAT",
-			"after a failure: "+strings.Join(resource.Choices(resource.AttrRecovery), ", ")+" (default: restart)"),
-		o.flag("depend", "SERVICE,...", "services that must be running first; this one stops when they do"),
-		o.flag("clone", "all|NUMBER", "run the service as a clone, on all nodes or on this many"),
-		o.flag("promote", "SERVICE", "promote the instance of this clone on the node where the service runs"),
-		o.flag("require", "CONDITIONS", "run only where all these conditions hold, such as 'service:db site=east'"),
-		o.flag("health", "URL|none", "the health check, such as http://:8080/ready, https://:443/ or tcp://:5432"),
-		check("command", "COMMAND", "use a command as the health check; exit status 0 means healthy"),
-		check("type", "readiness|liveness",
-			"liveness also restarts a server that answers with an error (default: readiness)"),
-		check("status", "LIST", "the healthy HTTP status codes, such as 200,401 (default: 200-399)"),
-		check("text", "TEXT", "text that the response must contain"),
-		check("host", "NAME", "the Host header, and the name that the certificate must have"),
-		check("ca", "FILE", "the CAs to trust, or none to accept any certificate (default: the system's)"),
-		seconds("interval", "how often to run the health check", resource.DefaultHealthInterval),
-		seconds("timeout", "how long to wait for a response", resource.DefaultHealthTimeout),
-		check("threshold", "NUMBER",
-			fmt.Sprintf("how many checks in a row must fail (default: %d)", resource.DefaultHealthThreshold)),
-		seconds("grace", "how long the service may take to become healthy", resource.DefaultHealthGrace),
-		check("peer", "on|off", "also check the service's address from other nodes (default: on)"),
-		check("sockets", "on|off", "without a health check, watch the service's listening ports (default: on)"),
-		o.flag("compare-exclude", "PATTERN,...", "what not to compare between the nodes, such as /etc/shop/keys"),
-		&cli.BoolFlag{Name: "accept-differences", Usage: "accept the present differences between the nodes"},
-		o.flag("open-port", "PORT,...", "ports to open in firewalld on the service's nodes, such as 80,53/udp"),
-		dataFromFlag(), noFirewallFlag(), dryRunFlag(),
-	}
+	return append(all, dataFromFlag(), noFirewallFlag(), dryRunFlag())
 }
 
 // input adds the switches and the attributes among the operands, and returns all that the command line says.
 func (o *specOptions) input(c *cli.Context) service.Edit {
-	for _, name := range []string{"only", "stay", "accept-differences"} {
-		if c.IsSet(name) {
-			o.add(name, strconv.FormatBool(c.Bool(name)))
+	for _, option := range service.Options() {
+		if option.Arg == "" && c.IsSet(option.Name) {
+			o.add(option.Name, strconv.FormatBool(c.Bool(option.Name)))
 		}
 	}
 	for _, word := range c.Args().Tail() {

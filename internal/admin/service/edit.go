@@ -176,6 +176,11 @@ func (s *Spec) edit(d definition) error {
 			return err
 		}
 	}
+	for _, reference := range s.references {
+		if err := d.refer(reference); err != nil {
+			return err
+		}
+	}
 	var touched []*xmldoc.Element
 	for _, e := range s.resources {
 		use, err := d.change(e, touched)
@@ -193,6 +198,18 @@ func (s *Spec) edit(d definition) error {
 		return err
 	}
 	return s.editPreferences(d)
+}
+
+// refer makes the service use a shared resource, unless it does so already.
+func (d definition) refer(reference *xmldoc.Element) error {
+	kind, name := reference.Name, reference.Get("ref")
+	if d.resolve(reference) == reference {
+		return fmt.Errorf("there is no shared resource %s:%s under <resources>", kind, name)
+	}
+	if !slices.ContainsFunc(d.uses(kind), func(use *xmldoc.Element) bool { return use.Get("ref") == name }) {
+		d.elem.Append(xmldoc.NewElement(kind, "ref", name))
+	}
+	return nil
 }
 
 // editDependencies replaces the services that a service depends on. The validator refuses a cycle.
@@ -526,7 +543,8 @@ func unknownNode(name string, known []string) error {
 // checkEdit returns the first fault that an edit has brought into a document. The nodes judge resource types that
 // this machine does not know.
 func (s *Spec) checkEdit(old, now *xmldoc.Document) error {
-	if slices.ContainsFunc(s.resources, func(e *xmldoc.Element) bool { return ruleOf(e.Name) == nil }) {
+	isUnknown := func(e *xmldoc.Element) bool { return ruleOf(e.Name) == nil }
+	if slices.ContainsFunc(slices.Concat(s.resources, s.references), isUnknown) {
 		return nil
 	}
 	if fault := edit.NewIssues(old, now, config.Options{}).Fault; fault != nil {

@@ -38,7 +38,7 @@ func (x Setting) Relevance(line, service string) int {
 		})
 	}
 	var namesResource, namesValue, quotesValue bool
-	for _, e := range slices.Concat(s.lists, s.resources) {
+	for _, e := range slices.Concat(s.lists, s.resources, s.references) {
 		namesResource = namesResource || strings.Contains(" "+line, " "+e.Name+":") ||
 			strings.Contains(line, "["+e.Name+"]") || strings.Contains(line, "<"+e.Name+">")
 		namesValue = namesValue || has(keyOf(e)) || has(e.Get("device"))

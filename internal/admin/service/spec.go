@@ -26,6 +26,8 @@ type Spec struct {
 	lists []*xmldoc.Element
 	// resources each change one resource, or add it.
 	resources []*xmldoc.Element
+	// references each make the service use a shared resource, which is defined under <resources>.
+	references []*xmldoc.Element
 	// dropped are "TYPE" or "TYPE:NAME".
 	dropped []string
 	// ports are added to open_ports.
@@ -120,7 +122,7 @@ func (s *Spec) IsEmpty() bool {
 }
 
 // HasResources reports whether a resource has been named.
-func (s *Spec) HasResources() bool { return len(s.lists)+len(s.resources) > 0 }
+func (s *Spec) HasResources() bool { return len(s.lists)+len(s.resources)+len(s.references) > 0 }
 
 // CheckName returns an error unless a new service can have the name.
 func CheckName(name string) error {
@@ -200,7 +202,7 @@ func (s *Spec) Script(word string) error {
 }
 
 // Resource takes "TYPE,KEY=VALUE...". A piece that is no such pair belongs to the value before it, and so does any
-// piece after "options" whose key the type lacks.
+// piece after "options" whose key the type lacks. "TYPE,ref=NAME" names a shared resource.
 func (s *Spec) Resource(word string) error {
 	pieces := strings.Split(word, ",")
 	e, rule := xmldoc.NewElement(pieces[0]), ruleOf(pieces[0])
@@ -211,6 +213,10 @@ func (s *Spec) Resource(word string) error {
 	}
 	if e.Name == resource.HealthCheckElement {
 		return errors.New("a health check is not a resource; use --health")
+	}
+	if name, isReference := strings.CutPrefix(word, e.Name+",ref="); isReference {
+		s.references = append(s.references, xmldoc.NewElement(e.Name, "ref", name))
+		return nil
 	}
 	last := ""
 	for _, piece := range pieces[1:] {
