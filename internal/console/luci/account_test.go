@@ -42,7 +42,7 @@ func (c *console) refuses(name string) {
 	}
 }
 
-func (b *browser) isIn() *browser  { b.t.Helper(); return b.open("/").sees("Homebase") }
+func (b *browser) isIn() *browser  { b.t.Helper(); return b.open("/").sees("All Clusters") }
 func (b *browser) isOut() *browser { b.t.Helper(); return b.open("/").sees("Username") }
 
 func TestRoot_EndsWithTheFirstAdministrator(t *testing.T) {

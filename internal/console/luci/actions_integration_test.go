@@ -75,7 +75,7 @@ func TestActions(t *testing.T) {
 	}
 
 	// A start leaves a running service where it is.
-	b.click("Service Groups").fill("Select web", "on").click("Start").sees("already running on n2")
+	b.click("Services").fill("Select web", "on").click("Start").sees("already running on n2")
 	if starts := nodes[0].Starts("web") + nodes[1].Starts("web"); starts != 6 {
 		t.Errorf("web was started again, and has %d starts", starts)
 	}

@@ -13,9 +13,9 @@ import (
 
 func (r configPages) alertsPage() error {
 	table := &card{Head: []string{"Name", "Sends To", "Events", ""}}
-	p := &page{Title: "Alerts", Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("alerts"), Live: true,
+	p := &page{Title: "Alerts", Tab: "alerts", Live: true,
 		Lead:  "The cluster reports events to a webhook or a program. A test is sent from every node.",
-		Cards: []*card{table}, Buttons: r.dialogs.addButton("alert")}
+		Cards: []*card{table}, Buttons: r.dialogs.addButton("Add an Alert", "alert")}
 	inForce := element(r.scope.state.conf.Doc.Root, "logging")
 	for _, e := range element(r.changes.draft().Root, "logging").ChildrenNamed("alert") {
 		name, to, buttons := cell{Text: nameOf(e)}, cell{Text: "Webhook"}, r.dialogs.rowButtons("alert", e)
@@ -67,7 +67,7 @@ func alertSection(kind string, e *xmldoc.Element) *section {
 }
 
 func (r configPages) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
-	const title = "Add Alert"
+	const title = "Add an Alert"
 	if labelOf(alertKinds, r.dialogs.chosen()) == "" {
 		return r.dialogs.chooser(title, "Receiver", "-- Select a Receiver --", alertKinds), nil
 	}

@@ -85,7 +85,7 @@ func TestAPI_Access(t *testing.T) {
 	}
 
 	// A cookie does not open the API, and a token opens no page.
-	b := c.browser().open("/").login("admin", userPassword).sees("Homebase")
+	b := c.browser().open("/").login("admin", userPassword).sees("All Clusters")
 	(&program{browser: b}).gets(401, "GET /users", "")
 	req := must(http.NewRequest("GET", c.url+"/admin", nil))
 	req.Header.Set("Authorization", "Bearer "+programs["admin"].token)

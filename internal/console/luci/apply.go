@@ -253,7 +253,7 @@ func (v *review) addClusterAnswer(change api.Change, err error) {
 		isAdded := err == nil && before.ByID(n.ID()) == nil
 		if isAdded && n.Service().Autostart {
 			v.effects = append(v.effects,
-				say(good, "the new service group "+n.Resource.Name()+" starts automatically"))
+				say(good, "the new service "+n.Resource.Name()+" starts automatically"))
 		}
 	}
 	v.addDifferences(change, say)

@@ -34,7 +34,7 @@ func (r *clusterScope) onlyViews() bool {
 	}, r.may)
 }
 
-// mayRunService reports whether the request's user may start, stop and move a service group.
+// mayRunService reports whether the request's user may start, stop and move a service.
 func (r *clusterScope) mayRunService(name string) bool {
 	if r.may(access.RunServices) || r.may(access.RunService(name)) {
 		return true

@@ -248,9 +248,8 @@ func identity(e *xmldoc.Element) (attr, value string) {
 func nameOf(e *xmldoc.Element) string { _, name := identity(e); return name }
 
 func describe(e *xmldoc.Element) string {
-	words := []option{{"clusternode", "node"}, {"fencedevice", "fence device"}, {"device", "fence instance"},
-		{"method", "fence method"},
-		{"failoverdomain", "failover domain"}, {"service", "service group"}}
+	words := []option{{"clusternode", "node"}, {"fencedevice", "fence device"}, {"method", "fence method"},
+		{"failoverdomain", "failover domain"}, {"service", "service"}}
 	return strings.TrimSpace(cmp.Or(labelOf(words, e.Name), e.Name) + " " + nameOf(e))
 }
 

@@ -1,4 +1,4 @@
-// This file has the forms of the tab Configure. Each form is a dialog: its function gets an editor, turns the changed
+// This file has the forms for the settings of a cluster. Each form is a dialog: its function gets an editor, turns the changed
 // fields into commands of ccs(8), and returns a title for the change. The commands wait until the user has reviewed
 // and applied them.
 
@@ -13,27 +13,8 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-// configureTab is where the tab Configure leads. A user who may not edit gets the history.
-func (r dialogMaker) configureTab() string {
-	if r.may(access.Configure) {
-		return "configure/general"
-	}
-	return "versions"
-}
-
-func (r dialogMaker) configureTabs(current string) []button {
-	forms := tabs(r.scope.url(""), current,
-		[]option{{"configure/general", "General"}, {"configure/fence", "Fence Daemon"},
-			{"configure/network", "Network"}, {"configure/ring", "Redundant Ring"}, {"configure/qdisk", "QDisk"},
-			{"configure/logging", "Logging"}})
-	return append(r.ifPermitted(access.Configure, forms...),
-		tabs(r.scope.url(""), current,
-			[]option{{"quorum-device", "Quorum Device"}, {"alerts", "Alerts"}, {"versions", "History"}})...)
-}
 
 func (r configPages) configurePage() error {
 	doc, name := r.changes.draft(), r.PathValue("name")
@@ -45,7 +26,7 @@ func (r configPages) configurePage() error {
 	}
 	d := build(doc.Root)
 	d.Button, d.next = "Review and Apply", r.scope.url("review")
-	p := &page{Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("configure/" + name)}
+	p := &page{Tab: "configure/" + name}
 	if name == "logging" {
 		p.Cards = []*card{{Buttons: tabs(r.scope.url("configure/logging")+"?type=", r.dialogs.chosen(), loggers())}}
 	}
@@ -89,7 +70,7 @@ func generalDialog(root *xmldoc.Element) *dialog {
 					"plock_rate_limit plock_ownership drop_resources_time drop_resources_count "+
 					"drop_resources_age")...),
 	}
-	return newDialog("General Properties", func(e *editor) string {
+	return newDialog("General Settings", func(e *editor) string {
 		if v := head.get("config_version"); v.changed() {
 			const bits = 31 // This allows about a billion, so that later versions still fit into 32 bits.
 			n, err := strconv.ParseInt(v.Value, 10, bits)
@@ -99,7 +80,7 @@ func generalDialog(root *xmldoc.Element) *dialog {
 			e.ccs("setversion", v.Value)
 		}
 		e.update(rest...)
-		return "Change the general properties"
+		return "Change the general settings"
 	}, append([]*section{head}, rest...)...)
 }
 
@@ -116,12 +97,12 @@ func fenceDaemonDialog(root *xmldoc.Element) *dialog {
 			},
 			field{Attr: "fence_race", Label: "Fence Race", Options: choices("services lowest qdisk none"),
 				Help: "Which half fences first when the cluster splits; see fenced(8)."})...)
-	return newDialog("Fence Daemon Properties",
-		func(e *editor) string { e.update(s); return "Change the fence daemon" }, s)
+	return newDialog("Fencing Settings",
+		func(e *editor) string { e.update(s); return "Change the fencing settings" }, s)
 }
 
 var multicastFields = []field{
-	{Attr: "addr", Label: "Multicast Address", Default: "chosen by the cluster"},
+	{Attr: "addr", Label: "Multicast Address", Default: "chosen by the cluster", Advanced: true},
 	{Attr: "port", Label: "Port", Kind: number, Advanced: true},
 	{Attr: "ttl", Label: "Time to Live", Kind: number, Default: "1", Advanced: true},
 }
@@ -137,32 +118,32 @@ func networkDialog(root *xmldoc.Element) *dialog {
 					Help: "A node that is silent for this long is considered failed."})...),
 		settings("Transport", root, "cman",
 			advancedFields("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
-				Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"},
+				Advanced: true, Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"},
 					{"udpu", "UDP Unicast (UDPU)"}}})...),
 		settings("Multicast", root, "cman multicast", multicastFields...),
 	}
 	all[1].Help = knetNote
-	return newDialog("Network Configuration", func(e *editor) string { e.update(all...); return "Change the network" },
+	return newDialog("Network", func(e *editor) string { e.update(all...); return "Change the network" },
 		all...)
 }
 
 func ringDialog(root *xmldoc.Element) *dialog {
 	var rows []*section
 	for _, n := range element(root, "clusternodes").Elements() {
-		row := bind(nameOf(n), nameOf(n)+".", element(n, "altname"), field{Attr: "name", Label: "Alternate Name"})
+		row := bind(nameOf(n), nameOf(n)+".", element(n, "altname"), field{Attr: "name", Label: "Second Address"})
 		row.Row = true
 		rows = append(rows, row)
 	}
-	mode := settings("Rings", root, "totem",
-		field{Attr: "rrp_mode", Label: "Redundant Ring Mode", Options: choices("passive active none")})
-	multicast := settings("Alternate Ring Multicast", root, "cman altmulticast", multicastFields...)
+	mode := settings("Links", root, "totem",
+		field{Attr: "rrp_mode", Label: "Link Mode", Options: choices("passive active none")})
+	multicast := settings("Multicast on the Second Link", root, "cman altmulticast", multicastFields...)
 	multicast.Help = knetNote
-	d := newDialog("Redundant Ring Configuration", func(e *editor) string {
+	d := newDialog("Second Heartbeat Link", func(e *editor) string {
 		for _, row := range rows {
 			name := row.get("name")
 			switch {
 			case name.on() != rows[0].get("name").on():
-				e.fail(errors.New("give an alternate name to all nodes, or to none"))
+				e.fail(errors.New("give a second address to all nodes, or to none"))
 			case name.changed() && !name.on():
 				e.ccs("rmalt", row.Title)
 			case name.changed() && name.Was == "":
@@ -172,7 +153,7 @@ func ringDialog(root *xmldoc.Element) *dialog {
 			}
 		}
 		e.update(mode, multicast)
-		return "Change the redundant ring"
+		return "Change the second link"
 	}, append(slices.Clone(rows), mode, multicast)...)
 	d.Intro = "Give each node a name or an address on a second network. The cluster then survives the loss of one."
 	return d
@@ -236,9 +217,9 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 				Options: []option{{"", "Do Not Use a Quorum Disk"}, {"1", "Use a Quorum Disk"}}},
 		},
 	}
-	device := settings("Specify Physical Device", root, "quorumd",
-		field{Attr: "label", Label: "By Device Label", Help: "The label that you gave to mkqdisk."},
-		field{Attr: "device", Label: "By Filesystem Path to Device (deprecated)"})
+	device := settings("Device", root, "quorumd",
+		field{Attr: "label", Label: "Label", Help: "The label that you gave to mkqdisk."},
+		field{Attr: "device", Label: "Path (deprecated)"})
 	score := settings("Score and Timing", root, "quorumd",
 		advancedFields("interval votes tko tko_up upgrade_wait=2 master_wait master_wins cman_label status_file "+
 			"max_error_cycles=0 scheduler=rr priority reboot=1 use_uptime=1 stop_cman=0 paranoid=0 io_timeout=0 "+
@@ -252,7 +233,7 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 			Help: "The default depends on the token.",
 		})
 	rows := r.heuristicRows(element(root, "quorumd"))
-	d := newDialog("Quorum Disk Configuration", func(e *editor) string {
+	d := newDialog("Quorum Disk", func(e *editor) string {
 		wanted := use.get("quorumd")
 		byLabel, byPath := device.get("label").on(), device.get("device").on()
 		namesDevice := byLabel || byPath
@@ -318,7 +299,7 @@ func (r configPages) loggingDialog(root *xmldoc.Element) *dialog {
 		field{Attr: "to_logfile", Label: "Log Messages to Log File", Options: choices("yes no")},
 		field{Attr: "logfile", Label: "Log File Path"},
 		field{Attr: "logfile_priority", Label: "Log File Message Priority", Options: choices(priorities)})
-	return newDialog("Logging Configuration", func(e *editor) string {
+	return newDialog("Logging", func(e *editor) string {
 		if words := s.attributes(""); at.Parent != nil {
 			e.update(s)
 		} else if len(words) > 0 {

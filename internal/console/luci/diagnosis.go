@@ -32,7 +32,7 @@ func (r overviewPages) doctorPage() error {
 	})
 	table := &card{Head: []string{"Result", "Check", "Finding", "Nodes"}}
 	p := &page{
-		Title: "Doctor", Lead: `What "haobox doctor" finds on each node, the worst first.`, Tab: "doctor",
+		Title: "Doctor", Lead: "Each node checks its own setup. The worst findings come first.", Tab: "doctor",
 		Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.scope.url("doctor")}},
 	}
 	var distinct []doctor.Finding

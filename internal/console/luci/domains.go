@@ -15,8 +15,8 @@ func (r servicePages) domainsPage() error {
 	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
 	users, set := usersByElement(root), resource.Outline(root)
 	p := &page{
-		Title: "Failover Domains", Lead: "A domain defines which nodes a service group prefers.", Tab: "failovers",
-		Search: "Find a domain", Buttons: r.dialogs.addButton("domain"), Cards: []*card{table},
+		Title: "Failover Domains", Lead: "A domain lists the nodes that may or should run a service.", Tab: "failovers",
+		Search: "Find a domain", Buttons: r.dialogs.addButton("Add a Domain", "domain"), Cards: []*card{table},
 	}
 	for _, d := range r.searchPage(p, element(root, "rm", "failoverdomains").Elements()) {
 		var members []string
@@ -33,6 +33,15 @@ func (r servicePages) domainsPage() error {
 			cell{Text: list(users[describe(d)])}, cell{Buttons: r.dialogs.rowButtons("domain", d)})
 	}
 	return r.show(p)
+}
+
+// domainMenu lists the failover domains, after an entry for none.
+func domainMenu(root *xmldoc.Element) []option {
+	menu := []option{{"", "None"}}
+	for _, d := range element(root, "rm", "failoverdomains").Elements() {
+		menu = append(menu, option{nameOf(d), nameOf(d)})
+	}
+	return menu
 }
 
 // domainDialog edits a failover domain, or creates one if domain is the root. Each node has a row in it.
@@ -63,7 +72,7 @@ func (r servicePages) domainDialog(root, domain *xmldoc.Element) (*dialog, error
 		d.Sections = append(d.Sections, row)
 	}
 	if isNew {
-		d.title, d.Button = "Add Failover Domain to Cluster", "Create"
+		d.title, d.Button = "Add a Failover Domain", "Create"
 	}
 	d.submit = func(e *editor) string {
 		name, verb := head.get("name").Value, "Change"

@@ -41,7 +41,7 @@ func (r buttonMaker) drillButton(label string, query ...string) []button {
 }
 
 func (r maintenancePages) drillsPage() error {
-	p := &page{Title: "Drills", Live: true, Buttons: r.buttons.drillButton("Run a Drill"),
+	p := &page{Title: "Drills", Tab: "drills", Live: true, Buttons: r.buttons.drillButton("Run a Drill"),
 		Lead: "A drill moves a service, kills it and has its node fenced, while a client sends requests. " +
 			"This proves that this cluster recovers, and shows how long it takes."}
 	for i := range p.Buttons {
@@ -94,8 +94,8 @@ func (r maintenancePages) drillCard(d api.Drill) *card {
 // drillSection takes its first values from the address.
 func (r maintenancePages) drillSection() *section {
 	query := r.URL.Query()
-	service := field{Name: "service", Label: "Service Group", Required: true, Value: query.Get("service"),
-		Options: []option{{"", "-- Select a Service Group --"}}}
+	service := field{Name: "service", Label: "Service", Required: true, Value: query.Get("service"),
+		Options: []option{{"", "-- Select a Service --"}}}
 	for _, e := range serviceGroups(r.scope.state.conf.Doc) {
 		service.Options = append(service.Options, option{serviceName(e), serviceName(e)})
 	}
@@ -146,7 +146,8 @@ func (r maintenancePages) drillPage() error {
 		return errForbidden
 	}
 	s := r.drillSection()
-	p := &page{Title: "Run a Drill", Lead: "These are real faults. You see the plan before anything happens.",
+	p := &page{Title: "Run a Drill", Tab: "drills",
+		Lead: "These are real faults. You see the plan before anything happens.",
 		Form: &form{Sections: []*section{s}, Button: "Show the Plan", Back: r.scope.url("drills")}}
 	if !r.readForm(p.Form) {
 		return r.show(p)
@@ -198,10 +199,10 @@ func (r maintenancePages) forgetDrills() error {
 	name := r.FormValue("name")
 	drilled := func(x api.DrillResult) bool { return x.Service == name }
 	if findService(r.scope.state.conf.Doc, name) == nil && !slices.ContainsFunc(r.scope.state.status.Drills, drilled) {
-		return fmt.Errorf("the cluster has no service group %.80q", name)
+		return fmt.Errorf("the cluster has no service %.80q", name)
 	}
 	if !r.confirmed(noWord) {
-		return r.confirm(&page{Title: "Forget the drills of " + name + "?",
+		return r.confirm(&page{Title: "Forget the drills of " + name + "?", Tab: "drills",
 			Form: &form{Button: "Forget", Back: r.scope.back("drills"),
 				Intro: "This deletes all of its results, including those that passed. It does not fix anything.",
 			}}, noWord)

@@ -95,8 +95,6 @@ func dialogKinds() []dialogKind {
 		{"resource", "resource", "resources", dialogBy(servicePages.resourceDialog)},
 		{"child", "service", "services", dialogBy(servicePages.addResourceDialog)},
 		{"child", "resource", "services", dialogBy(servicePages.addResourceDialog)},
-		{"service", "cluster", "services", dialogBy(servicePages.addServiceDialog)},
-		{"database", "cluster", "services", dialogBy(servicePages.addDatabaseDialog)},
 		{"service", "service", "services", dialogBy(servicePages.serviceDialog)},
 		{"service", "vm", "services", dialogBy(servicePages.serviceDialog)},
 		{"alert", "cluster", "alerts", dialogBy(configPages.addAlertDialog)},
@@ -131,11 +129,25 @@ func (r dialogMaker) home(e *xmldoc.Element) (tab, href string) {
 	return "", ""
 }
 
+// formerServiceDialogs added a service up to release 0.3.0. People may still have their addresses.
+var formerServiceDialogs = []string{"service", "database"}
+
+// leadToNewService answers for formerServiceDialogs. It refuses their posted fields, which the new form would misread.
+func (r configPages) leadToNewService() error {
+	if r.posted() {
+		return errors.New("this form no longer exists; choose Add a Service on the Services tab")
+	}
+	return r.redirect(r.scope.url("add-service"))
+}
+
 func (r configPages) editPage() error {
 	doc := r.changes.draft()
 	at, err := r.dialogs.target(doc)
 	if err != nil {
 		return err
+	}
+	if at == doc.Root && slices.Contains(formerServiceDialogs, r.PathValue("name")) {
+		return r.leadToNewService()
 	}
 	for _, kind := range dialogKinds() {
 		if kind.name != r.PathValue("name") || kind.role != roleOf(at) {
@@ -147,11 +159,7 @@ func (r configPages) editPage() error {
 		}
 		tab, back := r.dialogs.home(at)
 		d.Back = cmp.Or(back, r.scope.url(kind.tab))
-		p := &page{Tab: cmp.Or(tab, kind.tab)}
-		if p.Tab == "alerts" {
-			p.Tab, p.Sub = r.dialogs.configureTab(), r.dialogs.configureTabs(p.Tab)
-		}
-		return r.dialogs.serveDialog(p, doc, d)
+		return r.dialogs.serveDialog(&page{Tab: cmp.Or(tab, kind.tab)}, doc, d)
 	}
 	return errNotFound
 }
@@ -169,8 +177,8 @@ func (r dialogMaker) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error
 }
 
 // addButton opens a dialog for something new.
-func (r dialogMaker) addButton(dialog string) []button {
-	return r.ifPermitted(access.Configure, button{Label: "Add", Style: "primary", Href: r.scope.url("edit/" + dialog)})
+func (r dialogMaker) addButton(label, dialog string) []button {
+	return r.ifPermitted(access.Configure, button{Label: label, Style: "primary", Href: r.scope.url("edit/" + dialog)})
 }
 
 func (r dialogMaker) dialogButton(label, dialog string, e *xmldoc.Element) button {

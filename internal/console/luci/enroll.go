@@ -105,7 +105,7 @@ func belongTo(cluster string, all []*candidate) error {
 		case cluster:
 			return nil
 		case "":
-			return errors.New("it has no cluster.conf; set it up with Add on the Nodes tab")
+			return errors.New("it has no cluster.conf; set it up with Add Nodes on the Nodes tab")
 		}
 		return fmt.Errorf("it already belongs to cluster %s", n.cluster)
 	})
@@ -373,7 +373,7 @@ func (r memberPages) createPage() error {
 	choices := setupSection(in.Setup)
 	p := &page{
 		Title: "Create New Cluster", Lead: "Each node needs a running ricci.",
-		Form: &form{Sections: []*section{head, choices}, Button: "Create Cluster", Back: "/cluster/"},
+		Form: &form{Sections: []*section{head, choices}, Button: "Create Cluster", Back: "/"},
 	}
 	return r.enroll(p, in.Nodes, func(all []*candidate) (string, error) {
 		name := head.get("cluster_name").Value
@@ -402,7 +402,7 @@ func (r memberPages) createPage() error {
 func (r memberPages) importPage() error {
 	p := &page{Title: "Add Existing Cluster",
 		Lead: "Enter the name of one node as it appears in cluster.conf. luci then asks for the others.",
-		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: "/cluster/"}}
+		Form: &form{Sections: []*section{{}}, Button: "Connect", Back: "/"}}
 	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
 		c, doc, err := r.s.importNodes(r.Context(), all)
 		if err != nil {
@@ -444,7 +444,7 @@ func (r memberPages) connectPage() error {
 func (r memberPages) removeCluster() error {
 	if !r.confirmed(noWord) {
 		return r.confirm(
-			&page{Title: "Remove " + r.scope.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/cluster/",
+			&page{Title: "Remove " + r.scope.c.name + " from luci?", Form: &form{Button: "Remove", Back: "/",
 				Intro: "The cluster keeps running, and no longer trusts luci. " +
 					"luci forgets its nodes, and " +
 					"everybody's permissions and pending changes for it."}}, noWord)
@@ -454,7 +454,7 @@ func (r memberPages) removeCluster() error {
 		return err
 	}
 	r.enrollment.endOwnTrust()
-	return r.unregisterCluster("/cluster/")
+	return r.unregisterCluster("/")
 }
 
 // unregisterCluster removes the cluster from luci, and leads to the page next. Permissions go first: another

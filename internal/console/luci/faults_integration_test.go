@@ -49,7 +49,7 @@ func TestTwoEditors(t *testing.T) {
 	// The same field: the later one has to look again, and is told.
 	ann.editWeb(restarts, "4").click("Submit", "Review and Apply")
 	bob.editWeb(restarts, "5").click("Submit").apply()
-	ann.click("Apply").sees("check it again", `max_restarts of service group web from "3" to "5"`)
+	ann.click("Apply").sees("check it again", `max_restarts of service web from "3" to "5"`)
 	n.has(t, `max_restarts="5"`)
 
 	// An edit by hand is not lost, even without a new version.
@@ -62,12 +62,12 @@ func TestTwoEditors(t *testing.T) {
 	n.has(t, `max_restarts="4"`)
 
 	// What somebody has deleted cannot be changed; other changes stay.
-	ann.editWeb(restarts, "6").click("Submit", "Resources", "Remove: share")
+	ann.editWeb(restarts, "6").click("Submit", "Services", "Shared Resources", "Remove: share")
 	ann.editWeb(restarts, "77")
-	bob.click("Service Groups", "Remove").apply()
+	bob.click("Services", "Remove").apply()
 	ann.click("Submit").sees("somebody may have removed it", "max_restarts 77")
 	ann.click("Review and Apply").sees("no longer fits", "cannot be applied").
-		click("Discard: Change service group web").apply()
+		click("Discard: Change service web").apply()
 	n.has(t, "!share", "!<service")
 	nodetest.Eventually(t, func() string { return "the deleted service to stop" }, func() bool {
 		return !n.Runs("web")
@@ -83,10 +83,10 @@ func TestApply_ThroughTheCluster(t *testing.T) {
 	n2.StopListener()
 	b := c.as(root).awaits("cannot reach node n2").editWeb(restarts, "3").click("Submit").apply()
 	n2.uses(t, 2)
-	if history := n1.Run("haobox", "config", "history"); !holds(history, []string{"luci: Change service group web"}) {
+	if history := n1.Run("haobox", "config", "history"); !holds(history, []string{"luci: Change service web"}) {
 		t.Errorf("the history:\n%s", history)
 	}
-	b.open("/cluster/c/versions").sees("Version 1", "Version 2", "luci: Change service group web")
+	b.open("/cluster/c/versions").sees("Version 1", "Version 2", "luci: Change service web")
 	if kept := c.stored(lastSeenFolder("c")); !slices.Equal(kept, []string{"2"}) {
 		t.Errorf("luci keeps the versions %q", kept)
 	}
@@ -193,7 +193,7 @@ func TestReview_Classes(t *testing.T) {
 	n := c.manage(sample("c", "n1"), "n1")[0]
 	b := c.as(root).editWeb(restarts, "3").click("Submit", "Review and Apply").
 		sees("Takes effect at once: service web changes")
-	b.click("Configure").fill("port", "5415").click("Review and Apply")
+	b.click("Config").fill("port", "5415").click("Review and Apply")
 	b.sees("Refused: the port changes from 5405 to 5415", "cannot be applied", "!Apply Anyway")
 	n.has(t, "!5415")
 }
@@ -283,8 +283,8 @@ func TestHostileNode(t *testing.T) {
 func TestLoginEndsDuringForm(t *testing.T) {
 	c := newConsole(t)
 	n := c.manage(sample("c", "n1"), "n1")[0]
-	b := c.as(root).click("c", "Fence Devices", "Edit").
-		fill("SNA Authorized User Name", "late", "SNA Authorized User Password", "late-hush")
+	b := c.as(root).click("c", "Fencing", "Edit").
+		fill("SMAPI User", "late", "SMAPI Password", "late-hush")
 	c.clock.ahead.Add(int64(DefaultIdle + 1))
 	b.click("Submit").sees("nothing you typed is lost").login(root, "wrong").login(root, userPassword).
 		click("Send the Form").force()
@@ -296,7 +296,7 @@ func TestAddAndDeleteNodes(t *testing.T) {
 	n1 := c.manage(sample("c", "n1"), "n1")[0]
 	n2 := machine{Node: n1.network.Add("n2", "")}
 	add := func(fields ...string) *browser {
-		return c.as(root).click("c", "Nodes", "Add").enter(1, n2, ricciPassword).fill(fields...).
+		return c.as(root).click("c", "Nodes", "Add Nodes").enter(1, n2, ricciPassword).fill(fields...).
 			click("Add Nodes", "Trust and Continue")
 	}
 	add("Fence Options", "password=typed").sees("not store passwords")

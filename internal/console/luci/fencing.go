@@ -142,7 +142,7 @@ func (r nodePages) deviceSection(agent string, e *xmldoc.Element) *section {
 }
 
 func (r nodePages) addDeviceDialog(_, _ *xmldoc.Element) (*dialog, error) {
-	const title = "Add Fence Device"
+	const title = "Add a Fence Device"
 	agent := r.dialogs.chosen()
 	if agent == "" {
 		types := fenceTypes()
@@ -169,7 +169,7 @@ func (r nodePages) deviceDialog(_, at *xmldoc.Element) (*dialog, error) {
 
 func (r nodePages) addMethodDialog(_, node *xmldoc.Element) (*dialog, error) {
 	s := bind("", "", xmldoc.NewElement("method"), field{Attr: "name", Label: "Method Name", Required: true})
-	return newDialog("Add Fence Method to Node", func(e *editor) string {
+	return newDialog("Add a Fence Method to "+nameOf(node), func(e *editor) string {
 		e.add("addmethod", "fence method", s, nameOf(node))
 		return fmt.Sprintf("Add fence method %s to %s", s.get("name").Value, nameOf(node))
 	}, s), nil
@@ -181,7 +181,7 @@ func deviceLabel(device *xmldoc.Element) string {
 
 // addInstanceDialog adds a device to a method, or to the unfencing of a node.
 func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
-	const title = "Add Fence Device (Instance)"
+	const title = "Use a Fence Device"
 	devices := element(root, "fencedevices")
 	device := named(devices, r.dialogs.chosen())
 	if device == nil {
@@ -190,7 +190,7 @@ func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) 
 			all = append(all, option{nameOf(d), deviceLabel(d)})
 		}
 		if all == nil {
-			return nil, refusal("the cluster has no fence device yet; add one on the Fence Devices tab")
+			return nil, refusal("the cluster has no fence device yet; add one on the Fencing tab")
 		}
 		return r.dialogs.chooser(title, "Fence Device", "-- Select a Fence Device --", all), nil
 	}
@@ -212,7 +212,7 @@ func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) 
 func (r nodePages) instanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 	device := named(element(root, "fencedevices"), nameOf(at))
 	if device == nil {
-		return nil, fmt.Errorf("there is no fence device %s; add it, or remove this instance", nameOf(at))
+		return nil, fmt.Errorf("there is no fence device %s; add it, or remove it from this method", nameOf(at))
 	}
 	return updateDialog(at, bind(deviceLabel(device), "", at, r.fenceFields(device.Get("agent"), at)...)), nil
 }
@@ -235,7 +235,7 @@ func nodesUsing(doc *xmldoc.Document, device string) (names []string) {
 
 // methodsCard is the editor for the fencing of a node.
 func (r nodePages) methodsCard(node *xmldoc.Element) *card {
-	c := &card{Title: "Fence Devices", Help: "Methods are tried in this order. A method works if all its devices do.",
+	c := &card{Title: "Fencing", Help: "Methods are tried in this order. A method works if all its devices do.",
 		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Fence Method", "method", node),
 			r.dialogs.dialogButton("Add Unfencing", "instance", node))}
 	instances := func(parent *xmldoc.Element) (out []branch) {
@@ -249,7 +249,7 @@ func (r nodePages) methodsCard(node *xmldoc.Element) *card {
 		c.Tree = append(c.Tree,
 			branch{
 				Order: i + 1, Kind: "Method", Name: nameOf(m), Below: instances(m),
-				Buttons: r.dialogs.branchButtons(m, r.dialogs.dialogButton("Add Fence Instance", "instance", m)),
+				Buttons: r.dialogs.branchButtons(m, r.dialogs.dialogButton("Add Device", "instance", m)),
 			})
 	}
 	if c.Tree == nil {
@@ -308,7 +308,7 @@ func (r nodePages) fencesPage() error {
 		Buttons: slices.Concat(r.ifPermitted(access.RunNodes,
 			button{Label: "Check Now", Post: r.scope.url("fence-check")}),
 			r.ifPermitted(access.Configure, button{Label: "Set a Secret", Href: r.scope.url("secret")}),
-			r.dialogs.addButton("fence"))})
+			r.dialogs.addButton("Add a Device", "fence"))})
 }
 
 func (r nodePages) fenceHistory() *card {

@@ -62,8 +62,7 @@ func (r configPages) downloadWholeConfig() error {
 func (r configPages) uploadPage() error {
 	s := &section{Fields: []field{{Name: "file", Label: "cluster.conf", Kind: upload,
 		Help: "Passwords that a download from this luci has replaced by " + masked + " are restored automatically."}}}
-	p := &page{Title: "Upload a Configuration", Tab: r.dialogs.configureTab(),
-		Sub:  r.dialogs.configureTabs("versions"),
+	p := &page{Title: "Upload a Configuration", Tab: "versions",
 		Lead: "The file replaces the whole configuration. Nothing changes until you have reviewed and applied it.",
 		Form: &form{Sections: []*section{s}, Button: "Upload and Review", Back: r.scope.url("versions"), Files: true}}
 	return r.serveForm(p, func() (string, error) {

@@ -29,6 +29,8 @@ const (
 	checkbox = "checkbox"
 	radio    = "radio"
 	upload   = "file"
+	// multiline takes one value per line.
+	multiline = "lines"
 )
 
 // masked stands for a secret wherever one would be shown.
@@ -236,10 +238,14 @@ const maxValue = 4096
 
 // fault returns what is wrong with the value, or "". Only a changed value has to be one that the field allows.
 func (f *field) fault() string {
+	isForbidden := func(r rune) bool {
+		separatesValues := f.Kind == multiline && (r == '\r' || r == '\n')
+		return unicode.IsControl(r) && !separatesValues
+	}
 	switch {
 	case f.Value == "" && f.Required:
 		return "This field is required."
-	case len(f.Value) > maxValue || strings.ContainsFunc(f.Value, unicode.IsControl):
+	case len(f.Value) > maxValue || strings.ContainsFunc(f.Value, isForbidden):
 		return "This is too long, or contains a control character."
 	case f.Value == "" || !f.changed():
 		return ""

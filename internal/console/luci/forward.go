@@ -50,7 +50,7 @@ func (r *clusterScope) permits(op rpc.Spec, in any) bool {
 	return true
 }
 
-// mayRunTarget reports whether the user may run each service group that a node could take a name for.
+// mayRunTarget reports whether the user may run each service that a node could take a name for.
 // A bare name such as "web" can mean both "service:web" and "vm:web".
 func (r *clusterScope) mayRunTarget(name string) bool {
 	// "service:vm:guest" is not the virtual machine, and no grant for a single service can name it.

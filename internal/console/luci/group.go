@@ -142,7 +142,7 @@ func readWord(word string) (cluster, p string) {
 	}
 	dot := strings.LastIndexByte(word, '.')
 	if i := strings.Index(word, "."+string(access.RunService(""))); i >= 0 {
-		dot = i // The name of a service group may have dots.
+		dot = i // The name of a service may have dots.
 	}
 	if dot <= 0 {
 		return "", word
@@ -182,7 +182,7 @@ func (s *accountStore) grantWord(u *user, word string, give bool) error {
 	case !slices.Contains(s.stored("clusters"), cluster):
 		return fmt.Errorf("luci has no cluster %q; add it first", cluster)
 	case givesOneService && !s.hasService(cluster, service):
-		return fmt.Errorf("the cluster %s has no service group %q", cluster, service)
+		return fmt.Errorf("the cluster %s has no service %q", cluster, service)
 	default:
 		u.Clusters[cluster] = access.With(u.Clusters[cluster], access.Permission(p), give)
 		if len(u.Clusters[cluster]) == 0 {
@@ -192,7 +192,7 @@ func (s *accountStore) grantWord(u *user, word string, give bool) error {
 	return nil
 }
 
-// hasService reports whether the last known cluster.conf of a cluster has a service group that can be given singly.
+// hasService reports whether the last known cluster.conf of a cluster has a service that can be given singly.
 func (s *accountStore) hasService(name, service string) bool {
 	doc, err := s.readLastSeen(name)
 	return err == nil && grantable(doc)[service]

@@ -71,7 +71,7 @@ type overviewPages struct {
 
 func (overviewPages) of(r *request) overviewPages { return overviewPages{r, as[buttonMaker](r)} }
 
-// nodePages are the tabs Nodes and Fence Devices.
+// nodePages are the tabs Nodes and Fencing.
 type nodePages struct {
 	*request
 	buttons buttonMaker
@@ -83,7 +83,7 @@ func (nodePages) of(r *request) nodePages {
 	return nodePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r)}
 }
 
-// servicePages are the tabs Service Groups, Resources and Failover Domains.
+// servicePages are the tab Services.
 type servicePages struct {
 	*request
 	buttons buttonMaker
@@ -95,7 +95,7 @@ func (servicePages) of(r *request) servicePages {
 	return servicePages{r, as[buttonMaker](r), as[dialogMaker](r), as[configChanges](r)}
 }
 
-// configPages are the tab Configure, the history, and the way from a form to Apply.
+// configPages are the tab Config, and the way from a form to Apply.
 type configPages struct {
 	*request
 	buttons buttonMaker

@@ -227,7 +227,7 @@ func (c *console) browser() *browser {
 // as returns a browser that is logged in, with permissions for the cluster "c".
 func (c *console) as(name string, may ...access.Permission) *browser {
 	check(c.t, c.updateUser(name, true, func(u *user) error { u.Clusters["c"] = may; return nil }))
-	return c.browser().open("/").login(name, userPassword).sees("Homebase")
+	return c.browser().open("/").login(name, userPassword).sees("All Clusters")
 }
 
 func (b *browser) login(name, password string) *browser {
@@ -319,7 +319,7 @@ func (b *browser) fill(pairs ...string) *browser {
 		}
 		n := b.find(in, label, "label", "input")
 		if id := attr(n, "for"); id != "" {
-			n = b.find(in, id, "input", "select")
+			n = b.find(in, id, "input", "select", "textarea")
 		} else if n.Data == "label" {
 			n = n.FirstChild
 		}
@@ -353,7 +353,7 @@ func (b *browser) formOf(n *html.Node) *html.Node {
 
 func (b *browser) values(button *html.Node) url.Values {
 	values := url.Values{}
-	for _, n := range append(tags(b.doc, "input", "option"), button) {
+	for _, n := range append(tags(b.doc, "input", "option", "textarea"), button) {
 		box := attr(n, "type") == checkbox || attr(n, "type") == radio
 		if box && !flag(n, "checked") || b.formOf(n) != b.formOf(button) {
 			continue

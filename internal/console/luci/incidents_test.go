@@ -69,7 +69,7 @@ func TestLastErrors_AreWithheld(t *testing.T) {
 	}
 }
 
-func TestTiles_CannotLoseIsNeverGreen(t *testing.T) {
+func TestOverview_CannotLoseIsNeverGreen(t *testing.T) {
 	t.Parallel()
 	for want, problems := range map[level][]api.Problem{
 		idle: nil,
@@ -79,7 +79,7 @@ func TestTiles_CannotLoseIsNeverGreen(t *testing.T) {
 			status: &status.Status{Page: statuspage.Page{Problems: problems, Nodes: []statuspage.Node{
 				{Name: "a", State: "online", CannotLose: "web would stop"}, {Name: "b", State: "online"}}}}}
 		s.summarize("c")
-		if got := s.tiles()[1]; got.Level != want {
+		if got := s.failoverNotice(); got.Level != want {
 			t.Errorf("got %+v, want %s", got, want)
 		}
 	}

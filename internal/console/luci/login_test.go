@@ -119,7 +119,7 @@ func TestLogin_ForgetsOldOnes(t *testing.T) {
 	old := b.client.Jar.Cookies(b.at)
 	b.open("/login").login(root, userPassword).client.Jar.SetCookies(b.at, old)
 	b.open("/").sees("Username")
-	other.open("/").sees("Homebase")
+	other.open("/").sees("All Clusters")
 
 	c.clock.ahead.Add(int64(DefaultIdle + 1))
 	b.login(root, userPassword)
@@ -242,7 +242,7 @@ func TestPreferences_NeedTheCurrentPassword(t *testing.T) {
 	check(t, c.SetPassword("ann", "first-hush", false))
 	b.open("/preferences").login("ann", "first-hush").fill("Current Password", "guess", "New Password", "mine-hush").
 		click("Submit")
-	b.sees("Wrong user name or password").open("/").sees("Homebase")
+	b.sees("Wrong user name or password").open("/").sees("All Clusters")
 	b.gets("303 /", "POST", "/preferences", "theme=dark&expert=1")
 	u, log := must(c.user("ann")), c.audited()
 	if u.Theme != "dark" || !u.Expert || log[len(log)-2] != "ann: Change own password!" {

@@ -73,19 +73,20 @@ func (r overviewPages) logsPage() error {
 		age = "1h"
 	}
 	p := &page{
-		Title: "Logs", Lead: "All nodes in one list, newest first. Click a node to see only its lines.", Tab: "logs",
-		Sub: tabs("", age, ages), Search: "Search the logs", SearchKeeps: map[string]string{"age": age, "node": node},
-		template: "logs",
+		Title: "Node Logs", Lead: "All nodes in one list, newest first. Click a node to see only its lines.",
+		Tab: "logs", Buttons: tabs("", age, ages), template: "logs",
+		Search: "Search the logs", SearchKeeps: map[string]string{"age": age, "node": node},
 	}
 	for i, o := range ages {
-		p.Sub[i].Href = r.scope.url("logs", "age", o.Value, "q", words, "node", node)
+		p.Buttons[i].Href = r.scope.url("logs", "age", o.Value, "q", words, "node", node)
 	}
 	if node != "" {
 		if r.scope.state.peer(node) == nil {
 			return errNotFound
 		}
 		p.Lead = "The lines of " + node + ", newest first."
-		p.Buttons = []button{{Label: "Show All Nodes", Href: r.scope.url("logs", "age", age, "q", words)}}
+		p.Buttons = append(p.Buttons,
+			button{Label: "Show All Nodes", Href: r.scope.url("logs", "age", age, "q", words)})
 	}
 	type row struct {
 		logLine

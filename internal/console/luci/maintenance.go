@@ -23,13 +23,12 @@ import (
 
 func (s *snapshot) inMaintenance() bool { return s.countProblems(statuspage.KindMaintenance) > 0 }
 
-// clusterButtons are those at the top of the overview.
-func (r buttonMaker) clusterButtons() []button {
-	var all []button
-	if r.scope.state.status.Member && !r.scope.state.inMaintenance() {
-		all = r.offer("Maintenance Mode", "disarm")
+// maintenanceButton is at the top of the overview, unless the cluster is stopped or in maintenance mode already.
+func (r buttonMaker) maintenanceButton() []button {
+	if !r.scope.state.status.Member || r.scope.state.inMaintenance() {
+		return nil
 	}
-	return slices.Concat(all, r.offer("Drills", "drills"), r.offer("Support Report", "report"))
+	return r.offer("Maintenance Mode", "disarm")
 }
 
 func (r maintenancePages) maintenancePage() error {
@@ -124,7 +123,7 @@ func (r maintenancePages) reportPage() error {
 		}
 		table.add(r.scope.link("nodes", name), r.scope.state.nodeState(name), get)
 	}
-	return r.show(&page{Title: "Support Report", Cards: []*card{table},
+	return r.show(&page{Title: "Support Report", Tab: "report", Cards: []*card{table},
 		Lead: "A report contains the logs, configuration and history of a node, without passwords. " +
 			"It includes hostnames and addresses. The node may need two minutes before the download begins."})
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// The matrix has a column for each node and a row for each service group. Each Href
+// The matrix has a column for each node and a row for each service. Each Href
 // leads to a what-if.
 type (
 	matrixView struct {
@@ -114,7 +114,7 @@ func (r overviewPages) matrixView(p *page, moves map[string]plannedMove) *matrix
 		}
 	}
 	v := &matrixView{Compact: form == "compact", Query: r.FormValue("q"), Kept: r.URL.Query(),
-		Sites: siteGroups(r.scope.state.conf), Columns: r.matrixColumns(m), Empty: "No service group to display"}
+		Sites: siteGroups(r.scope.state.conf), Columns: r.matrixColumns(m), Empty: "No service to display"}
 	v.Kept.Del("q")
 	v.Kept.Del("from")
 	rows := r.matchingRows(m)
@@ -249,7 +249,7 @@ func ordinal(n int) string {
 	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
 }
 
-// matrixRow makes the row of a service group. A cell shows the service's state on a node, or what the what-if would
+// matrixRow makes the row of a service. A cell shows the service's state on a node, or what the what-if would
 // change there. The cell of a node that could take the service leads to the what-if for that move.
 func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[string]plannedMove) matrixRow {
 	v, state, move := r.scope.state.services[row.Name], r.scope.state.serviceState(row.Name), moves[row.Name]

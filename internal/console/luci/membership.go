@@ -21,7 +21,7 @@ import (
 
 func (r memberPages) addNodesPage() error {
 	choices, particulars := setupSection(setup{}), r.particularsSection(setup{})
-	p := &page{Title: "Add Nodes to Cluster", Tab: "nodes",
+	p := &page{Title: "Add Nodes", Tab: "nodes",
 		Lead: "This takes effect immediately. A new node is fenced in the same way as the others, " +
 			"which is tested first.",
 		Form: &form{Sections: []*section{{}, choices, particulars}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
@@ -35,7 +35,7 @@ func (r memberPages) addNodesPage() error {
 		}
 		hasParticulars := o.Guest != "" || len(o.AltNames) > 0 || len(o.FenceOptions) > 0
 		if len(all) > 1 && hasParticulars {
-			return "", errors.New("a guest name, names on rings and fence options are for one node; add one at a time")
+			return "", errors.New("a guest name, addresses on further links and fence options are for one node; add one at a time")
 		}
 		for _, n := range all {
 			// luci stores nodes by name, so the new machine would replace the address of the real member.
@@ -199,7 +199,7 @@ func (r memberPages) dismissMachine(p, by *peer, wiped bool) {
 	}
 	if err != nil {
 		r.failure = err
-		r.notify(bad, "The other nodes may still trust %s; see the Trust tab. %s", p.Name, sentence(err))
+		r.notify(bad, "The other nodes may still trust %s; see Config, Trust. %s", p.Name, sentence(err))
 	}
 }
 
@@ -251,7 +251,7 @@ func (r memberPages) deleteCluster(names []string) error {
 	if err := r.enrollment.purge(names); err != nil {
 		return err
 	}
-	return r.unregisterCluster("/cluster/")
+	return r.unregisterCluster("/")
 }
 
 // purge ends all trust in nodes, and removes them from luci.

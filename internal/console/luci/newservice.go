@@ -1,111 +1,117 @@
-// This file is the dialog for "haobox service add". Unlike the other dialogs, it makes no pending change: it turns its
-// fields into the options of that command, and a node adds and starts the service at once.
+// This file is the form for "haobox service add", and the only way to add a service in luci. Unlike the other forms,
+// it makes no pending change: it turns its fields into the options of that command, and a node adds and starts the
+// service at once. Most fields are made from service.Options, as the command's flags are.
 
 package luci
 
 import (
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 	"strings"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// serviceForm is the dialog. A field that stands for an option of service.Setting has the name of that option.
+// serviceForm is the form. A field that stands for an option of the command has the name of that option.
 type serviceForm struct{ form }
 
+// sharedPrefix begins the name of the box for a shared resource. "TYPE:NAME" follows.
+const sharedPrefix = "shared."
+
 func (r servicePages) newServiceForm() *serviceForm {
-	types := append([]option{{"", "None"}}, r.installedTypes(r.scope.rules())...)
 	f := &serviceForm{form{
 		Intro:  "All nodes check the service first. If they can run it, it is added and started right away.",
 		Button: "Add and Start", More: "Dry Run", Back: r.scope.url("services"),
 		Sections: []*section{
 			{Fields: []field{{Name: "name", Label: "Service Name", Required: true}}},
-			newResourcesSection(types), newHealthSection(), newPlacementSection(),
-			{Title: "Firewall and Preflight", Fields: []field{
-				{Name: "firewall", Label: "Open the Ports It Listens On", Kind: checkbox,
-					Help: "If firewalld blocks them, they are opened on every node that may run the service."},
-				{Name: "open-port", Label: "Ports to Open", Help: "For example, 80,443,53/udp.", Advanced: true},
-				{Name: "no-trial", Label: "Do Not Try It on the Other Nodes", Kind: checkbox, Advanced: true,
-					Help: "By default, the new service moves to each node that may run it, and back."},
-				{Name: "data-from", Label: "Take the Data From", Advanced: true,
-					Help: "As --data-from: a node whose files are copied to the disk, or disk to use that as it is."},
-				{Name: "force", Label: "Force the Change", Kind: checkbox, Help: forceWarning, Advanced: true},
-			}},
+			topicSection(service.TopicResources, "Fill in at least one, and separate several values with spaces. "+
+				"A unit is stopped and disabled on all nodes, because the cluster starts it from now on.",
+				r.sharedFields()...),
+			topicSection(service.TopicHealth, "Without one, the service is not recovered if it hangs."),
+			topicSection(service.TopicPlacement, "By default, the service may run on any node.",
+				append(r.domainFields(), field{Name: "attributes", Label: "Other Attributes", Advanced: true,
+					Help: "For example, max_restarts=3 priority=1."})...),
+			topicSection(service.TopicPreflight, "", procedureFields()...),
 		},
 	}}
+	f.get("clone").Default = "all, or a number"
+	other := f.get("resource")
+	other.Kind, other.Default = multiline, "apache,server_root=/etc/apache2"
+	other.Help = "Write one on each line, as TYPE,KEY=VALUE. The nodes have these types: " + r.typeNames() + ". " +
+		`To replicate PostgreSQL, root must run "haobox service add --postgres" on the node that has the data.`
 	for _, x := range f.fields() {
 		x.check = f.check
 	}
 	return f
 }
 
-func newResourcesSection(types []option) *section {
-	return &section{Title: "Resources", Help: "Fill in at least one. Separate multiple values with spaces.",
-		Fields: []field{
-			{Name: "unit", Label: "Systemd Unit",
-				Help: "For example, nginx. It is stopped and disabled on all nodes; the cluster starts it instead."},
-			{Name: "ip", Label: "IP Address", Help: "For example, 10.0.0.5/24. It moves with the service."},
-			{Name: "fs", Label: "File System", Help: "For example, LABEL=shop:/srv/www or nas:/shop:/srv/www."},
-			{Name: "lvm", Label: "Volume Group", Help: "It is active only on the node that runs the service."},
-			{Name: "type", Label: "Other Resource", Options: types, Advanced: true},
-			{Name: "resource", Label: "Parameters of the Other Resource", Advanced: true,
-				Help: "For example, server_root=/etc/apache2,shutdown_wait=5."},
-			{Name: "script", Label: "Script", Advanced: true,
-				Help: "The full path of a script that supports start, stop and status."},
-		}}
-}
-
-func newHealthSection() *section {
-	seconds := func(name, label string, preset time.Duration) field {
-		return field{Name: name, Label: label + " (seconds)", Kind: number, Default: fmt.Sprint(preset.Seconds())}
+// topicSection has a field for each of service.Options with a topic, and then some more.
+func topicSection(topic, help string, more ...field) *section {
+	s := &section{Title: topic, Help: help}
+	for _, o := range service.Options() {
+		if o.Topic != topic {
+			continue
+		}
+		x := field{Name: o.Name, Label: o.Label, Help: capital(o.Usage) + ".", Advanced: !o.Common}
+		if o.Arg == "" {
+			x.Kind = checkbox
+		}
+		if o.Choices != nil {
+			x.Options = choices(strings.Join(o.Choices, " "))
+		}
+		s.Fields = append(s.Fields, x)
 	}
-	s := &section{Title: "Health Check", Help: "Without one, the service is not recovered if it hangs.",
-		Fields: []field{
-			{Name: "health", Label: "URL", Help: "For example, http://:8080/ready or tcp://:5432."},
-			{Name: "health-command", Label: "Command", Help: "Use this instead of a URL. Exit status 0 passes."},
-			{Name: "health-type", Label: "Type of Check", Options: choices("readiness liveness"),
-				Help: "Liveness also restarts a server that answers with an error."},
-			{Name: "health-status", Label: "HTTP Statuses That Pass", Default: "200-399"},
-			{Name: "health-text", Label: "Text the Page Must Contain"},
-			{Name: "health-host", Label: "Host Header"},
-			{Name: "health-ca", Label: "Trusted Certificates", Help: "A file, or none to accept any certificate."},
-			seconds("health-interval", "Interval", resource.DefaultHealthInterval),
-			seconds("health-timeout", "Timeout", resource.DefaultHealthTimeout),
-			{Name: "health-threshold", Label: "Failures in a Row Before Recovery", Kind: number,
-				Default: fmt.Sprint(resource.DefaultHealthThreshold)},
-			seconds("health-grace", "Grace Period After a Start", resource.DefaultHealthGrace),
-			{Name: "health-peer", Label: "Also Check from Other Nodes", Options: choices("on off")},
-			{Name: "health-sockets", Label: "Watch Its Ports If It Has No Check", Options: choices("on off")},
-		}}
-	return s.foldAfter(2)
-}
-
-func newPlacementSection() *section {
-	s := &section{Title: "Placement", Fields: []field{
-		{Name: "prefer", Label: "Preferred Nodes", Default: "any node", Help: "List the best node first."},
-		{Name: "depend", Label: "Depends On", Help: "These services start first. It stops when one of them does."},
-		{Name: "only", Label: "Run Only on the Preferred Nodes", Kind: checkbox},
-		{Name: "stay", Label: "Do Not Move Back When a Better Node Returns", Kind: checkbox},
-		{Name: resource.AttrRecovery, Label: "Recovery Policy", Options: recoveryPolicies},
-		{Name: "copies", Label: "Clone", Help: cloneHelp},
-		{Name: "promote", Label: "Clone to Promote", Help: "Its instance on this service's node becomes the primary."},
-		{Name: "require", Label: "Run Only Where", Help: "Conditions such as service:db site=east."},
-		{Name: "attributes", Label: "Other Attributes", Help: "For example, max_restarts=3 priority=1."},
-	}}
-	return s.foldAfter(2)
-}
-
-// foldAfter makes all but the first n fields advanced.
-func (s *section) foldAfter(n int) *section {
-	for i := range s.Fields {
-		s.Fields[i].Advanced = i >= n
-	}
+	s.Fields = append(s.Fields, more...)
 	return s
+}
+
+// procedureFields are the options that say how to add the service, and do not describe it.
+func procedureFields() []field {
+	return []field{
+		{Name: "firewall", Label: "Open the Ports It Listens On", Kind: checkbox,
+			Help: "If firewalld blocks them, they are opened on every node that may run the service."},
+		{Name: "no-trial", Label: "Do Not Try It on the Other Nodes", Kind: checkbox, Advanced: true,
+			Help: "By default, the new service moves to each node that may run it, and back."},
+		{Name: "data-from", Label: "Take the Data From", Advanced: true,
+			Help: "If a mount would hide files: the node whose files are copied, or disk to use that as it is."},
+		{Name: "wait", Label: "Time Limit (seconds)", Kind: number, Advanced: true,
+			Help: "How long to wait for a start or a stop."},
+		{Name: "force", Label: "Force the Change", Kind: checkbox, Help: forceWarning, Advanced: true},
+	}
+}
+
+// sharedFields has a box for each shared resource. Those that another service uses are folded away.
+func (r servicePages) sharedFields() (all []field) {
+	root := r.scope.state.conf.Doc.Root
+	shared, users := element(root, "rm", "resources").Elements(), usersByElement(root)
+	for i, o := range sharedMenu(shared) {
+		all = append(all, field{Name: sharedPrefix + o.Value, Label: "Use " + o.Label, Kind: checkbox,
+			Advanced: users[describe(shared[i])] != nil})
+	}
+	return all
+}
+
+// domainFields has the menu of the failover domains, if the cluster has any.
+func (r servicePages) domainFields() []field {
+	menu := domainMenu(r.scope.state.conf.Doc.Root)
+	if len(menu) == 1 {
+		return nil
+	}
+	return []field{{Name: resource.AttrDomain, Label: "Failover Domain", Options: menu,
+		Help: "Choose one instead of naming the preferred nodes."}}
+}
+
+// typeNames lists the resource types that a node has an agent for.
+func (r servicePages) typeNames() string {
+	var names []string
+	for _, o := range r.installedTypes(r.scope.rules()) {
+		names = append(names, o.Value)
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
 }
 
 func (f *serviceForm) fields() (all []*field) {
@@ -123,36 +129,52 @@ func (f *serviceForm) get(name string) *field {
 	return all[slices.IndexFunc(all, func(x *field) bool { return x.Name == name })]
 }
 
-// settingsOf returns what a field says, in the words of the command line.
-func (f *serviceForm) settingsOf(x *field) (all []service.Setting) {
-	name, values := x.Name, []string{x.Value}
-	switch name {
-	case "name", "type", "firewall", "no-trial", "force", "data-from":
-		return nil
-	case "resource":
-		values[0] = strings.TrimSuffix(f.get("type").Value+","+x.Value, ",")
-	case "attributes":
-		name, values = "", strings.Fields(x.Value)
-	case "unit", "ip", "fs", "lvm", "script", "prefer", "depend", "open-port":
-		values = strings.Fields(strings.ReplaceAll(x.Value, ", ", " "))
-	}
-	for _, value := range slices.DeleteFunc(values, func(v string) bool { return v == "" }) {
-		if x.Kind == checkbox {
-			value = "true"
-		}
-		all = append(all, service.Setting{Option: name, Value: value})
+// settingsOf returns what a field says about the service, in the words of the command line.
+func settingsOf(x *field) (all []service.Setting) {
+	name, values := optionOf(x)
+	for _, value := range values {
+		all = append(all, service.Setting{Option: name, Value: strings.TrimSpace(value)})
 	}
 	return all
 }
 
+// optionOf returns the option that a field stands for, and a value for each use of it. The option "" takes KEY=VALUE.
+func optionOf(x *field) (name string, values []string) {
+	options := service.Options()
+	i := slices.IndexFunc(options, func(o service.Option) bool { return o.Name == x.Name })
+	shared, isShared := strings.CutPrefix(x.Name, sharedPrefix)
+	switch {
+	case !x.on():
+		return "", nil
+	case isShared:
+		return "resource", []string{strings.Replace(shared, ":", ",ref=", 1)}
+	case x.Name == resource.AttrDomain:
+		return "", []string{x.Name + "=" + x.Value}
+	case x.Name == "attributes":
+		return "", strings.Fields(x.Value)
+	case i < 0: // It is the name, or one of procedureFields.
+		return "", nil
+	case x.Kind == checkbox:
+		return x.Name, []string{"true"}
+	case x.Kind == multiline:
+		isBlank := func(line string) bool { return strings.TrimSpace(line) == "" }
+		return x.Name, slices.DeleteFunc(strings.Split(x.Value, "\n"), isBlank)
+	case options[i].Words:
+		return x.Name, strings.Fields(strings.ReplaceAll(x.Value, ", ", " "))
+	}
+	return x.Name, []string{x.Value}
+}
+
 // check is field.check. It uses the parser of the nodes, so that all mistakes are marked at once.
 func (f *serviceForm) check(x *field) string {
-	err := service.CheckSettings(f.settingsOf(x))
+	err := service.CheckSettings(settingsOf(x))
 	switch {
 	case x.Name == "name":
 		err = service.CheckName(x.Value)
-	case x.Name == "resource" && !f.get("type").on():
-		return "Choose the type of the resource as well."
+	case x.Name == resource.AttrDomain && f.get("prefer").on():
+		return "Either name the preferred nodes, or choose a failover domain."
+	case x.Name == "wait" && f.waitSeconds() <= 0:
+		return "Enter at least 1."
 	case x.Name == "health-command" && f.get("health").on():
 		return "Enter either a URL or a command."
 	}
@@ -160,6 +182,12 @@ func (f *serviceForm) check(x *field) string {
 		return sentence(err)
 	}
 	return ""
+}
+
+// waitSeconds returns the time limit, or 0 if none was entered.
+func (f *serviceForm) waitSeconds() int {
+	seconds, _ := strconv.Atoi(f.get("wait").Value)
+	return seconds
 }
 
 // hasResource reports whether the service would have a resource. A clone to promote counts as one.
@@ -176,8 +204,11 @@ func (f *serviceForm) input(dryRun bool) service.Edit {
 	}}
 	in.NoTrial = f.get("no-trial").on()
 	in.DataFrom, in.OpenFirewall = f.get("data-from").Value, f.get("firewall").on()
+	if seconds := f.waitSeconds(); seconds > 0 {
+		in.WaitSeconds = new(float64(seconds))
+	}
 	for _, x := range f.fields() {
-		in.Settings = append(in.Settings, f.settingsOf(x)...)
+		in.Settings = append(in.Settings, settingsOf(x)...)
 	}
 	return in
 }
@@ -204,7 +235,7 @@ func (f *serviceForm) mark(lines []string) {
 func (f *serviceForm) fieldFor(line string) (best *field) {
 	most := 0
 	for _, x := range f.fields() {
-		for _, setting := range f.settingsOf(x) {
+		for _, setting := range settingsOf(x) {
 			if n := setting.Relevance(line, f.get("name").Value); n > most {
 				best, most = x, n
 			}
@@ -219,6 +250,9 @@ func (f *serviceForm) fieldFor(line string) (best *field) {
 func (r servicePages) newServicePage() error {
 	f := r.newServiceForm()
 	p := &page{Title: "Add a Service", Tab: "services", Form: &f.form}
+	if len(r.changes.pending()) > 0 {
+		p.Notices = []notice{{busy, "You have pending changes. If the service needs them, apply them first."}}
+	}
 	if !r.readForm(p.Form) {
 		return r.show(p)
 	}

@@ -3,6 +3,8 @@
 package luci
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -24,7 +26,7 @@ func TestNewService(t *testing.T) {
 	c := newConsole(t)
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	b := c.as("editor", access.Configure).open("/cluster/c/services").click("Add a Service")
-	b.sees("Apache", "!Db2").fill("Service Name", "web").click("Add and Start").sees("at least one resource")
+	b.sees("apache", "!db2").fill("Service Name", "web").click("Add and Start").sees("at least one resource")
 	b.fill("IP Address", "10.0.0", "Script", "db").click("Add and Start").
 		marks("ip", "10.0.0'").marks("script", "'db'")
 	b.fill("IP Address", "", "Script", "/missing").click("Add and Start").marks("name", "exists")
@@ -41,6 +43,54 @@ func TestNewService(t *testing.T) {
 	nodes[0].Run("haobox", "service", "restart", "shop")
 	c.as("viewer", access.View).open("/cluster/c/services/shop").sees("in 1 outage", "!100%", "!order 4711")
 	c.tokenOf("viewer", "", access.View).gets(200, "GET c/service.output?service=shop", "", "withheld", "!order 4711")
+}
+
+// notInTheForm has the options of "haobox service add" that have no field of their name, and why.
+var notInTheForm = map[string]string{
+	"dry-run":     "it is a button",
+	"no-firewall": "the form asks in advance, with the field firewall",
+	"yes":         "a question is a page",
+	"json":        "programs use the API",
+	"help":        "each field has its own",
+	"postgres":    "only root on the node with the data may call service.add-postgres",
+}
+
+func TestNewService_HasEachOptionOfTheCommand(t *testing.T) {
+	c := newConsole(t)
+	help := c.manageStopped(sample("c", "n1"), "n1")[0].Run("haobox", "service", "add", "--help")
+	var options, fields []string
+	for _, match := range regexp.MustCompile(`(?m)^   --([\w-]+)`).FindAllStringSubmatch(help, -1) {
+		options = append(options, match[1])
+	}
+	for _, n := range tags(c.as(root).open("/cluster/c/add-service").doc, "input", "select", "textarea") {
+		fields = append(fields, attr(n, "name"))
+	}
+	for _, name := range options {
+		if !slices.Contains(fields, name) && notInTheForm[name] == "" {
+			t.Errorf("the form has no field for --%s; add the option to service.Options or procedureFields", name)
+		}
+	}
+	for name := range notInTheForm {
+		if !slices.Contains(options, name) {
+			t.Errorf("the command has no option --%s:\n%s", name, help)
+		}
+	}
+}
+
+// TestNewService_Shared builds a service as the manual does, from a failover domain and shared resources.
+func TestNewService_Shared(t *testing.T) {
+	c := newConsole(t)
+	n := c.manage(sample("c", "n1", "n2"), "n1", "n2")[0]
+	b := c.as(root).click("c", "Services", "Shared Resources", "Add a Resource").fill("Resource", "Script").
+		click("Continue").fill("Name", "db", "Full Path to Script File", "/etc/init.d/db").click("Submit")
+	b.click("Services", "Add a Service").sees("You have pending changes", "!Use db").apply()
+	b.click("Services", "Add a Service").fill("Service Name", "shop", "Use db (Script)", "on",
+		"Failover Domain", "dom", "Recovery Policy", "relocate", "Preferred Nodes", "n1",
+		"Other Resources", "script,file=/a\r\n\r\nscript,flie=/b", "Time Limit (seconds)", "0").
+		click("Add and Start").marks("domain", "Either").marks("resource", "'flie'").marks("wait", "at least 1")
+	b.fill("Preferred Nodes", "", "Other Resources", "", "Time Limit (seconds)", "300",
+		"Do Not Try It on the Other Nodes", "on").click("Add and Start").sees("shop is running on")
+	n.has(t, `<service name="shop" recovery="relocate" domain="dom">`, `<script ref="db"/>`)
 }
 
 func TestQuorumDevice_Page(t *testing.T) {

@@ -3,6 +3,7 @@
 package luci
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/parallel"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -60,11 +62,19 @@ func (v nodeVerb) destroysData() bool {
 	return slices.Contains([]string{"fence", "confirm", "idle"}, v.name)
 }
 
+// command returns the words with which haobox does the same.
+func (v nodeVerb) command() string {
+	if v.name == "confirm" {
+		return "fence confirm"
+	}
+	return "node " + strings.Replace(v.name, "-off", " --off", 1)
+}
+
 // nodeButtons act on one node, or with "" on the ticked ones.
 func (r buttonMaker) nodeButtons(node string, verbs ...string) (out []button) {
 	for _, v := range nodeVerbs {
 		if slices.Contains(verbs, v.name) {
-			b := button{Label: v.label, command: "node " + strings.Replace(v.name, "-off", " --off", 1) + " " + node,
+			b := button{Label: v.label, command: v.command() + " " + node,
 				Post: r.scope.url("node-action", "do", v.name, "name", node, "back", r.URL.EscapedPath())}
 			if v.destroysData() {
 				b.Style = danger
@@ -233,7 +243,7 @@ func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
 	return warnings, err
 }
 
-// uptimeAndHost returns a node's uptime, as DD:HH:MM:SS, and its host.
+// uptimeAndHost returns a node's uptime and its host.
 func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
 	p := r.scope.state.peer(name)
 	switch {
@@ -242,14 +252,14 @@ func (r nodePages) uptimeAndHost(name string) (uptime, host cell) {
 	case p.status == nil:
 		return cell{}, cell{Text: p.Host, Note: "ricci does not answer"}
 	case !p.status.Booted.IsZero():
-		s := max(0, int(r.s.now().Sub(p.status.Booted).Seconds()))
-		uptime.Text = fmt.Sprintf("%02d:%02d:%02d:%02d", s/86400, s/3600%24, s/60%60, s%60)
+		uptime.Text = phrase.Duration(max(0, r.s.now().Sub(p.status.Booted)).Truncate(time.Second))
 	}
 	return uptime, cell{Text: p.Host, Note: "haobox " + p.status.Release}
 }
 
 func (r nodePages) nodesPage() error {
-	table := &card{Head: []string{"", "Node Name", "Node ID", "Votes", "Status", "Uptime", "Hostname"},
+	table := &card{Head: []string{"", "Name", "ID", "Votes", "Status", "Uptime", "Hostname"},
+		Help: forSelectedRows,
 		Buttons: append(r.buttons.nodeButtons("", "start", "stop", "reboot"),
 			r.ifPermitted(access.ChangeNodes,
 				button{Label: "Remove", Style: "danger", Post: r.scope.url("delete-nodes")})...)}
@@ -271,7 +281,7 @@ func (r nodePages) nodesPage() error {
 	}
 	return r.show(&page{Title: "Nodes", Tab: "nodes", Live: true, Cards: []*card{table},
 		Buttons: r.ifPermitted(access.ChangeNodes,
-			button{Label: "Add", Style: "primary", Href: r.scope.url("add-nodes")})})
+			button{Label: "Add Nodes", Style: "primary", Href: r.scope.url("add-nodes")})})
 }
 
 func (r nodePages) nodePage() error {
@@ -314,7 +324,7 @@ func (r nodePages) nodePage() error {
 
 func (r nodePages) propertiesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Properties", Half: true, Head: []string{"Property", "Value"},
-		Buttons: append(r.ifPermitted(access.Configure, r.dialogs.dialogButton("Update Properties", "node", node)),
+		Buttons: append(r.ifPermitted(access.Configure, r.dialogs.dialogButton("Edit", "node", node)),
 			r.ifPermitted(access.ChangeNodes,
 				button{Label: "Connect", Href: r.scope.url("connect", "name", nameOf(node))})...)}
 	uptime, host := r.uptimeAndHost(nameOf(node))
@@ -333,6 +343,9 @@ func (r nodePages) propertiesCard(node *xmldoc.Element) *card {
 	return c
 }
 
+// todaysNames says what runs in the place of an init script of RHEL 6, whose name ricci reports.
+var todaysNames = []option{{"cman", "haobox-cluster.target"}, {"clvmd", "lvmlockd"}}
+
 func (r nodePages) daemonsCard(name string) *card {
 	c, p := &card{Title: "Cluster Daemons", Half: true}, r.scope.state.peer(name)
 	daemons, err := ask(r, p, (*client.Client).Daemons)
@@ -349,7 +362,7 @@ func (r nodePages) daemonsCard(name string) *card {
 		if d.Running {
 			state = cell{Level: good, Text: "Running"}
 		}
-		c.add(cell{Text: d.Name}, state)
+		c.add(cell{Text: cmp.Or(labelOf(todaysNames, d.Name), d.Name)}, state)
 	}
 	return c
 }
@@ -357,7 +370,7 @@ func (r nodePages) daemonsCard(name string) *card {
 func (r nodePages) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
 	s := bind("", "", node, field{Attr: "votes", Label: "Number of votes", Kind: number, Default: "1"},
 		field{Attr: "capacity", Label: "Capacity",
-			Help: "The total that its service groups may use, such as memory=64 cpu=8."},
+			Help: "The total that its services may use, such as memory=64 cpu=8."},
 		field{Attr: "weight", Label: "DLM Lockspace Weight", Kind: number, Advanced: true})
 	delay := bind("Fencing", "", element(node, "fence"),
 		field{

@@ -1,4 +1,4 @@
-// This file has the lists of clusters, and the overview of one cluster. The overview answers what-if questions, such
+// This file has the list of clusters, and the overview of one cluster. The overview answers what-if questions, such
 // as "what if node n1 fails?": rgmanager plans what it would do, and nothing is changed.
 
 package luci
@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/haobox/haobox/internal/admin/monitor/status"
@@ -33,17 +32,6 @@ func (r *request) visibleClusters() (all []*snapshot) {
 	return all
 }
 
-// clustersPage begins a page that lists clusters, and returns those that it shows.
-func (r overviewPages) clustersPage(title string, all []*snapshot) (*page, []*snapshot) {
-	p := &page{Title: title, Live: true, Search: "Find a cluster, node or service",
-		Buttons: append(
-			r.ifPermitted(access.ImportCluster, button{Label: "Add", Of: "an existing cluster", Href: "/import"}),
-			r.ifPermitted(access.CreateCluster,
-				button{Label: "Create", Of: "a new cluster", Style: "primary", Href: "/create"})...)}
-	return p, paginate(r.request, p,
-		slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool { return !matches(r.FormValue("q"), s.words...) }))
-}
-
 // tile is a figure at the top of a page.
 type tile struct {
 	Label, Value, Note string
@@ -59,9 +47,31 @@ func goodIf(ok bool, otherwise level) level {
 	return otherwise
 }
 
+// listedCluster is a row of the page All Clusters.
+type listedCluster struct {
+	*snapshot
+	Buttons []button
+}
+
+// homePage lists the clusters.
 func (r overviewPages) homePage() error {
 	all := r.visibleClusters()
-	p, shown := r.clustersPage("Homebase", all)
+	p := &page{Title: "All Clusters", Live: true, Search: "Find a cluster, node or service", template: "home",
+		Buttons: append(
+			r.ifPermitted(access.ImportCluster, button{Label: "Add an Existing Cluster", Href: "/import"}),
+			r.ifPermitted(access.CreateCluster,
+				button{Label: "Create a Cluster", Style: "primary", Href: "/create"})...)}
+	found := slices.DeleteFunc(slices.Clone(all), func(s *snapshot) bool {
+		return !matches(r.FormValue("q"), s.words...)
+	})
+	var shown []listedCluster
+	for _, s := range paginate(r.request, p, found) {
+		row := listedCluster{snapshot: s}
+		if r.user.may(access.RemoveCluster, s.Name) {
+			row.Buttons = []button{{Label: "Remove from luci", Of: s.Name, Post: s.Href + "remove"}}
+		}
+		shown = append(shown, row)
+	}
 	var healthy, joined, nodes, running, services int
 	for _, s := range all {
 		joined += s.Joined
@@ -74,36 +84,12 @@ func (r overviewPages) homePage() error {
 	}
 	var tiles []tile
 	if len(all) > 0 {
-		p.Lead = "All your clusters, the worst first."
+		p.Lead = "The worst come first."
 		tiles = []tile{{"Clusters healthy", fraction(healthy, len(all)), "", all[0].Level},
 			{"Nodes joined", fraction(joined, nodes), "", goodIf(joined == nodes, bad)},
 			{"Services running", fraction(running, services), "", goodIf(running == services, busy)}}
 	}
-	p.template, p.Data = "home", map[string]any{"Tiles": tiles, "Clusters": shown}
-	return r.show(p)
-}
-
-func (r overviewPages) managePage() error {
-	p, shown := r.clustersPage("Manage Clusters", r.visibleClusters())
-	table := &card{
-		Head: []string{"Cluster Name", "Status", "Votes", "Expected Votes", "Minimum Quorum", "Nodes Joined", ""},
-	}
-	for _, s := range shown {
-		row := make([]cell, len(table.Head))
-		row[0] = cell{Text: s.Name, Href: s.Href}
-		row[1] = cell{Level: goodIf(s.status.Quorate, s.Level), Text: s.Status}
-		if s.contact != nil {
-			row[2].Text = strconv.Itoa(s.status.Votes)
-			row[3].Text = strconv.Itoa(s.status.Expected)
-			row[4].Text = strconv.Itoa(s.status.Quorum)
-			row[5].Text = fraction(s.Joined, len(s.Nodes))
-		}
-		if r.user.may(access.RemoveCluster, s.Name) {
-			row[6].Buttons = []button{{Label: "Remove", Of: s.Name, Style: "danger", Post: s.Href + "remove"}}
-		}
-		table.add(row...)
-	}
-	p.Cards = []*card{table}
+	p.Data = map[string]any{"Tiles": tiles, "Clusters": shown}
 	return r.show(p)
 }
 
@@ -124,16 +110,6 @@ func (s *snapshot) tiles() []tile {
 		quorum.Note += ", " + voter + " offline"
 	}
 	nodes := tile{"Nodes joined", fraction(s.Joined, len(s.Nodes)), "", goodIf(s.Joined == len(s.Nodes), bad)}
-	nodes.Note = strings.Join(slices.Concat(s.status.Losses(), s.status.SystemLosses(), s.status.NeverRanLines()), " ")
-	// All nodes have joined, but the cluster could not lose one of them. The tile then has the level of the problem
-	// that reports this, or is neutral if there is no such problem.
-	if nodes.Level == good && s.status.AnyCannotBeLost() {
-		nodes.Level = idle
-		i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == statuspage.KindNoRedundancy })
-		if i >= 0 {
-			nodes.Level = s.Problems[i].Level
-		}
-	}
 	services := tile{"Services running", fraction(s.Running, s.Services),
 		fmt.Sprint("Configuration version ", s.conf.Version), goodIf(s.Running == s.Services, busy)}
 	if slices.ContainsFunc(s.status.Services, func(v statuspage.ServiceRow) bool { return levelOf(v.Level) == bad }) {
@@ -143,6 +119,43 @@ func (s *snapshot) tiles() []tile {
 		services.Value, services.Level = "Unknown", unknown
 	}
 	return []tile{quorum, nodes, services, s.fencingTile()}
+}
+
+// failoverNotice says which nodes, sites and hosts the cluster can lose. Its text is "" if the cluster does not say.
+// If one cannot be lost, it has the level of the problem that reports this, or is neutral if there is no such problem.
+func (s *snapshot) failoverNotice() notice {
+	n := notice{good, strings.Join(slices.Concat(s.status.Losses(), s.status.SystemLosses()), " ")}
+	if !s.status.AnyCannotBeLost() {
+		return n
+	}
+	n.Level = idle
+	i := slices.IndexFunc(s.Problems, func(p problem) bool { return p.kind == statuspage.KindNoRedundancy })
+	if i >= 0 {
+		n.Level = s.Problems[i].Level
+	}
+	return n
+}
+
+// untriedCards returns a card with the services that have never run on some of their nodes, if there are any.
+func (r overviewPages) untriedCards() []*card {
+	const most = 8 // Our choice: it is a hint, and not a list of tasks.
+	c := &card{Title: "Not Tried Yet", Head: []string{"Service", "Has Never Run On", ""},
+		Help: "Only the nodes' checks say that a failover would work there. A move proves it."}
+	untried := slices.DeleteFunc(slices.Clone(r.scope.state.status.Services), func(v statuspage.ServiceRow) bool {
+		return len(v.NeverRanOn) == 0
+	})
+	if len(untried) == 0 {
+		return nil
+	}
+	if len(untried) > most {
+		c.Help += " These are " + fraction(most, len(untried)) + " such services."
+	}
+	for _, v := range untried[:min(len(untried), most)] {
+		node := v.NeverRanOn[0]
+		plan := button{Label: "Plan a Move to " + node, Of: v.Name, Href: r.whatIf("relocate", v.Name, node)}
+		c.add(r.scope.link("services", v.Name), cell{Text: list(v.NeverRanOn)}, cell{Buttons: []button{plan}})
+	}
+	return []*card{c}
 }
 
 func (s *snapshot) fencingTile() tile {
@@ -166,15 +179,15 @@ func (s *snapshot) fencingTile() tile {
 }
 
 func (r overviewPages) overviewPage() error {
-	p := &page{Title: "Overview", Live: true, template: "overview", Buttons: r.buttons.clusterButtons()}
+	p := &page{Title: "Overview", Live: true, template: "overview", Buttons: r.buttons.maintenanceButton()}
 	const shownIncidents = 8
 	plan, moves := r.whatIfCard()
 	if len(moves) > 0 { // the reasons go below, so that the cells stay in sight
 		p.Cards = []*card{{Title: "Why It Would Move", Head: plan.Head, Rows: plan.Rows}}
 		plan.Head, plan.Rows = nil, nil
 	}
-	p.Cards = append(p.Cards, r.remarksCards()...)
-	p.Data = map[string]any{"Tiles": r.scope.state.tiles(), "Plan": plan,
+	p.Cards = slices.Concat(p.Cards, r.remarksCards(), r.untriedCards())
+	p.Data = map[string]any{"Tiles": r.scope.state.tiles(), "Failover": r.scope.state.failoverNotice(), "Plan": plan,
 		"Incidents": r.scope.addHistory(r.buttons.incidents(shownIncidents)),
 		"Matrix":    r.matrixView(p, moves), "Timeline": r.scope.url("timeline")}
 	return r.show(p)

@@ -42,7 +42,7 @@ func TestOverview_PromisesNoMoreThanItKnows(t *testing.T) {
 					{Name: "c", State: "online"}}}}}
 		tt.change(s)
 		s.summarize("c")
-		if got := fmt.Sprint(s.tiles(), s.serviceState("web")); !holds(got, tt.want) {
+		if got := fmt.Sprint(s.tiles(), s.failoverNotice(), s.serviceState("web")); !holds(got, tt.want) {
 			t.Errorf("%s: want %q in %s", tt.name, tt.want, got)
 		}
 	}

@@ -123,6 +123,10 @@ type card struct {
 	Half bool
 }
 
+// forSelectedRows is the Help of a card whose buttons act on the ticked rows. Without a title, a card shows its help
+// only beside buttons.
+const forSelectedRows = "With the selected rows:"
+
 // line is a line of a card, such as one of cluster.conf.
 type line = confchange.Line
 
@@ -133,7 +137,15 @@ func (c *card) add(cells ...cell) {
 	}
 }
 
-// branch is an entry of a tree: a resource, a fence method or a fence instance.
+// Heading returns the heading of a column, or "". A phone repeats it in each cell, because it shows a row as a list.
+func (c *card) Heading(column int) string {
+	if column >= len(c.Head) {
+		return ""
+	}
+	return c.Head[column]
+}
+
+// branch is an entry of a tree: a resource, a fence method, or a device in one.
 type branch struct {
 	Order            int
 	Kind, Name, Note string
@@ -145,8 +157,9 @@ type branch struct {
 type page struct {
 	Title, Lead string
 	Badge       notice
-	// Tab is the current tab of a cluster; Sub are the tabs below it.
-	Tab          string
+	// Tab is the path of the page in clusterTabs that this page is, or belongs to.
+	Tab string
+	// Sub are the links to the neighbouring pages. For a cluster, frame fills them in.
 	Sub, Buttons []button
 	// Search labels a search field, if there is one.
 	Search string
@@ -215,24 +228,8 @@ func (r *request) frame(p *page) *frame {
 	if n := len(as[configChanges](r).pending()); n > 0 && linksToReview {
 		f.Pending = phrase.Count(n, "change")
 	}
-	f.Tabs = tabs(r.scope.url(""), p.Tab,
-		[]option{{"", "Overview"}, {"timeline", "Timeline"}, {"nodes", "Nodes"}, {"fences", "Fence Devices"},
-			{"failovers", "Failover Domains"}, {"resources", "Resources"}, {"services", "Service Groups"},
-			{as[dialogMaker](r).configureTab(), "Configure"}, {"logs", "Logs"}, {"doctor", "Doctor"}})
-	f.Tabs = append(f.Tabs,
-		r.ifPermitted(access.ChangeNodes, tabs(r.scope.url(""), p.Tab, []option{{"trust", "Trust"}})...)...)
+	f.Tabs, p.Sub = r.scope.navigation(p.Tab)
 	return f
-}
-
-func tabs(prefix, current string, all []option) (out []button) {
-	for _, o := range all {
-		b := button{Label: o.Label, Href: prefix + o.Value}
-		if o.Value == current {
-			b.Style = "current"
-		}
-		out = append(out, b)
-	}
-	return out
 }
 
 // show sends a page as HTML. A call of the API gets it as an answer of the API, and a live page as an update.

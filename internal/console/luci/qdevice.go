@@ -13,7 +13,7 @@ import (
 // the machine that signs the cluster's certificate.
 func (r configPages) quorumDevicePage() error {
 	p := &page{
-		Title: "Quorum Device", Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("quorum-device"),
+		Title: "Quorum Device", Tab: "quorum-device",
 		Lead: "corosync-qnetd on another machine decides which half of a split cluster keeps quorum.", Live: true,
 	}
 	q := r.scope.state.conf.Qdevice
@@ -53,7 +53,7 @@ func (r configPages) quorumDevicePage() error {
 func (r configPages) removeQuorumDevice() error {
 	const title = "Remove the quorum device"
 	if !r.confirmed(noWord) {
-		return r.confirm(&page{Title: title + "?", Tab: r.dialogs.configureTab(), Form: &form{
+		return r.confirm(&page{Title: title + "?", Tab: "quorum-device", Form: &form{
 			Intro:  "The cluster keeps running, but only the votes of its nodes will count.",
 			Button: "Remove", Back: r.scope.url("quorum-device"),
 		}}, noWord)

@@ -77,7 +77,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 			return x.ifPermitted(access.Configure, button{Label: label, Href: x.scope.url("configure/" + name)})
 		}
 	}
-	logs, history, alerts := page("Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
+	logs, history, alerts := page("Node Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
 	fences, nodes := page("Fence Devices", "fences"), page("Nodes", "nodes")
 	return map[api.ProblemKind]remedy{
 		statuspage.KindStaysOut:      f.doctor,
@@ -122,7 +122,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindUnfencing:        all(f.doctor, f.openNode),
 		statuspage.KindUnguarded:        all(f.doctor, f.openNode),
 		statuspage.KindQdeviceNotVoting: all(page("Quorum Device", "quorum-device"), f.doctor),
-		statuspage.KindLinkDown:         all(f.doctor, form("Edit Rings", "ring")),
+		statuspage.KindLinkDown:         all(f.doctor, form("Edit the Second Link", "ring")),
 		statuspage.KindLinkLossy:        f.doctor,
 		statuspage.KindLinkMTU:          f.doctor,
 		statuspage.KindRingStalled:      all(f.doctor, logs),
@@ -152,7 +152,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindServicePartial: all(onService("Start the Rest", "start"), f.why),
 		statuspage.KindServiceSlow:    all(f.why, logs),
 		statuspage.KindUnchecked:      all(onService("Move", "move"), f.why),
-		statuspage.KindChanging:       page("Service Groups", "services"),
+		statuspage.KindChanging:       page("Services", "services"),
 		statuspage.KindWaitDependency: all(f.startDependency, f.why),
 		statuspage.KindWaitPlace:      all(f.makePlace, f.why),
 		statuspage.KindWaitEligible:   f.why,
@@ -378,7 +378,9 @@ func (x remedyFinder) editDevices() (out []button) {
 				out = append(out, actingOn(nameOf(d), x.offer("Set the Password", "secret", "name", name))...)
 			}
 		}
-		out = append(out, button{Label: "Edit " + nameOf(d), Href: x.scope.url("edit/fence", "at", placeOf(d))})
+		out = append(out, button{
+			Label: "Edit " + nameOf(d), Href: x.scope.url("edit/fence", "at", placeOf(d)), command: "fence set",
+		})
 	}
 	return x.ifPermitted(access.Configure, out...)
 }
@@ -399,7 +401,7 @@ func (x remedyFinder) addFencing() []button {
 	}
 	next := x.dialogs.dialogButton("Add Fence Method", "method", node)
 	if methods := element(node, "fence").Elements(); len(methods) > 0 {
-		next = x.dialogs.dialogButton("Add Fence Instance", "instance", methods[0])
+		next = x.dialogs.dialogButton("Add a Device to Its Method", "instance", methods[0])
 		if len(methods[0].Elements()) > 0 {
 			next = button{Label: "Review the Change", Href: x.scope.url("review")}
 		}
@@ -407,6 +409,7 @@ func (x remedyFinder) addFencing() []button {
 	if len(element(root, "fencedevices").Elements()) == 0 {
 		next = button{Label: "Add a Fence Device", Href: x.scope.url("edit/fence")}
 	}
+	next.command = "fence add"
 	return x.ifPermitted(access.Configure, next)
 }
 
@@ -415,7 +418,11 @@ func (x remedyFinder) prove() []button {
 }
 
 func (x remedyFinder) proveAgain() []button {
-	return actingOn(x.object, x.offer("Check Again", "fence-check", "node", x.object, "insist", "1"))
+	buttons := x.offer("Check Again", "fence-check", "node", x.object, "insist", "1")
+	for i := range buttons {
+		buttons[i].command = "fence check --retry-password"
+	}
+	return actingOn(x.object, buttons)
 }
 
 func (x remedyFinder) activate() []button {

@@ -183,7 +183,7 @@ func TestSetup_Unfinished(t *testing.T) {
 	}
 	allFailed := []string{"no repository answers", "!…"}
 	b.click("Create Cluster", "Trust and Continue").awaits(allFailed...).sees("!Dismiss")
-	b.click("Homebase").sees("The setup of node n1 is unfinished")
+	b.click("All Clusters").sees("The setup of node n1 is unfinished")
 	b.click("typo", "Give Up", "Give Up and Clean Up").sees("no longer manages typo", "Create New Cluster")
 
 	// The form has kept all but the passwords.
@@ -237,11 +237,11 @@ func TestAlerts_AddAndTest(t *testing.T) {
 	}))
 	defer hook.Close()
 	n := c.manageStopped(sample("c", "n1"), "n1")[0]
-	b := c.as(root).click("c", "Configure", "Alerts", "Add").fill("Receiver", "Webhook").click("Continue")
+	b := c.as(root).click("c", "Config", "Alerts", "Add an Alert").fill("Receiver", "Webhook").click("Continue")
 	b.fill("Name", "chat", "URL", hook.URL+"/wrong-hush").click("Submit").sees("Not applied yet", "!Send a Test")
-	b.apply().click("Configure", "Alerts", "Send a Test").sees("The test from n1 has failed", "404")
+	b.apply().click("Config", "Alerts", "Send a Test").sees("The test from n1 has failed", "404")
 	b.click("Edit").fill("URL", hook.URL+"/right-hush").click("Submit").apply()
-	b.click("Configure", "Alerts", "Send a Test").sees("The test was delivered from n1")
+	b.click("Config", "Alerts", "Send a Test").sees("The test was delivered from n1")
 	if calls.Load() != 2 {
 		t.Errorf("the webhook was called %d times", calls.Load())
 	}
@@ -281,11 +281,11 @@ func TestFile(t *testing.T) {
 		defer res.Body.Close()
 		return string(must(io.ReadAll(res.Body)))
 	}
-	if text := download(c.as(root).click("c", "Configure", "History"), "Download with Passwords"); !holds(text,
+	if text := download(c.as(root).click("c", "Config", "History"), "Download with Passwords"); !holds(text,
 		[]string{"fence-hush"}) {
 		t.Errorf("an administrator got no password:\n%s", text)
 	}
-	b := c.as("ann", access.Configure).click("c", "Configure", "History").sees("!with Passwords")
+	b := c.as("ann", access.Configure).click("c", "Config", "History").sees("!with Passwords")
 	text := download(b, "Download")
 	if strings.Contains(text, hush) {
 		t.Fatalf("a password is in the download:\n%s", text)
@@ -313,7 +313,7 @@ func TestForms_DefaultsOfTheNode(t *testing.T) {
 	c := newConsole(t)
 	n := c.manageStopped(sample("c", "n1"), "n1")[0]
 	n.Write("/etc/os-release", "PRETTY_NAME=\"SLES 15\"\nID=\"sles\"\nID_LIKE=\"suse\"\n")
-	b := c.as(root).click("c", "Resources", "Add").fill("Resource", "Apache").click("Continue").sees("SLES 15")
+	b := c.as(root).click("c", "Services", "Shared Resources", "Add a Resource").fill("Resource", "Apache").click("Continue").sees("SLES 15")
 	b.fill("Name", "www").click("Submit").apply()
 	n.has(t, `<apache name="www" server_root="/etc/apache2" config_file="httpd.conf"/>`)
 }

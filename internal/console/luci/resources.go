@@ -1,4 +1,4 @@
-// This file has the tab Resources, and makes the form of a resource from its agent's metadata.
+// This file has the page Shared Resources, and makes the form of a resource from its agent's metadata.
 
 package luci
 
@@ -43,10 +43,10 @@ var knownParams = []field{
 	{Attr: "target", Label: "Clients: Host, Network or Wildcard"},
 	{Attr: "source", Label: "Source Directory"},
 	{Attr: "mountpoint", Label: "Mount Point"},
-	{Attr: "device", Label: "Device, FS Label, or UUID"},
-	{Attr: "fstype", Label: "Filesystem Type"},
+	{Attr: "device", Label: "Device, Label or UUID"},
+	{Attr: "fstype", Label: "File System Type"},
 	{Attr: "options", Label: "Mount Options"},
-	{Attr: "fsid", Label: "Filesystem ID (optional)", Advanced: true},
+	{Attr: "fsid", Label: "File System ID (optional)", Advanced: true},
 	{Attr: "force_unmount", Label: "Force Unmount", Kind: checkbox},
 	{Attr: "nfsrestart", Label: "Enable NFS daemon and lockd workaround", Kind: checkbox, Advanced: true},
 	{Attr: "vg_name", Label: "Volume Group Name"},
@@ -78,7 +78,7 @@ var knownParams = []field{
 	{Attr: "prefer_at_start", Label: "Prefer at a Start", Advanced: true,
 		Help: "Conditions that count only when it has to start anyway."},
 	{Attr: "after", Label: "Start After", Advanced: true,
-		Help: "Service groups that start first. It does not need them."},
+		Help: "Services that start first. It does not need them."},
 	{Attr: "uses", Label: "Capacity Used", Advanced: true, Help: "Such as memory=8 cpu=2."},
 	{Attr: "service", Label: "Clone to Promote"},
 	{Attr: "data", Label: "Data Directory"},
@@ -90,10 +90,10 @@ var knownParams = []field{
 // subtreeFields are the attributes of a place in a service's tree (rgmanager(8)).
 var subtreeFields = []field{
 	{Attr: "__independent_subtree", Label: "If This Resource Fails", Advanced: true,
-		Options: []option{{"", "Recover the whole service group"},
+		Options: []option{{"", "Recover the whole service"},
 			{"1", "Independent Subtree: restart only this part"}, {"2", "Non-Critical: continue without this part"}}},
 	{Attr: "__recovery", Label: "Recovery Policy for This Resource", Advanced: true,
-		Options: []option{{"", "Same as the service group"}, {"restart", "Restart"}, {"relocate", "Relocate"},
+		Options: []option{{"", "Same as the service"}, {"restart", "Restart"}, {"relocate", "Relocate"},
 			{"restart-disable", "Restart-Disable"}, {"disable", "Disable"}, {"fence", "Fence"}}},
 	{Attr: "__max_restarts", Label: "Maximum Number of Restarts", Kind: number, Advanced: true},
 	{Attr: "__restart_expire_time", Label: "Restart Expire Time (seconds)", Advanced: true},
@@ -135,7 +135,8 @@ func ruleFields(rule *resource.Rule) (fields []field) {
 func resourceSection(rule *resource.Rule, e *xmldoc.Element) *section {
 	if e.Get("ref") != "" {
 		return bind(resourceType(e.Name), "", e,
-			field{Attr: "ref", Label: "Global Resource", Fixed: true, Help: "Its settings are on the Resources tab."})
+			field{Attr: "ref", Label: "Shared Resource", Fixed: true,
+				Help: "Its settings are under Services, Shared Resources."})
 	}
 	rule = cmp.Or(rule, &resource.Rule{})
 	fields := slices.DeleteFunc(withRest(ruleFields(rule), e), func(f field) bool {
@@ -199,9 +200,9 @@ func freeFSID(root *xmldoc.Element, name string) string {
 	}
 }
 
-// globalMenu lists global resources as "TYPE:NAME".
-func globalMenu(global []*xmldoc.Element) (menu []option) {
-	for _, e := range global {
+// sharedMenu lists shared resources as "TYPE:NAME".
+func sharedMenu(shared []*xmldoc.Element) (menu []option) {
+	for _, e := range shared {
 		menu = append(menu, option{e.Name + ":" + nameOf(e), nameOf(e) + " (" + resourceType(e.Name) + ")"})
 	}
 	return menu
@@ -250,15 +251,15 @@ func (r servicePages) installedTypes(rules resource.Rules) (menu []option) {
 	return menu
 }
 
-// addResourceDialog adds a global resource, or one below a service or a resource.
+// addResourceDialog adds a shared resource, or one below a service or a resource.
 func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, error) {
-	title, rules := "Add Resource to Cluster", r.scope.rules()
-	var global []*xmldoc.Element
+	title, rules := "Add a Shared Resource", r.scope.rules()
+	var shared []*xmldoc.Element
 	if parent != root {
-		title, global = "Add Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
+		title, shared = "Add a Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
 	}
-	if labelOf(append(globalMenu(global), typeMenu(rules)...), r.dialogs.chosen()) == "" {
-		menu := append(globalMenu(global), r.installedTypes(rules)...)
+	if labelOf(append(sharedMenu(shared), typeMenu(rules)...), r.dialogs.chosen()) == "" {
+		menu := append(sharedMenu(shared), r.installedTypes(rules)...)
 		return r.dialogs.chooser(title, "Resource", "-- Select a Resource Type --", menu), nil
 	}
 	kind, ref, isRef := strings.Cut(r.dialogs.chosen(), ":")
@@ -314,12 +315,12 @@ func (e *editor) addResource(parent *xmldoc.Element, kind string, attrs []string
 }
 
 func (r servicePages) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
-	rule, global := r.scope.rules().Find(at.Name), at.Parent.Name == "resources"
+	rule, shared := r.scope.rules().Find(at.Name), at.Parent.Name == "resources"
 	typed, subtree := resourceSection(rule, at), bind("Recovery", "", at, subtreeFields...)
 	return newDialog("Edit "+resourceType(at.Name)+" "+nameOf(at), func(e *editor) string {
 		s := asAttributes(typed)
 		e.update(subtree, s) // a new name changes the place, so it goes last
-		if name := primary(rule, s); global && name.changed() {
+		if name := primary(rule, s); shared && name.changed() {
 			for _, use := range descendants(e.doc.Root) {
 				if use.Name == at.Name && use.Get("ref") == name.Was {
 					e.ccs("expset", placeOf(use), "ref="+name.Value)
@@ -330,7 +331,7 @@ func (r servicePages) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
 	}, typed, subtree), nil
 }
 
-// usersByElement lists the service groups that use each failover domain and global resource. The
+// usersByElement lists the services that use each failover domain and shared resource. The
 // keys are those of describe.
 func usersByElement(root *xmldoc.Element) map[string][]string {
 	users, set := map[string][]string{}, resource.Outline(root)
@@ -355,8 +356,9 @@ func (r servicePages) resourcesPage() error {
 	root := r.changes.draft().Root
 	table, users := &card{Head: []string{"Name", "Type", "In Use By", ""}}, usersByElement(root)
 	p := &page{
-		Title: "Resources", Lead: "Service groups can use these global resources, and have their own as well.",
-		Tab: "resources", Search: "Find a resource", Buttons: r.dialogs.addButton("resource"), Cards: []*card{table},
+		Title: "Shared Resources", Tab: "resources", Search: "Find a resource", Cards: []*card{table},
+		Lead:    "Most clusters need none: a service has its own resources. Services can refer to these by name.",
+		Buttons: r.dialogs.addButton("Add a Resource", "resource"),
 	}
 	for _, e := range r.searchPage(p, element(root, "rm", "resources").Elements()) {
 		table.add(cell{Text: nameOf(e), Note: r.scope.values(e)}, cell{Text: resourceType(e.Name)},

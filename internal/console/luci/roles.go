@@ -1,6 +1,6 @@
-// This file shows clones, and promotes an instance when a user asks for it. A clone is a service group that runs on
+// This file shows clones, and promotes an instance when a user asks for it. A clone is a service that runs on
 // several nodes at once, such as a replicated database "pg". Its instance on node n1 is "pg@n1". A role is another
-// service group that promotes the instance on its own node to be the primary. Moving the role is a switchover.
+// service that promotes the instance on its own node to be the primary. Moving the role is a switchover.
 
 package luci
 
@@ -15,13 +15,12 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// groupOf returns the service group that a name stands for: "pg" for its instance "pg@n1". Any other name
+// groupOf returns the service that a name stands for: "pg" for its instance "pg@n1". Any other name
 // stays as it is.
 func groupOf(conf *config.Config, name string) string {
 	at := strings.LastIndex(name, "@")
@@ -35,7 +34,7 @@ func groupOf(conf *config.Config, name string) string {
 	return name
 }
 
-// row returns the state of a service group, or of one instance.
+// row returns the state of a service, or of one instance.
 func (s *snapshot) row(name string) statuspage.ServiceRow {
 	for _, c := range s.services[groupOf(s.conf, name)].Instances {
 		if c.Name == name {
@@ -80,7 +79,7 @@ func primariesOf(v statuspage.ServiceRow) (nodes []string) {
 	return nodes
 }
 
-// roleOver returns the running service group that promotes an instance of a clone, or an empty row.
+// roleOver returns the running service that promotes an instance of a clone, or an empty row.
 func (s *snapshot) roleOver(group string) statuspage.ServiceRow {
 	for _, v := range s.status.Services {
 		if v.Failover != nil && slices.Contains(v.Promotes, group) {
@@ -167,7 +166,7 @@ func (r servicePages) instancesCard(name string) *card {
 	return c
 }
 
-// dataCards show the clones that a service group promotes, and whether a failover is possible.
+// dataCards show the clones that a service promotes, and whether a failover is possible.
 func (r servicePages) dataCards(name string) (out []*card) {
 	v := r.scope.state.services[name]
 	for _, group := range v.Promotes {
@@ -189,7 +188,7 @@ func (s *snapshot) hasProblem(kind api.ProblemKind, object string) bool {
 	})
 }
 
-// promoteButton is only for a service group that waits for an eligible instance.
+// promoteButton is only for a service that waits for an eligible instance.
 func (r servicePages) promoteButton(name, node string) []button {
 	if !r.scope.mayRunService(name) || !r.scope.state.hasProblem(statuspage.KindWaitEligible, name) {
 		return nil
@@ -229,39 +228,6 @@ func (r servicePages) knownDataCard(name string) *card {
 	return c
 }
 
-// addDatabaseDialog adds the clone of a PostgreSQL and its role in one change: neither is valid alone.
-func (r servicePages) addDatabaseDialog(_, _ *xmldoc.Element) (*dialog, error) {
-	s := &section{Fields: []field{
-		{Name: "name", Label: "Service Name", Required: true, Help: "The primary runs where this service group runs."},
-		{Name: "copies", Label: "Name of the Clone", Required: true,
-			Help: "The service group that runs a server on each node."},
-		{Name: "data", Label: "Data Directory", Required: true, Help: "It must be on a local disk on each node."},
-		{Name: "login", Label: "Secret", Required: true,
-			Help: "The secret that holds the password of the database role haobox."},
-		{Name: "address", Label: "IP Address", Help: "Clients reach the primary there, such as 10.0.0.6/24."},
-	}}
-	d := newDialog("Add Replicated PostgreSQL", nil, s)
-	d.Intro = "The database needs the role haobox, as postgres.sh(8) shows. After you have applied this, promote " +
-		`the node that has the data. On that node, "haobox service add --postgres" does all of it for you.`
-	d.submit = func(e *editor) string {
-		name, clone := s.get("name").Value, s.get("copies").Value
-		e.fail(checkName("service group", name))
-		e.fail(checkName("service group", clone))
-		e.fail(secrets.CheckName(s.get("login").Value))
-		e.ccs("addservice", clone, "copies=all")
-		e.ccs("addsubservice", clone, "postgres", "name="+name, "data="+s.get("data").Value,
-			"password="+secrets.Prefix+s.get("login").Value, "rebuild=1")
-		e.ccs("addservice", name, "recovery=relocate")
-		e.ccs("addsubservice", name, "promote", "service="+clone)
-		if address := s.get("address").Value; address != "" {
-			e.ccs("addsubservice", name, "promote:ip", "address="+address, "__independent_subtree=1")
-		}
-		d.next = r.scope.link("services", name).Href
-		return "Add replicated PostgreSQL " + name
-	}
-	return d, nil
-}
-
 // removePromoted goes with the removal of a role: it also removes each PostgreSQL clone that the role promotes. Such a
 // clone is not valid without a role, and cluster.conf allows it no second one. The user sees both removals in the
 // review.
@@ -279,7 +245,7 @@ func (e *editor) removePromoted(role *xmldoc.Element) {
 // attributesCard has what conditions can ask of a node, as far as cluster.conf says it.
 func (r nodePages) attributesCard(node *xmldoc.Element) *card {
 	c := &card{Title: "Attributes", Half: true, Head: []string{"Name", "Value", ""},
-		Help:    "The conditions of a service group can refer to them, such as site=east.",
+		Help:    "The conditions of a service can refer to them, such as site=east.",
 		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Attribute", "attribute", node))}
 	for _, e := range node.ChildrenNamed("attribute") {
 		c.add(cell{Text: nameOf(e)}, cell{Text: r.scope.redact(e.Get("value"))},

@@ -78,9 +78,5 @@ func TestRoles_Forms(t *testing.T) {
 		fill("Name", "a b", "Value", "east").click("Submit").sees("Use only letters")
 	b.fill("Name", "site").click("Submit").sees("site east")
 	b.editWeb("Run Only Where", "site=east").click("Submit")
-	b.click("Service Groups", "New Replicated PostgreSQL").fill("Service Name", "db", "Name of the Clone", "db-data",
-		"Data Directory", "/srv/pg", "Secret", "pg", "IP Address", "10.0.0.6/24").click("Submit", "Review and Apply")
-	b.sees(`<attribute name="site" value="east"/>`, `require="site=east"`, `<service name="db-data" copies="all">`,
-		`<postgres name="db" data="/srv/pg" password="secret:pg" rebuild="1"/>`, `<promote service="db-data">`,
-		`<ip address="10.0.0.6/24" __independent_subtree="1"/>`)
+	b.click("Review and Apply").sees(`<attribute name="site" value="east"/>`, `require="site=east"`)
 }

@@ -24,7 +24,7 @@ func routes() []route {
 		{"POST /logout", access.Public, servedBy(signIn.logout)},
 		{"/", access.LoggedIn, func(*request) error { return errNotFound }},
 		{"GET /{$}", access.LoggedIn, servedBy(overviewPages.homePage)},
-		{"GET /cluster/{$}", access.LoggedIn, servedBy(overviewPages.managePage)},
+		{"GET /cluster/{$}", access.LoggedIn, servedBy(overviewPages.homePage)}, // an older address
 		{"GET /events", access.LoggedIn, (*request).events},
 		{"GET /about", access.LoggedIn, servedBy(accountPages.aboutPage)},
 		{"/preferences", access.LoggedIn, servedBy(accountPages.preferencesPage)},

@@ -35,7 +35,7 @@ func TestLoginsEnd(t *testing.T) {
 	ann := c.browser().open("/create").login("ann", userPassword).sees("Wrong").login("ann", "first-hush").
 		sees("Create New Cluster")
 	ann.click("Preferences").fill("Current Password", "first-hush", "New Password", "second-hush").click("Submit").
-		login("ann", "second-hush").sees("Homebase")
+		login("ann", "second-hush").sees("All Clusters")
 	admin.click("ann", "Delete", "Delete")
 	ann.open("/").sees("Username")
 
@@ -43,7 +43,7 @@ func TestLoginsEnd(t *testing.T) {
 	c.clock.ahead.Add(int64(DefaultIdle))
 	update := must(http.NewRequest("GET", c.url, nil))
 	update.Header.Set(updateHeader, "none")
-	admin.load(admin.client.Do(update)).sees("Homebase", `"parts"`)
+	admin.load(admin.client.Do(update)).sees("All Clusters", `"parts"`)
 	c.clock.ahead.Add(1)
 	admin.open("/").login(root, userPassword)
 
@@ -53,7 +53,7 @@ func TestLoginsEnd(t *testing.T) {
 
 	for range loginLimit / DefaultIdle {
 		c.clock.ahead.Add(int64(DefaultIdle))
-		admin.open("/").sees("Homebase")
+		admin.open("/").sees("All Clusters")
 	}
 	c.clock.ahead.Add(1)
 	admin.open("/").sees("Username")

@@ -1,4 +1,4 @@
-// This file has the permissions to run a single service group, such as "web" in one cluster. Such a permission refers
+// This file has the permissions to run a single service, such as "web" in one cluster. Such a permission refers
 // to the group by name, so luci must make sure that the name cannot come to mean another group.
 
 package luci
@@ -23,7 +23,7 @@ func exactName(doc *xmldoc.Document, name string) string {
 	return name
 }
 
-// grantable returns the service groups that can be given singly. A colon in a name would be read as
+// grantable returns the services that can be given singly. A colon in a name would be read as
 // the end of a type, and so name another group.
 func grantable(doc *xmldoc.Document) map[string]bool {
 	names := map[string]bool{}
@@ -46,7 +46,7 @@ func serviceList(text string) (names []string) {
 	return names
 }
 
-// withServices adds the field for single service groups to the permissions for a cluster.
+// withServices adds the field for single services to the permissions for a cluster.
 func (s *Server) withServices(to *section, has []access.Permission) *section {
 	var names []string
 	for _, p := range has {
@@ -56,7 +56,7 @@ func (s *Server) withServices(to *section, has []access.Permission) *section {
 	}
 	to.Fields = append(to.Fields,
 		field{Name: to.Title + "." + servicesAttr, Attr: servicesAttr, Value: strings.Join(names, ", "),
-			Label: "Run Only These Service Groups",
+			Label: "Run Only These Services",
 			Help:  "Comma-separated names, such as web, vm:guest. The user sees the whole cluster.",
 			check: func(f *field) string {
 				var known map[string]bool
@@ -65,7 +65,7 @@ func (s *Server) withServices(to *section, has []access.Permission) *section {
 				}
 				for _, name := range serviceList(f.Value) {
 					if !known[name] && !slices.Contains(serviceList(f.Was), name) {
-						return fmt.Sprintf("The cluster has no service group %q.", name)
+						return fmt.Sprintf("The cluster has no service %q.", name)
 					}
 				}
 				return ""
@@ -91,7 +91,7 @@ func (r accountPages) grantServices(f field, has []access.Permission) []access.P
 	return has
 }
 
-// endServiceGrants takes away the permissions for service groups that doc removes, before luci uses doc. It
+// endServiceGrants takes away the permissions for services that doc removes, before luci uses doc. It
 // does the same for those that doc adds: such a permission is left over from an earlier group of that name.
 //
 // A failure goes to the log and the audit log, but does not keep luci from using doc, which the cluster has already.
@@ -105,11 +105,11 @@ func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
 	if maps.Equal(before, after) {
 		return
 	}
-	err := c.s.accounts.endGrants(c.name, "the service group was removed", func(p access.Permission) bool {
+	err := c.s.accounts.endGrants(c.name, "the service was removed", func(p access.Permission) bool {
 		name, ok := p.Service()
 		return ok && !(before[name] && after[name])
 	})
-	c.s.warn("end permissions for service groups of "+c.name, err)
+	c.s.warn("end permissions for services of "+c.name, err)
 }
 
 // endGrants takes some permissions for a cluster from everybody, and says so in the audit log.

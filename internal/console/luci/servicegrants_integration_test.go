@@ -17,7 +17,7 @@ func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 		`<vm name="web" autostart="0"/></rm>`
 	n1 := c.manage(strings.Replace(sample("c", "n1", "n2"), "</rm>", more, 1), "n1")[0]
 	ann, admin := c.as("ann"), c.as(root).open(userURL("ann"))
-	admin.fill(onlyThese, "web, WEB").click("Submit").sees(`The cluster has no service group "WEB"`)
+	admin.fill(onlyThese, "web, WEB").click("Submit").sees(`The cluster has no service "WEB"`)
 	admin.fill(onlyThese, "service:web").click("Submit")
 
 	before := c.state(n1)

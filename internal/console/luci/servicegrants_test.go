@@ -12,9 +12,9 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-const onlyThese = "c > Run Only These Service Groups"
+const onlyThese = "c > Run Only These Services"
 
-// TestServiceGrants_End: a later service group or cluster of the same name inherits nothing.
+// TestServiceGrants_End: a later service or cluster of the same name inherits nothing.
 func TestServiceGrants_End(t *testing.T) {
 	c := newConsole(t)
 	k := must(c.register("c", nil))
@@ -33,7 +33,7 @@ func TestServiceGrants_End(t *testing.T) {
 	configure(a + b + guest + `<service name="vm:odd"/>`)
 	c.as("ann")
 	first, second := c.as(root).open(userURL("ann")), c.as(root)
-	first.fill(onlyThese, "vm:odd").click("Submit").sees("has no service group")
+	first.fill(onlyThese, "vm:odd").click("Submit").sees("has no service")
 	first.fill(onlyThese, "a vm:a").click("Submit")
 	second.open(userURL("ann"))
 	configure(b + guest)
@@ -46,7 +46,7 @@ func TestServiceGrants_End(t *testing.T) {
 
 	if c.Grant("ann", []string{"c.service_cmd:gone"}, true) == nil ||
 		c.Grant("ann", []string{"c.service_cmd:vm:a"}, true) != nil {
-		t.Error("the command line does not tell a service group from a name that the cluster lacks")
+		t.Error("the command line does not tell a service from a name that the cluster lacks")
 	}
 	if c.Grant("ann", []string{"c.view"}, false) == nil || c.Grant(root, []string{"admin"}, false) == nil {
 		t.Error("a permission that stays counts as revoked")
@@ -67,7 +67,7 @@ func TestServiceGrants_End(t *testing.T) {
 	must(c.register("c", nil))
 	has("with a new cluster of the same name")
 	if !holds(strings.Join(c.audited(), "\n"), []string{"c.services.vm:a=true", "c.services.vm:a=false",
-		"Take [service_cmd:a] from user ann: the service group was removed",
+		"Take [service_cmd:a] from user ann: the service was removed",
 		"Take [node_cmd] from user ann: an earlier cluster"}) {
 		t.Errorf("the audit log has %q", c.audited())
 	}

@@ -1,4 +1,4 @@
-// This file has the pages, actions and forms of the tab Service Groups.
+// This file has the pages, actions and forms of the tab Services.
 
 package luci
 
@@ -38,7 +38,7 @@ func findService(doc *xmldoc.Document, name string) *xmldoc.Element {
 	return nil
 }
 
-// serviceButtons act on one service group, or with "" on the ticked ones.
+// serviceButtons act on one service, or with "" on the ticked ones.
 func (r buttonMaker) serviceButtons(name, node string, verbs ...string) (out []button) {
 	mayRunTicked := name == "" && r.may(access.RunSomeService)
 	if !mayRunTicked && !r.scope.mayRunService(name) {
@@ -63,8 +63,8 @@ func (s *snapshot) repeatsStop(verb, name string) bool {
 
 // serviceWarnings has the verbs that the user must confirm, because a button is easily clicked by mistake.
 var serviceWarnings = map[string]string{
-	"stop":    "The service group stops, and stays stopped until somebody starts it.",
-	"restart": "The service group stops and starts again. Its clients are interrupted.",
+	"stop":    "The service stops, and stays stopped until somebody starts it.",
+	"restart": "The service stops and starts again. Its clients are interrupted.",
 }
 
 func (r servicePages) serviceAction() error {
@@ -126,14 +126,11 @@ func (r servicePages) draftState(name string) cell {
 func (r servicePages) servicesPage() error {
 	table := &card{
 		Head:    []string{"", "Name", "Status", "Last Change", "Autostart", "Failover Domain", ""},
-		Buttons: r.buttons.serviceButtons("", "", "start", "restart", "stop"),
+		Buttons: r.buttons.serviceButtons("", "", "start", "restart", "stop"), Help: forSelectedRows,
 	}
-	p := &page{Title: "Service Groups", Tab: "services", Live: true, Search: "Find a service group",
+	p := &page{Title: "Services", Tab: "services", Live: true, Search: "Find a service",
 		Cards: []*card{table},
 		Buttons: r.ifPermitted(access.Configure,
-			button{Label: "New Replicated PostgreSQL", Href: r.scope.url("edit/database")},
-			button{Label: "New Virtual Machine", Href: r.scope.url("edit/service", "type", "vm")},
-			button{Label: "Add Step by Step", Href: r.scope.url("edit/service")},
 			button{Label: "Add a Service", Style: "primary", Href: r.scope.url("add-service")})}
 	doc := r.changes.draft()
 	set := resource.Outline(doc.Root)
@@ -146,6 +143,9 @@ func (r servicePages) servicesPage() error {
 			cell{Text: r.ago(r.scope.state.services[name].Since)},
 			yesNo(own.Autostart), cell{Text: cmp.Or(own.Domain, "None")},
 			cell{Buttons: r.dialogs.rowButtons("service", e)})
+	}
+	if table.Rows == nil {
+		table.Buttons = nil
 	}
 	return r.show(p)
 }
@@ -174,21 +174,24 @@ func (r servicePages) servicePage() error {
 	} else if h.Check != "" && h.State == api.HealthPassing {
 		p.Notices = append(p.Notices, notice{good, r.scope.redact("Its health check passes (" + h.Check + ").")})
 	}
+	var tree []*card
 	if e.Name == "service" {
-		p.Cards = append(r.differencesCards(name), r.treeCard(doc, e))
+		p.Cards, tree = r.differencesCards(name), []*card{r.treeCard(doc, e)}
 	}
-	if _, known := r.scope.state.services[name]; known {
-		uptime, log := r.observedCards(name)
-		p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name), uptime, log})
-		// A clone as a whole has no such card, because each instance has its own reasons.
-		if asked := r.PathValue("name"); r.scope.state.row(asked).Instances == nil {
-			p.Cards = append(p.Cards, r.whyCard(asked))
-		}
+	if _, known := r.scope.state.services[name]; !known {
+		p.Cards = append(p.Cards, tree...)
+		return r.show(p)
+	}
+	uptime, log := r.observedCards(name)
+	p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name)}, tree, []*card{uptime, log})
+	// A clone as a whole has no such card, because each instance has its own reasons.
+	if asked := r.PathValue("name"); r.scope.state.row(asked).Instances == nil {
+		p.Cards = append(p.Cards, r.whyCard(asked))
 	}
 	return r.show(p)
 }
 
-// moveVerb is the way to bring a service group to another node.
+// moveVerb is the way to bring a service to another node.
 func (r servicePages) moveVerb(name string) string {
 	if r.scope.state.services[name].State != "started" {
 		return "start"
@@ -196,7 +199,7 @@ func (r servicePages) moveVerb(name string) string {
 	return "move"
 }
 
-// controlCard shows where a service group runs, with buttons that start it on another node or move it there.
+// controlCard shows where a service runs, with buttons that start it on another node or move it there.
 func (r servicePages) controlCard(name string) *card {
 	v, verbs := r.scope.state.services[name], []string{"start", "stop", "freeze"}
 	if v.Instances != nil {
@@ -243,7 +246,7 @@ func (r servicePages) whyCard(name string) *card {
 	return c
 }
 
-// treeCard is the editor for the resources of a service group.
+// treeCard is the editor for the resources of a service.
 func (r servicePages) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card {
 	order := map[*xmldoc.Element]int{}
 	if top := config.Decode(doc).Set(r.scope.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
@@ -254,7 +257,7 @@ func (r servicePages) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *c
 		Help: "The numbers are the start order. " +
 			"Storage and addresses go first, and a child starts after its parent."}
 	if c.Tree == nil {
-		c.Help = "This service group has no resources yet."
+		c.Help = "This service has no resources yet."
 	}
 	return c
 }
@@ -289,27 +292,23 @@ func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element
 		if resource.IsSetting(e.Name) {
 			b.Buttons = r.dialogs.branchButtons(e)
 		} else {
-			b.Buttons = r.dialogs.branchButtons(e, r.dialogs.dialogButton("Add Child Resource", "child", e),
+			b.Buttons = r.dialogs.branchButtons(e, r.dialogs.dialogButton("Add Child", "child", e),
 				r.dialogs.dialogButton("Edit", "resource", e))
 		}
 		if e.Get("ref") != "" {
-			b.Kind += ", global"
+			b.Kind += ", shared"
 		}
 		out = append(out, b)
 	}
 	return out
 }
 
-// serviceSection has the fields for the attributes of a service group or a virtual machine.
+// serviceSection has the fields for the attributes of a service or a virtual machine.
 func (r servicePages) serviceSection(root, e *xmldoc.Element) *section {
 	s := &section{Fields: withRest(ruleFields(cmp.Or(r.scope.rules().Find(e.Name), resource.Builtin().Find(e.Name))),
 		e)}
 	*s.get("name") = nameField("Service Name", e)
-	domain := s.get("domain")
-	domain.Options = []option{{"", "None"}}
-	for _, d := range element(root, "rm", "failoverdomains").Elements() {
-		domain.Options = append(domain.Options, option{nameOf(d), nameOf(d)})
-	}
+	s.get("domain").Options = domainMenu(root)
 	return bind("", "", e, s.Fields...)
 }
 
@@ -325,10 +324,9 @@ func healthSection(service *xmldoc.Element) *section {
 }
 
 // updateHealth writes a healthSection. The other attributes of the check stay, as far as they still apply.
-// service is nil if its addition has failed; e.err is set then.
 func (e *editor) updateHealth(service *xmldoc.Element, s *section) {
 	url := s.Fields[0]
-	if e.err != nil || !url.changed() {
+	if !url.changed() {
 		return
 	}
 	place := placeOf(service) + "/" + resource.HealthCheckElement
@@ -341,25 +339,6 @@ func (e *editor) updateHealth(service *xmldoc.Element, s *section) {
 	if check, err := config.Find(e.doc, place); err == nil && len(check.Attrs) == 0 {
 		e.ccs("exprm", place)
 	}
-}
-
-func (r servicePages) addServiceDialog(root, _ *xmldoc.Element) (*dialog, error) {
-	kind, d := "service", newDialog("Add Service Group to Cluster", nil)
-	d.Intro = "You add its resources on the next page."
-	if r.dialogs.chosen() == "vm" {
-		kind, d = "vm", newDialog("Add Virtual Machine to Cluster", nil)
-	}
-	s := r.serviceSection(root, xmldoc.NewElement(kind))
-	check := healthSection(xmldoc.NewElement(kind))
-	d.Sections = []*section{s, check}
-	d.submit = func(e *editor) string {
-		e.add("add"+kind, "service group", s)
-		added := xmldoc.NewElement(kind, "name", s.get("name").Value)
-		e.updateHealth(findService(e.doc, serviceName(added)), check)
-		_, d.next = r.dialogs.home(added)
-		return "Add " + describe(added)
-	}
-	return d, nil
 }
 
 func (r servicePages) serviceDialog(root, at *xmldoc.Element) (*dialog, error) {

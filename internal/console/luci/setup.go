@@ -55,10 +55,10 @@ func (o setup) with(s *section) setup {
 // particularsSection has the options of "haobox join", for a node that is added.
 func (r memberPages) particularsSection(o setup) *section {
 	s := &section{Title: "Fencing and Network", Fields: []field{
-		{Name: "guest", Label: "Guest Name", Value: o.Guest, Default: "as reported by the hypervisor, or the hostname",
+		{Name: "guest", Label: "Guest Name", Value: o.Guest, Default: "found automatically",
 			Help: "The node's name at the fence device (--guest)."},
-		{Name: "altnames", Label: "Names on Further Rings", Value: strings.Join(o.AltNames, " "),
-			Help: "One for each additional link, separated by spaces (--altname)."},
+		{Name: "altnames", Label: "Addresses on Further Links", Value: strings.Join(o.AltNames, " "),
+			Help: "One for each additional heartbeat link, separated by spaces."},
 	}}
 	if r.may(access.Configure) { // Such an option can name a program.
 		s.Fields = append(s.Fields, field{Name: fenceOptionsField, Label: "Fence Options",
@@ -312,7 +312,7 @@ func (r memberPages) giveUp() error {
 	for _, p := range r.scope.state.peers {
 		in.Nodes = append(in.Nodes, Node{Name: p.Name, Host: p.Host, Port: p.Port})
 	}
-	next := "/cluster/"
+	next := "/"
 	if r.may(access.CreateCluster) {
 		next = address("/create", "inputs", r.s.seal("create", string(must(json.Marshal(in)))))
 	}

@@ -62,13 +62,14 @@ func (s summary) Health() string {
 	return map[level]string{good: "Healthy", busy: "Needs a look", bad: "Needs attention"}[s.Level]
 }
 
-// Worst returns the causes of the n worst incidents, and a line that counts the rest.
-func (s summary) Worst(n int) (out []problem) {
+// Worst returns the causes of the n worst incidents, and a line that counts the rest. It leaves out the advice, which
+// names commands. The cluster's overview has buttons for that.
+func (s summary) Worst(n int) (out []notice) {
 	for i, x := range s.Incidents {
 		if i == n && len(s.Incidents) > n+1 {
-			return append(out, problem{Level: idle, Text: fmt.Sprintf("and %d more", len(s.Incidents)-n)})
+			return append(out, notice{idle, fmt.Sprintf("and %d more", len(s.Incidents)-n)})
 		}
-		out = append(out, x.problem)
+		out = append(out, notice{x.Level, x.What})
 	}
 	return out
 }
@@ -310,22 +311,22 @@ func canBeFenced(n *config.Node) bool {
 	return slices.ContainsFunc(n.Methods, func(m config.Method) bool { return len(m.Devices) > 0 })
 }
 
-// nodeState returns the badge of a node, in the words of RHEL 6's luci.
+// nodeState returns the badge of a node, in the words of "haobox status".
 func (s *snapshot) nodeState(name string) cell {
 	n, p := s.node(name), s.peer(name)
 	switch {
 	case s.member(name) && slices.Contains(s.status.Standby, name):
 		return cell{Level: busy, Text: "Standby"}
 	case s.member(name):
-		return cell{Level: levelOf(n.Level), Text: "Cluster Member"}
+		return cell{Level: levelOf(n.Level), Text: "Online"}
 	case n.State != "":
 		return cell{
-			Level: bad, Text: "Not a cluster member",
+			Level: bad, Text: "Offline",
 			Note: labelOf([]option{{"victim", "not fenced yet"}, {"off", "fenced"}, {"left", "left cleanly"}},
 				n.Fencing),
 		}
 	case p != nil && p.status != nil:
-		return cell{Level: bad, Text: "Not a cluster member"}
+		return cell{Level: bad, Text: "Offline"}
 	}
 	return cell{Level: unknown, Text: "Status unknown"}
 }

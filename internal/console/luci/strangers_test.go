@@ -266,7 +266,7 @@ func TestStrangers_5000(t *testing.T) {
 			if got := ann.asks(slow, "/"); got != "HTTP/1.1 200" {
 				t.Fatalf("round %d: her slow connection gets %q", round, got)
 			}
-			ann.open("/").sees("Homebase")
+			ann.open("/").sees("All Clusters")
 		}
 		const hers = 2 + 3*10 // her login and her stream; in each round a slow one, and a page that may take two
 		synctest.Wait()

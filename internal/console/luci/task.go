@@ -44,7 +44,7 @@ type again struct {
 	// Path is below the cluster's address. Query has names and values in turn.
 	Path  string   `json:"path"`
 	Query []string `json:"query,omitempty"`
-	// Services has the service group of each step. Those before the step that has failed are left out.
+	// Services has the service of each step. Those before the step that has failed are left out.
 	Services []string `json:"services,omitempty"`
 }
 

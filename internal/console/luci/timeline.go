@@ -63,7 +63,7 @@ func (r overviewPages) timelinePage() error {
 		return r.show(p)
 	}
 	if status.IsFull(events) {
-		p.Lead += ` Older events are left out; "haobox why" shows more about each node and service.`
+		p.Lead += " Older events are left out."
 	}
 	entries := status.Fold(slices.DeleteFunc(events, func(e status.Mark) bool {
 		return !matches(r.FormValue("q"), e.Node, e.Service, e.Text)
@@ -161,7 +161,7 @@ func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []st
 			moments = append(moments, last)
 			// The heading has the time since the previous moment. The first one, or one after an hour, keeps the day.
 			if gap < time.Minute {
-				last.After = fmt.Sprintf("+%.1f s", gap.Seconds())
+				last.After = fmt.Sprintf("+%.1f s", max(gap, 0).Seconds())
 			} else if gap < time.Hour {
 				last.After = fmt.Sprintf("+%.0f min", gap.Minutes())
 			}

@@ -1,4 +1,4 @@
-// This file has the tab Trust, which lists the certificates and keys that give access to the nodes, and revokes them.
+// This file has the page Trust, which lists the certificates and keys that give access to the nodes, and revokes them.
 // It also wipes nodes that were removed: it deletes the cluster's secrets there.
 
 package luci
@@ -40,7 +40,7 @@ func (r nodeEnrollment) ownID() string { return trust.ID(r.s.Certificate.Certifi
 
 func (r memberPages) trustPage() error {
 	all, silent := r.enrollment.trusts()
-	table := &card{Head: []string{"Who", "From", "Since", "By", "Until", "Nodes", ""}}
+	table := &card{Head: []string{"Who", "From", "Since", "Until", "Nodes", ""}}
 	p := &page{Title: "Trust", Tab: "trust", Notices: silent, Cards: []*card{table},
 		Lead: "Each of these is equivalent to root on the nodes. A name is what a certificate claims; " +
 			"the address is what the node saw."}
@@ -57,7 +57,7 @@ func (r memberPages) trustPage() error {
 		}
 		table.add(cell{Text: who, Note: trust.Clean(string(t.Kind) + " " + trust.Short(t.ID))},
 			cell{Text: strings.Join(t.From, ", ")},
-			cell{Text: since}, cell{Text: trust.Clean(t.By)}, cell{Text: t.Term()}, cell{Text: list(t.Nodes)}, action)
+			cell{Text: since, Note: trust.Clean(t.By)}, cell{Text: t.Term()}, cell{Text: list(t.Nodes)}, action)
 	}
 	return r.show(p)
 }

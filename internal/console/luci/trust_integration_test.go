@@ -46,7 +46,7 @@ func TestTrust_Everywhere(t *testing.T) {
 	if err == nil || !strings.Contains(string(out), "n2 could not be reached") || n1.trusts(ann) || !n2.trusts(ann) {
 		t.Fatalf("with a node that is down: %v\n%s", err, out)
 	}
-	b := c.as(root).click("c", "Trust").
+	b := c.as(root).click("c", "Config", "Trust").
 		sees("this console", trust.Short(ann), "127.0.0.1", "ricci's password", "if unused")
 	b.post("/cluster/c/revoke?id="+c.client(Node{}, "").ID(), nil).sees("luci's own certificate")
 	b.post("/cluster/c/revoke?id="+bob, nil).click("Revoke").sees("revoked on all nodes", "!"+trust.Short(bob))

@@ -201,7 +201,7 @@ func TestMatrix_FilterAndSort(t *testing.T) {
 		}
 	}
 	b.open("/cluster/c/?q=s19").click("Only Problems (2)", "Name", "Roomy").
-		sees("s19 10.0.0.19 Last seen on n3 waits until n3 is fenced", "!s190", "Cluster Member")
+		sees("s19 10.0.0.19 Last seen on n3 waits until n3 is fenced", "!s190", "Online")
 }
 
 // A service that is running may have a problem, also of a kind that this release does not know.

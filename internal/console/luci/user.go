@@ -27,7 +27,7 @@ var globalPermissions = []option{
 var clusterPermissions = []option{
 	{string(access.View), "View This Cluster"},
 	{string(access.Configure), "Change the Cluster Configuration"},
-	{string(access.RunServices), "Start, Stop, and Move Service Groups"},
+	{string(access.RunServices), "Start, Stop, and Move Services"},
 	{string(access.RunNodes), "Stop, Start, and Reboot Cluster Nodes"},
 	{string(access.ChangeNodes), "Add and Remove Nodes"},
 	{string(access.RemoveCluster), "Remove This Cluster from Luci"},

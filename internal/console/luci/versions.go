@@ -127,9 +127,9 @@ func (r *clusterScope) namedRevision() (n int, doc *xmldoc.Document, err error) 
 
 func (r configPages) versionsPage() error {
 	table := &card{Head: []string{"Version", "Time", "User", "Change", "Result"}}
-	p := &page{Title: "History", Lead: `The nodes keep this history. "haobox config history" shows the same.`,
+	p := &page{Title: "History", Lead: "Open a version to see what it changed, or to restore it.",
 		Notices: r.scope.state.oversizeNotices(), Buttons: r.fileButtons(),
-		Tab: r.dialogs.configureTab(), Sub: r.dialogs.configureTabs("versions"), Cards: []*card{table}}
+		Tab: "versions", Cards: []*card{table}}
 	all, err := r.scope.history()
 	if err != nil {
 		p.Notices = append(p.Notices, notice{unknown, "The history cannot be read. " + r.scope.redact(sentence(err))})
@@ -171,8 +171,7 @@ func (r configPages) resultCell(v api.Revision) cell {
 
 func (r configPages) versionPage() error {
 	n, doc, err := r.scope.namedRevision()
-	p := &page{Title: fmt.Sprint("Version ", n), Tab: r.dialogs.configureTab(),
-		Sub: r.dialogs.configureTabs("versions")}
+	p := &page{Title: fmt.Sprint("Version ", n), Tab: "versions"}
 	if errors.Is(err, errNotFound) {
 		return err
 	}

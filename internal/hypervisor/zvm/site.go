@@ -34,18 +34,13 @@ const (
 
 // Agents implements [driver.Driver]. The forms are figures 12 and 17 of the manual.
 func (Driver) Agents() []driver.Agent {
-	instance := []driver.Field{
-		{Option: "port", Label: "Target Virtual Machine to Fence", Required: true,
-			Help: "The z/VM user ID of the node."},
-		{Option: "timeout", Label: "Shutdown timeout (optional)", Number: true,
-			Help: "Kept for old configurations. The agent ignores it."},
-	}
+	instance := []driver.Field{{Option: "port", Label: "Guest Name", Required: true, Help: "The node's z/VM user ID."}}
 	return []driver.Agent{{
-		Name: IP, Options: Options(IP), Title: "IBM z/VM – SNA over TCP/IP", InstanceForm: instance,
+		Name: IP, Options: Options(IP), Title: "IBM z/VM over TCP/IP", InstanceForm: instance,
 		DeviceForm: []driver.Field{
-			{Option: "ipaddr", Label: "SNA Virtual Machine Host IP Name/Address", Required: true},
-			{Option: "login", Label: "SNA Authorized User Name", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
-			{Option: "passwd", Label: "SNA Authorized User Password",
+			{Option: "ipaddr", Label: "SMAPI Host", Required: true},
+			{Option: "login", Label: "SMAPI User", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
+			{Option: "passwd", Label: "SMAPI Password",
 				Help: "Or " + secrets.Prefix + "NAME, which keeps it out of cluster.conf."},
 		},
 		Setup: &driver.Setup{Synopsis: "--zvm HOST --user USER", Prepare: prepareAccess, Flags: []driver.Flag{

@@ -41,11 +41,11 @@ const (
 	RemoveCluster Permission = "remove"
 )
 
-// RunService is RunServices for one service group, such as "web" or "vm:guest". It is given for a cluster, so it
+// RunService is RunServices for one service, such as "web" or "vm:guest". It is given for a cluster, so it
 // includes View and ends with the cluster.
 func RunService(name string) Permission { return RunServices + Permission(":"+name) }
 
-// Service returns the service group of a permission that RunService has made. ok is false for all others.
+// Service returns the service of a permission that RunService has made. ok is false for all others.
 func (p Permission) Service() (name string, ok bool) {
 	return strings.CutPrefix(string(p), string(RunService("")))
 }
