@@ -90,7 +90,11 @@ type user struct {
 	inspected map[string]bool
 }
 
-const width, height = 1280, 800
+// These are the screens of a laptop and of a phone.
+const (
+	width, height           = 1280, 800
+	phoneWidth, phoneHeight = 390, 844
+)
 
 func newUser(t testing.TB, d demo) *user {
 	t.Helper()
@@ -234,8 +238,8 @@ func (u *user) inspect() {
 	}
 }
 
-// examine takes a screenshot, and checks WCAG 2.2 AA: in light and dark colours,
-// and at a zoom of 400 %.
+// examine takes screenshots, and checks WCAG 2.2 AA: on a laptop in light and dark colours, on a phone, and at a zoom
+// of 400 %.
 func (u *user) examine(title string) {
 	u.Helper()
 	axe, err := os.ReadFile(*axeFile)
@@ -248,10 +252,17 @@ func (u *user) examine(title string) {
 			u.Errorf("page %q, %s: %s", title, how, faults)
 		}
 	}
-	report("light", u.do("violations", "wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"))
+	wcag := []string{"wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"}
+	report("light", u.do("violations", wcag...))
+	report("laptop", u.do("clipped"))
 	u.colours("dark")
 	report("dark", u.do("violations", "color-contrast", "link-in-text-block"))
 	u.colours("light")
+	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(phoneWidth, phoneHeight)))
+	u.screenshot("phone " + title)
+	report("phone", u.do("overflow"))
+	report("phone", u.do("clipped"))
+	report("phone", u.do("violations", wcag...))
 	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(width/4, height/4)))
 	report("zoomed", u.do("overflow"))
 	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(width, height)))

@@ -30,10 +30,10 @@ func TestManual(t *testing.T) {
 		{"create the cluster", u.createCluster},
 		{"fence devices", u.addFencing},
 		{"resources", u.addResources},
-		{"service group", u.addService},
+		{"service", u.addService},
 		{"quorum disk", u.addQuorumDisk},
 		{"the same with ccs", u.compareWithCCS},
-		{"a service in one dialog", u.addServiceAtOnce},
+		{"a service with its own address", u.addServiceAtOnce},
 		{"a failed Create", u.failToCreate},
 		{"maintenance", u.maintain},
 		{"a drill", u.drill},
@@ -56,7 +56,7 @@ func (u *user) apply() {
 	u.see(`Version \d+ is applied`)
 }
 
-const bothMembers = `CNODE1 1 1 Cluster Member \d\d:\d\d:\d\d:\d\d.*CNODE2 2 1 Cluster Member \d\d:`
+const bothMembers = `CNODE1 1 1 Online \d.*CNODE2 2 1 Online \d`
 
 // createdConf is a copy of cluster.conf as Create has left it.
 const createdConf = "/etc/cluster/created"
@@ -64,7 +64,7 @@ const createdConf = "/etc/cluster/created"
 func (u *user) createCluster() {
 	u.open(u.luci)
 	u.logIn("admin", u.password)
-	u.click("Manage Clusters", "Create")
+	u.click("All Clusters", "Create a Cluster")
 	u.fill("Cluster Name", "ZCLUSTER", "Node 1 > Node Name", "CNODE1", "Node 1 > Password", u.password,
 		"Node 2 > Node Name", "CNODE2")
 	u.tick("Use the Same Password for All Nodes", "Download Packages", "Reboot Nodes Before Joining Cluster",
@@ -83,39 +83,41 @@ func (u *user) createCluster() {
 
 // tour visits the pages that the manual does not need.
 func (u *user) tour() {
-	u.click("Homebase")
-	u.see("worst first.*ARCHIVE Needs attention.*BILLING Needs a look.*SHOP Healthy")
-	u.click("Add", "About", "Tokens", "Preferences", "BILLING", "SHOP", "SHOP1")
+	u.click("All Clusters")
+	u.see("worst come first.*ARCHIVE Needs attention.*BILLING Needs a look.*SHOP Healthy")
+	u.open(u.luci + "/cluster/")
+	u.click("Add an Existing Cluster", "About", "Tokens", "Preferences", "BILLING", "SHOP")
+	u.see(`Failover\. Can lose SHOP1.*Not Tried Yet.*storefront SHOP2, SHOP3 Plan a Move`)
+	u.click("SHOP1")
 	u.see("Would start")
-	u.viewport("what if")
+	u.examine("What if")
 	u.click("Compact")
 	u.examine("Compact overview")
-	u.click("Logs")
+	u.click("Logs", "Node Logs")
 	u.see("fence SHOP3 success")
-	u.click("Configure", "Fence Daemon", "Network", "Redundant Ring", "Logging", "Quorum Device", "History",
-		"Version 1", "Nodes", "Add", "Cancel",
-		"SHOP1", "Update Properties", "Cancel", "Connect")
+	u.click("Fencing", "Settings", "Config", "Network", "Second Link", "Logging", "Quorum Device", "History",
+		"Version 1", "Nodes", "Add Nodes", "Cancel", "SHOP1", "Edit", "Cancel", "Edit: SHOP1", "Cancel", "Connect")
 }
 
 func (u *user) addFencing() {
-	u.click("Fence Devices", "Add")
-	u.fill("Fence Type", "IBM z/VM – SNA over TCP/IP")
+	u.click("Fencing", "Add a Device")
+	u.fill("Fence Type", "IBM z/VM over TCP/IP")
 	u.click("Continue")
-	u.fill("Name", "ZVMPOWER", "SNA Virtual Machine Host IP Name/Address", "172.17.16.254",
-		"SNA Authorized User Name", "CMANAGER", "SNA Authorized User Password", "SECRET")
+	u.fill("Name", "ZVMPOWER", "SMAPI Host", "172.17.16.254",
+		"SMAPI User", "CMANAGER", "SMAPI Password", "SECRET")
 	u.click("Submit")
 	for _, node := range []string{"CNODE1", "CNODE2"} {
 		u.click("Nodes", node, "Add Fence Method")
 		u.fill("Method Name", "ZVMFENCE")
-		u.click("Submit", "Add Fence Instance")
+		u.click("Submit", "Add Device")
 		u.fill("Fence Device", "ZVMPOWER")
 		u.click("Continue")
-		u.fill("Target Virtual Machine to Fence", node)
+		u.fill("Guest Name", node)
 		u.click("Submit")
 	}
 	u.click("Review and Apply")
 	u.see(`^(?!.*SECRET).*\+ <fencedevice .*--addfencedev ZVMPOWER`)
-	u.click("Apply", "Fence Devices", "Check Now", "ZVMPOWER")
+	u.click("Apply", "Fencing", "Check Now", "ZVMPOWER")
 	u.see("CNODE1 ZVMFENCE port=CNODE1 Worked.*CNODE2 ZVMFENCE port=CNODE2 Worked")
 }
 
@@ -124,7 +126,7 @@ func (u *user) addResource(button, kind string, fields ...string) {
 	u.click(button)
 	u.fill("Resource", kind)
 	u.click("Continue")
-	if slices.Contains(fields, "Filesystem ID (optional)") {
+	if slices.Contains(fields, "File System ID (optional)") {
 		u.do("unfold")
 	}
 	u.fill(fields...)
@@ -132,15 +134,16 @@ func (u *user) addResource(button, kind string, fields ...string) {
 }
 
 func (u *user) addResources() {
-	u.click("Resources")
-	u.addResource("Add", "Apache", "Name", "ZHA-WEB")
-	u.addResource("Add", "GFS", "Name", "ZHA-GFS", "Mount Point", "/var/www/html", "Device, FS Label, or UUID",
-		"/dev/mapper/vg_cluster-ha_lv", "Filesystem ID (optional)", "4711")
-	u.addResource("Add", "IP Address", "IP Address", "172.17.16.3", "Netmask Bits (optional)", "24")
-	u.click("Failover Domains", "Add")
+	u.click("Services", "Shared Resources")
+	u.addResource("Add a Resource", "Apache", "Name", "ZHA-WEB")
+	u.addResource("Add a Resource", "GFS", "Name", "ZHA-GFS", "Mount Point", "/var/www/html", "Device, Label or UUID",
+		"/dev/mapper/vg_cluster-ha_lv", "File System ID (optional)", "4711")
+	u.addResource("Add a Resource", "IP Address", "IP Address", "172.17.16.3", "Netmask Bits (optional)", "24")
+	u.click("Services", "Failover Domains", "Add a Domain")
 	u.fill("Name", "ZHA_FAILOVER")
 	u.tick("No Failback", "CNODE1 > Member", "CNODE2 > Member")
 	u.click("Create")
+	u.apply()
 }
 
 // served asks the web service from a machine outside the cluster.
@@ -152,15 +155,19 @@ func (u *user) served() {
 }
 
 func (u *user) addService() {
-	u.click("Service Groups", "Add Step by Step")
-	u.fill("Service Name", "ZHA_WEBSERVICE", "Failover Domain", "ZHA_FAILOVER", "Recovery Policy", "Relocate")
-	u.click("Submit")
-	for _, resource := range []string{"ZHA-GFS", "172.17.16.3/24", "ZHA-WEB"} {
-		u.addResource("Add Resource", resource)
-	}
-	u.apply()
-	u.click("Service Groups")
+	u.click("Services", "Add a Service")
+	u.fill("Service Name", "ZHA_WEBSERVICE", "Failover Domain", "ZHA_FAILOVER", "Recovery Policy", "relocate")
+	u.tick("Use ZHA-GFS (GFS/GFS2)", "Use 172.17.16.3/24 (IP Address)", "Use ZHA-WEB (Apache)")
+	u.do("unfoldAll")
+	u.examine("Add a Service with all fields")
+	u.click("Add and Start")
 	u.see("ZHA_WEBSERVICE Running on CNODE")
+	u.examine("Services after an addition")
+	u.click("Shared Resources")
+	u.examine("Shared Resources in use")
+	u.click("Failover Domains")
+	u.examine("Failover Domains in use")
+	u.click("All Services")
 	u.disable()
 	u.tick("Select ZHA_WEBSERVICE")
 	u.click("Start")
@@ -170,7 +177,7 @@ func (u *user) addService() {
 
 // addServiceAtOnce removes its service again, because the later parts expect the cluster of the manual.
 func (u *user) addServiceAtOnce() {
-	u.click("Service Groups", "Add a Service")
+	u.click("Services", "Add a Service")
 	u.fill("Service Name", "extra", "IP Address", "172.17.16")
 	u.click("Add and Start")
 	u.see("correct the marked fields")
@@ -181,8 +188,9 @@ func (u *user) addServiceAtOnce() {
 	u.click("extra")
 	u.see("Availability.*100%")
 	u.examine("Service with its availability")
+	u.click("Edit", "Cancel", "Add Resource")
 	u.shell("CNODE1", "haobox service remove extra --yes")
-	u.click("Overview")
+	u.click("Status")
 }
 
 func (u *user) disable() {
@@ -192,16 +200,16 @@ func (u *user) disable() {
 }
 
 func (u *user) addQuorumDisk() {
-	u.click("Configure", "QDisk")
+	u.click("Config", "Quorum Disk")
 	u.tick("Use a Quorum Disk")
-	u.fill("By Device Label", "QDISK")
+	u.fill("Label", "QDISK")
 	// The nodes of the demo have no systemd that could start qdiskd.
 	u.click("Review and Apply")
 	u.see("Refused: the quorum disk is added.*stop the cluster on all nodes")
 	u.click("Nodes")
 	u.tick("Select CNODE1", "Select CNODE2")
 	u.click("Stop", "Stop")
-	u.see("CNODE1 1 1 Not a cluster member.*CNODE2 2 1 Not a cluster member")
+	u.see("CNODE1 1 1 Offline.*CNODE2 2 1 Offline")
 	u.do("idle")
 	u.apply()
 	u.click("Nodes")
@@ -210,7 +218,7 @@ func (u *user) addQuorumDisk() {
 	u.see(bothMembers)
 	u.click("CNODE2")
 	u.see("qdiskd Running")
-	u.click("Doctor", "Trust", "Fence Devices", "Set a Secret", "Overview")
+	u.click("Status", "Doctor", "Config", "Trust", "Fencing", "Set a Secret", "Status")
 	u.see("3 votes, 2 needed, with the quorum disk")
 }
 
@@ -226,10 +234,10 @@ const sameByCCS = `--addfencedev ZVMPOWER agent=fence_zvmip ipaddr=172.17.16.254
 --addfailoverdomain ZHA_FAILOVER nofailback
 --addfailoverdomainnode ZHA_FAILOVER CNODE1
 --addfailoverdomainnode ZHA_FAILOVER CNODE2
---addservice ZHA_WEBSERVICE domain=ZHA_FAILOVER recovery=relocate
+--addservice ZHA_WEBSERVICE recovery=relocate domain=ZHA_FAILOVER
+--addsubservice ZHA_WEBSERVICE apache ref=ZHA-WEB
 --addsubservice ZHA_WEBSERVICE clusterfs ref=ZHA-GFS
 --addsubservice ZHA_WEBSERVICE ip ref=172.17.16.3/24
---addsubservice ZHA_WEBSERVICE apache ref=ZHA-WEB
 --setcman expected_votes=3
 --setquorumd label=QDISK
 `
@@ -252,24 +260,23 @@ func (u *user) compareWithCCS() {
 }
 
 func (u *user) crashNode() {
-	u.click("Service Groups")
+	u.click("Services")
 	u.see("ZHA_WEBSERVICE Running on CNODE")
 	u.disable()
 	u.click("ZHA_WEBSERVICE", "Start on CNODE2")
 	u.see("Running on CNODE2")
-	u.click("Overview", "CNODE2")
+	u.click("Status", "CNODE2")
 	u.see(`What if CNODE2 fails\?.*Would start.*Would stop.*ZHA_WEBSERVICE CNODE2 CNODE1`)
 	u.open(u.room)
 	u.click("Crash CNODE2")
 	u.open(u.luci)
-	u.click("ZCLUSTER", "Timeline")
+	u.click("ZCLUSTER", "Logs")
 	u.see("Newest First.*ZHA_WEBSERVICE started on CNODE1 node CNODE2 is off.*CNODE2 was fenced fence_zvmip " +
 		"confirmed.*Token lost: CNODE2")
 	u.see(`admin changed the configuration to version \d+`)
-	u.viewport("timeline")
 	u.examine("Timeline after the crash")
 	u.served()
-	u.click("Fence Devices")
+	u.click("Fencing")
 	u.see("CNODE2 Fenced node failed CNODE1")
 }
 
@@ -282,9 +289,6 @@ func (u *user) repairWithoutScripts() {
 	u.click("ARCHIVE")
 	u.see("^(?!.*(BAD_USER_PW|Confirm It Is Off)).*ZVMPOWER refuses.*Edit ZVMPOWER.*ARCHIVE2 could not be fenced")
 	u.examine("Overview when fencing fails")
-	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(390, height)))
-	u.viewport("Remedies on a phone")
-	check(u, chromedp.Do(u.tab, chromedp.EmulateViewport(width, height)))
 	u.do("unfold")
 	u.see("Confirm It Is Off.*BAD_USER_PW")
 	u.examine("Incident with all its buttons")
@@ -294,12 +298,12 @@ func (u *user) repairWithoutScripts() {
 	plain := *u
 	plain.inspected = nil // axe-core is a script
 	scripts(false)
-	plain.click("Fence Devices", "Edit")
-	plain.fill("SNA Authorized User Name", "CMANAGER")
+	plain.click("Fencing", "Edit")
+	plain.fill("SMAPI User", "CMANAGER")
 	plain.click("Submit")
 	plain.apply()
 	scripts(true)
-	u.click("Overview")
+	u.click("Status")
 	u.see("Services running 2 of 2")
 }
 
@@ -317,7 +321,7 @@ func (u *user) addViewer() {
 	u.click("Logout")
 	u.logIn("guest", "only looking")
 	u.see("^(?!.*SHOP).*ZCLUSTER Healthy") // the crashed node is back
-	u.click("ZCLUSTER", "Service Groups")
+	u.click("ZCLUSTER", "Services")
 	u.see("^(?!.*Restart).*Running on CNODE1")
 	u.open(u.luci + "/cluster/ZCLUSTER/configure/qdisk")
 	u.see("Not Allowed")

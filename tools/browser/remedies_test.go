@@ -7,7 +7,7 @@ package browser
 // failToCreate has a folder where cluster.conf should go.
 func (u *user) failToCreate() {
 	u.shell("CNODE3", "mkdir /etc/cluster/cluster.conf")
-	u.click("Manage Clusters", "Create")
+	u.click("All Clusters", "Create a Cluster")
 	u.fill("Cluster Name", "SPARE", "Node 1 > Node Name", "CNODE3", "Node 1 > Password", u.password)
 	u.click("Create Cluster", "Trust and Continue")
 	u.see("Failed while joining the cluster.*Try Again")
@@ -24,20 +24,20 @@ func (u *user) maintain() {
 	u.click("Start Maintenance")
 	u.see("What Needs You.*new switch")
 	u.examine("Overview in maintenance mode")
-	u.click("End Maintenance", "Support Report", "Configure", "History", "Upload", "Alerts", "Add")
+	u.click("End Maintenance", "Support Report", "Config", "History", "Upload", "Cancel", "Alerts", "Add an Alert")
 	u.fill("Receiver", "Program")
 	u.click("Continue")
 	u.fill("Name", "pager", "Full Path to Program", "/bin/true")
 	u.click("Submit")
 	u.apply()
-	u.click("Configure", "Alerts", "Send a Test")
+	u.click("Config", "Alerts", "Send a Test")
 	u.see("The test was delivered from CNODE1, CNODE2")
 	u.examine("Alerts after a test")
 }
 
 // drill only moves the service, because the next part has a node fenced.
 func (u *user) drill() {
-	u.click("Overview", "Drills", "Run a Drill", "Show the Plan")
+	u.click("Status", "Drills", "Run a Drill", "Show the Plan")
 	u.see(`Fence CNODE\d.*Type CNODE\d to confirm`)
 	u.open(u.luci + "/cluster/ZCLUSTER/drill?step=move")
 	u.click("Show the Plan", "Run the Drill")

@@ -28,7 +28,7 @@
       if (!e.checked) e.click();
     },
     fill(name, text) {
-      const e = find("input, select", name);
+      const e = find("input, select, textarea", name);
       e.value = e.options ? [...e.options].find((o) => o.text.startsWith(text)).value : text;
       e.dispatchEvent(new Event("input", { bubbles: true }));
     },
@@ -51,6 +51,7 @@
     },
     top: () => void scrollTo(0, 0),
     unfold: () => all("summary")[0].click(),
+    unfoldAll: () => all("details").forEach((e) => (e.open = true)),
     // Returns the bytes of the updates since the last call.
     received() {
       const updates = performance.getEntriesByType("resource").filter((e) => e.initiatorType === "fetch");
@@ -62,6 +63,16 @@
     },
     identity: () => `${location.pathname} ${words(all("h1")[0])} ${all("legend, h2").slice(0, 1).map(words)}`,
     overflow: () => (document.documentElement.scrollWidth > innerWidth ? "the page scrolls sideways" : ""),
+    // Only the timeline and the matrix may scroll by themselves. In any other table that would hide buttons.
+    clipped() {
+      const cut = all(".card, .scroll:not(.sheet, .newest), .tabs").find((e) => e.scrollWidth > e.clientWidth + 1);
+      return cut ? `this is cut off: ${words(cut).slice(0, 80)}` : "";
+    },
+    // Returns the rectangle beside the side bar that ends below an element.
+    area(last) {
+      const { x, width } = all(".work")[0].getBoundingClientRect();
+      return JSON.stringify({ x, y: 0, width, height: Math.round(all(last)[0].getBoundingClientRect().bottom + scrollY + 16) });
+    },
     async violations(...only) {
       dispatchEvent(new PointerEvent("pointerdown")); // luci holds updates while a button is down
       const { violations, passes } = await axe.run({ runOnly: only, resultTypes: ["violations"], preload: false });
