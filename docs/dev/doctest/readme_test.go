@@ -1,9 +1,10 @@
 package doctest
 
-// The tests in this file keep README.md short, and check that a test stands behind each of its commands.
+// The tests in this file keep README.md short, and check that a test stands behind each of its commands and pictures.
 // Most of those tests need root, so this file only reads their sources.
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -67,6 +68,25 @@ func TestReadme_Commands(t *testing.T) {
 		isInCI := regexp.MustCompile(`[\s'(]` + regexp.QuoteMeta(command) + `[\s']`).MatchString(ci)
 		if !isTyped[command] && !isInCI {
 			t.Errorf("no test runs %q of README.md: add it to .ci/run, tools/check or one of %s", command, typingTests)
+		}
+	}
+}
+
+// TestReadme_Pictures checks that the browser test makes each picture of the README.
+func TestReadme_Pictures(t *testing.T) {
+	atTop(t)
+	const maker = "tools/browser/pictures_test.go"
+	pages := readPages(t, readmePage, maker)
+	image := regexp.MustCompile(`(?:!\[[^\]]*\]\(|<img [^>]*src=")([^)"]+)`)
+	pictures := image.FindAllStringSubmatch(pages[readmePage], -1)
+	if len(pictures) == 0 {
+		t.Error("README.md has no picture")
+	}
+	for _, picture := range pictures {
+		folder, name := path.Split(picture[1])
+		isMade := folder == "docs/images/" && strings.Contains(pages[maker], `.picture("`+name+`"`)
+		if !isMade {
+			t.Errorf("README.md shows %s, which %s does not make", picture[1], maker)
 		}
 	}
 }
