@@ -38,7 +38,8 @@ const outagesSince = 9
 type outage struct {
 	// resource is the ID of the resource that is down, and reason is what its agent has said.
 	resource, reason string
-	since            time.Time
+	// since is when a fault began. A stop on purpose has no limit, so nothing reads it then.
+	since time.Time
 	// requested says that the resource has been stopped or restarted on purpose.
 	requested bool
 }
@@ -156,7 +157,6 @@ func (jr *jobRunner) noteIntervention(j *job, step *resource.Step, ev AgentEnded
 func (jr *jobRunner) noteRequestedOutage(j *job, step *resource.Step, ev AgentEnded) {
 	l, down := j.service, ev.Report.Fault.OnPurpose()
 	if !l.outage.active() {
-		l.outage.since = jr.now
 		jr.services.inOutage = append(jr.services.inOutage, l)
 	}
 	l.outage.requested = true

@@ -472,9 +472,7 @@ func (rp *replicator) answerStall(l *localService, r *state.Record) {
 		l.answerAt = rp.now.Add(answerEvery)
 		works := end.Report.Health != nil && !rp.now.Before(l.health.stalledAt.Add(resumeGrace))
 		if works && rp.MayAct() {
-			h := rp.health.healthOf(l)
-			rp.health.probeIfDue(&l.health)
-			rp.broadcast(state.HealthMsg{Service: l.clone, Health: h, Stall: stall})
+			rp.broadcast(state.HealthMsg{Service: l.clone, Health: rp.health.healthOf(l), Stall: stall})
 		}
 	})
 }
