@@ -15,6 +15,28 @@ type healthStep = func(*Record)
 
 func eventAt(now int64) Event { return Event{Now: now, Changed: unseen.Changed} }
 
+// eventOf returns an event under a version of the protocol.
+func eventOf(version uint8, now int64) Event {
+	return Event{Now: now, Version: version, Changed: unseen.Changed}
+}
+
+// story returns the step that takes some others in turn.
+func story(steps ...healthStep) healthStep {
+	return func(r *Record) {
+		for _, do := range steps {
+			do(r)
+		}
+	}
+}
+
+func startsAt(now int64) healthStep { return func(r *Record) { r.AwaitHealth(now, UnprovenStart{}) } }
+
+func passesAt(version uint8, now int64) healthStep {
+	return func(r *Record) {
+		r.NoteHealthReport(eventOf(version, now), healthcheck.Report{State: api.HealthPassing})
+	}
+}
+
 func reported(now int64, report healthcheck.Report) healthStep {
 	return func(r *Record) { r.NoteHealthReport(eventAt(now), report) }
 }
@@ -36,9 +58,7 @@ func asking(t *testing.T, question func(*Record, *HealthCheck) string) func(want
 	return func(want string, steps ...healthStep) {
 		t.Helper()
 		r := running()
-		for _, do := range steps {
-			do(r)
-		}
+		story(steps...)(r)
 		if got := question(r, &r.HealthCheck); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -106,6 +126,11 @@ func TestHealth_Remedies(t *testing.T) {
 	expect(is(HealthRecovery{Active: true, Tried: both}), counted, tried, crash(0))
 	expect(is(HealthRecovery{Tried: both}), counted, passes, tried, crash(1))
 	expect(is(HealthRecovery{}), counted, passes, tried, crash(0))
+	expect(is(HealthRecovery{Tried: both}), counted, tried, awaited, passesAt(9, 20))
+	expect(is(HealthRecovery{ExhaustedAt: 7, BackOffUntil: 7 + 480}),
+		func(r *Record) { r.ExhaustRemedies(eventOf(9, 7)) })
+	expect(is(HealthRecovery{}), counted, begun, passes, (*Record).EndBackOff)
+	expect(is(HealthRecovery{}), counted, begun, tried, func(r *Record) { r.NoteChanged(unseen, 1, 2) })
 }
 
 func TestHealth_FailuresAreForgotten(t *testing.T) {
@@ -122,5 +147,111 @@ func TestHealth_FailuresAreForgotten(t *testing.T) {
 	}
 	if r.UnhealthyOn(3, 30) {
 		t.Error("a node that was not tried counts as unhealthy")
+	}
+}
+
+// In version 8, a restart that has helped is repeated soon, but only for a server that has fallen silent again.
+func TestHealth_PauseAfterARoundThatHasHelped(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name    string
+		relapse healthStep
+		pause   int64
+	}{{"it is silent", fails, 10}, {"it answers with errors", rejects, 60}} {
+		r := running()
+		story(counted, tried, awaited, passes, tc.relapse)(r)
+		r.ExhaustRemedies(eventOf(8, 100))
+		for rounds, now := range []int64{100 + tc.pause - 1, 100 + tc.pause} {
+			r.BeginRoundIfDue(now)
+			if got := r.HealthCheck.Recovery.Rounds; int(got) != rounds {
+				t.Errorf("%s: %d new rounds at %d, want %d", tc.name, got, now, rounds)
+			}
+		}
+	}
+}
+
+// The first start has taken 10 s. A start that was given up or has stalled is remembered apart from that.
+func TestHealth_LengthOfAStart(t *testing.T) {
+	t.Parallel()
+	givenUp := func(version uint8) healthStep {
+		return func(r *Record) { r.CountFailedHealthCheck(eventOf(version, 1030)) }
+	}
+	unanswerable := reported(1030, healthcheck.Report{State: api.HealthFailing, Inconclusive: true})
+	restarts := startsAt(1000)
+	for _, tc := range []struct {
+		name         string
+		story        healthStep
+		normal, slow uint32
+	}{
+		{"a pass without a start", passesAt(9, 1023), 10, 0},
+		{"the same after a failure", story(counted, passesAt(9, 1023)), 10, 0},
+		{"a slower start", story(restarts, passesAt(9, 1023)), 23, 0},
+		{"one in a recovery", story(counted, restarts, passesAt(9, 1022)), 22, 0},
+		{"one that stalls in a recovery", story(counted, restarts, passesAt(9, 1023)), 10, 23},
+		{"the same in version 8", story(counted, restarts, passesAt(8, 1023)), 23, 0},
+		{"one that is given up", story(restarts, givenUp(9)), 10, 30},
+		{"the same in version 8", story(restarts, givenUp(8)), 10, 0},
+		{"one whose check could not be run", story(restarts, unanswerable, givenUp(9)), 10, 0},
+		{"a failure without a start", givenUp(9), 10, 0},
+		{"a normal start after a slow one", story(restarts, givenUp(9), startsAt(2000), passesAt(9, 2011)), 11, 0},
+	} {
+		r := running()
+		story(startsAt(100), passesAt(9, 110), tc.story)(r)
+		if h := r.HealthCheck; h.StartSeconds != tc.normal || h.SlowStart != tc.slow {
+			t.Errorf("%s: a normal start takes %d s and a slow one %d s, want %d and %d",
+				tc.name, h.StartSeconds, h.SlowStart, tc.normal, tc.slow)
+		}
+	}
+}
+
+// After a change or a restart, a service may have other ports. Its page may get worse only if it was healthy before.
+func TestHealth_WhatIsLearnedAgain(t *testing.T) {
+	t.Parallel()
+	pageWas := func(health api.HealthState) healthStep {
+		return reported(20, healthcheck.Report{State: health, PageOK: true})
+	}
+	for _, tc := range []struct {
+		name   string
+		story  healthStep
+		pageOK bool
+	}{
+		{"a change", story(pageWas(api.HealthPassing), func(r *Record) { r.NoteChanged(unseen, 1, 2) }), true},
+		{"a restart of a healthy service", story(pageWas(api.HealthPassing), (*Record).RelearnPorts), false},
+		{"a restart of a failing one", story(pageWas(api.HealthFailing), (*Record).RelearnPorts), true},
+	} {
+		r := running()
+		tc.story(r)
+		if h := r.HealthCheck; !h.Relearn || h.Report.PageOK != tc.pageOK {
+			t.Errorf("%s: ports are learned again: %t; the page must be good: %t", tc.name, h.Relearn, h.Report.PageOK)
+		}
+	}
+}
+
+// A stop for a health check has failed, so the owner starts the service again, and keeps it until the time 500.
+func TestHealth_RevertedStop(t *testing.T) {
+	t.Parallel()
+	started := func(r *Record) { r.EndTask(unseen); r.MarkStarted(unseen) }
+	for claim, holds := range map[string]func(r *Record) bool{
+		"the move is called off":              func(r *Record) bool { return r.Target == 0 },
+		"no retry is due during the start":    func(r *Record) bool { return r.DueAt() == 0 },
+		"the next stop is due after the wait": func(r *Record) bool { started(r); return r.DueAt() == 500 },
+		"a stop ends the wait": func(r *Record) bool {
+			r.BeginStop(unseen, AfterStopStay)
+			return r.HealthCheck.StopRetryAt == 0
+		},
+		"so does a new owner": func(r *Record) bool { moved(r); return r.HealthCheck.StopRetryAt == 0 },
+		"a start that fails too shows that the service keeps failing": func(r *Record) bool {
+			r.EndTask(unseen)
+			r.KeepAfterFailedRevert(unseen)
+			return r.StartedAtRest() && r.Failures == 1 && r.Repeats()
+		},
+	} {
+		r := running()
+		r.PlanRelocation(1, 2)
+		r.BeginRecovery(unseen, AfterStopRelocate, "")
+		r.RevertStop(unseen, 500)
+		if !holds(r) {
+			t.Errorf("it is not true that %s", claim)
+		}
 	}
 }

@@ -177,6 +177,43 @@ func TestTransitions_Details(t *testing.T) {
 			r.EndDisplacing()
 			return !r.Displacing
 		},
+		"a claim settles the location": func(r *Record) bool {
+			r.LoseOwner(unseen, false)
+			r.Claim(unseen, n2)
+			return r.LocationKnown
+		},
+		"repeating a failed stop does not": func(r *Record) bool {
+			r.LoseOwner(unseen, false)
+			r.MarkFailed(unseen, 1, true)
+			return !r.LocationKnown
+		},
+		"probes end with their task": func(r *Record) bool {
+			r.BeginProbes(unseen, []cluster.NodeID{2}, 2)
+			r.EndTask(unseen)
+			return r.Check() == nil
+		},
+		"a start places the service anew": func(r *Record) bool {
+			r.ReconsiderFailback()
+			r.PassOver([]Preference{{Node: 2}})
+			r.BeginStart(unseen, n1)
+			return !r.Reevaluate.Failback && !r.IsPassedOver(2)
+		},
+		"a change ties a service to its node only until it has started": func(r *Record) bool {
+			r.NoteStopForChange(eventOf(9, 0))
+			r.MarkStarted(unseen)
+			return !r.KeepsNode
+		},
+		"an adopted service has no restarts, and waits for no retry": func(r *Record) bool {
+			r.Restarts = 1
+			r.RetryLater(9)
+			r.Adopt(unseen, n2)
+			return r.Restarts == 0 && r.RetryAt == 0
+		},
+		"a failure is acknowledged with a new epoch": func(r *Record) bool {
+			before := r.Epoch
+			r.AcknowledgeFailure()
+			return r.Epoch == before+1
+		},
 		"a move for subtrees may go back to the origin": func(r *Record) bool {
 			r.PlanRelocation(2, 1)
 			r.PlanMoveForSubtrees(nil)
