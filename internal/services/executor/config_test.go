@@ -489,6 +489,18 @@ func TestConfig_Progress(t *testing.T) {
 		{"it runs", waits, func(*Core, *localService, *state.Record) {}},
 		{"it is removed", waits, func(c *Core, _ *localService, _ *state.Record) { clear(c.conf.tree) }},
 		{"it had no tree", waits, func(_ *Core, l *localService, _ *state.Record) { l.setTree(nil) }},
+		{"and gets none", done, func(c *Core, l *localService, _ *state.Record) {
+			l.setTree(nil)
+			clear(c.conf.tree)
+		}},
+		{"it may have to fail back", waits, func(c *Core, l *localService, r *state.Record) {
+			c.conf.tree[l.Name()] = l.Tree()
+			r.ReconsiderFailback()
+		}},
+		{"its failback is being validated", waits, func(c *Core, l *localService, _ *state.Record) {
+			c.conf.tree[l.Name()] = l.Tree()
+			c.validator.held = []*heldRequest{newHeldRequest(0, state.Failback{Service: l.Name(), Node: 2})}
+		}},
 		{"only a type differs", waits, func(c *Core, l *localService, _ *state.Record) {
 			other := parse(t, emptyRig(t, 1, guest).conf).Set.Tree[0]
 			other.Resource.Attrs, other.Children, c.conf.tree[l.Name()] =

@@ -66,6 +66,19 @@ func TestHealthWatch_Steps(t *testing.T) {
 	const watch, anew = "watch [80] 1m0s", "forget, watch [80] 1m0s"
 	fails := func(w watcher) { w.sees(api.HealthFailing) }
 	outlasts := func(w watcher) { w.r.Epoch++; w.l.outlastedIn = w.r.Epoch; w.nextSeries() }
+	pageIsGood := func(version uint8) func(watcher) {
+		return func(w watcher) {
+			w.st.Version = version
+			w.checks.takeReport(HealthChecked{w.checks.lastID, w.l.Name(),
+				healthcheck.Report{State: api.HealthPassing, Ports: []uint16{80}, PageOK: true}})
+		}
+	}
+	failsInOutage := func(requested bool) func(watcher) {
+		return func(w watcher) {
+			w.st.Node(1).Readiness.Outages = []api.Shortfall{{Service: w.l.Name(), Requested: requested}}
+			fails(w)
+		}
+	}
 	for _, tc := range []struct {
 		name string
 		node cluster.NodeID
@@ -81,6 +94,13 @@ func TestHealthWatch_Steps(t *testing.T) {
 			w.checks.takeReport(HealthChecked{old, w.l.Name(), healthcheck.Report{State: api.HealthFailing}})
 		}},
 		{"or of one that has ended", 1, "forget", func(w watcher) { w.checks.updateWatch(w.l.Name(), nil); fails(w) }},
+		{"a watch ends only once", 1, "", func(w watcher) {
+			w.checks.updateWatch(w.l.Name(), nil)
+			w.did()
+			w.checks.updateWatch(w.l.Name(), nil)
+		}},
+		{"a good page is news", 1, "send", pageIsGood(9)},
+		{"but not in a version that cannot keep it", 1, "", pageIsGood(8)},
 		{"not before the join", 1, "", func(w watcher) { fails(w); w.join.phase = phaseJoining }},
 		{"not after it has left", 1, "", func(w watcher) { fails(w); w.shutdown.left = true }},
 		{"not after a pause", 1, "", func(w watcher) { fails(w); w.pause.active = true }},
@@ -98,6 +118,8 @@ func TestHealthWatch_Steps(t *testing.T) {
 		{"an outage excuses a failure", 1, "", func(w watcher) { fails(w); w.l.outage.resource = "ip" }},
 		{"but no other news", 1, "send", func(w watcher) { w.sees(api.HealthPending); w.l.outage.resource = "ip" }},
 		{"and not for a peer", 2, "send", func(w watcher) { fails(w); w.l.outage.resource = "ip" }},
+		{"even if it knows of the outage", 2, "send", failsInOutage(false)},
+		{"unless the server was stopped on purpose", 2, "", failsInOutage(true)},
 		{"an emergency ends the watch", 1, "forget", func(w watcher) { w.emergency.why = "no quorum" }},
 		{"so does a removal", 1, "forget", func(w watcher) { w.st, w.checks.all = state.New(state.Version), true }},
 		{"a new state begins a new one", 1, anew, func(w watcher) {
@@ -191,4 +213,27 @@ func TestHealthWatch_IncludesThePromotedInstance(t *testing.T) {
 		{"without one", "1", trees(func(b *bench) { b.self.Node = 9 })},
 		{"with one that was removed", "1", trees(func(b *bench) { delete(b.conf.tree, b.l.Name()) })},
 	})
+}
+
+// A start or a change must not make a good page worse. While the service is running, an administrator may.
+func TestHealthWatch_WhenThePageMustBeGood(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		name                   string
+		startedAt              int64
+		changed, wasGood, want bool
+	}{
+		{name: "after a start", startedAt: 1, wasGood: true, want: true},
+		{name: "after a change", changed: true, wasGood: true, want: true},
+		{name: "once it has passed", wasGood: true},
+		{name: "if it was not good before", startedAt: 1},
+	} {
+		w := newWatcher(t, 1, "")
+		h := &w.r.HealthCheck
+		h.StartedAt, h.Changed, h.Report.PageOK = tc.startedAt, tc.changed, tc.wasGood
+		w.checks.watch(w.r, &healthWatch{})
+		if got := w.out[0].(WatchHealth).PageOK; got != tc.want {
+			t.Errorf("%s: got %t", tc.name, got)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package executor
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
@@ -68,5 +69,19 @@ func TestHistory_Since(t *testing.T) {
 	replicaAdapter{p.Core}.Restore(p.st.Snapshot(), true)
 	if all, _ := p.Since(cursor); len(all) != len(first)+1 {
 		t.Errorf("another state has %d new decisions, want all %d", len(all), len(first)+1)
+	}
+}
+
+// The daemon reads the result while the core goes on, so the two must share nothing.
+func TestHistory_WhyReturnsACopy(t *testing.T) {
+	t.Parallel()
+	_, p, l, _ := owner(t, web)
+	before, candidates := p.st.Snapshot(), 0
+	for _, d := range p.Why(l.Name()) {
+		candidates += len(d.Candidates)
+		clear(d.Candidates)
+	}
+	if candidates == 0 || !bytes.Equal(p.st.Snapshot(), before) {
+		t.Errorf("after clearing %d candidates, the history is %+v", candidates, p.History())
 	}
 }

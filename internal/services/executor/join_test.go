@@ -343,3 +343,31 @@ func TestJoin_StopsWhatAnotherNodeOwns(t *testing.T) {
 		t.Error("it is not stopped")
 	}
 }
+
+// A frozen service is adopted although its check has failed, so the stop of another one must spare what both use.
+func TestJoin_AdoptsSharedResourcesOfAFrozenService(t *testing.T) {
+	t.Parallel()
+	r := emptyRig(t, 1, `<resources><script name="s" file="/s"/></resources>
+		<service name="db"><script ref="s"/></service><service name="web"><script ref="s"/></service>`)
+	r.choices[1] = state.Settings{{What: state.SettingFrozen, Name: "service:web", On: true, MadeAt: 1}}
+	p := r.newProc(1)
+	l := p.services.get("service:web")
+	l.EndStart(true)
+	l.Tree().Children[0].State = resource.Started
+	p.joiner.adoptDone(l, false)
+	if p.services.get("service:db").Tree().Children[0].Others() != 1 {
+		t.Error("the other service does not know of it")
+	}
+}
+
+// A node that is added to the cluster comes with a cluster.conf that the others do not have yet.
+func TestJoin_NodeThatTheStateLacks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, web)
+	r.size = 3
+	r.conf = r.confText(2, web)
+	r.boot(3)
+	if !r.proc(1).st.Node(3).Alive() {
+		t.Errorf("it has not joined:\n%s", r.proc(1).Dump())
+	}
+}

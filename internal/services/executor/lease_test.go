@@ -246,3 +246,78 @@ func TestLease_TwoDismissals(t *testing.T) {
 		}
 	}
 }
+
+// A successor sets one timer for each round, and none when its appointment has ended.
+func TestLease_Timers(t *testing.T) {
+	t.Parallel()
+	r := withSuccessor(t, 3)
+	p, begin := r.proc(2), r.now
+	p.timers = nil
+	r.wait(time.Minute)
+	r.send(1, HypervisorWatching(false))
+	r.wait(time.Minute)
+	if len(p.timers) == 0 {
+		t.Error("it sets no timer")
+	}
+	for _, due := range p.timers {
+		if !due.After(begin) {
+			t.Fatalf("a timer is repeated, or is set for the past: %v", p.timers)
+		}
+		begin = due
+	}
+}
+
+// The successors ask in the same round, so one heartbeat answers all of them.
+func TestLease_OwnerWaitsForTheOtherSuccessor(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web+`<service name="db" domain="d" require="!#uname=n2"/>`)
+	r.watch()
+	r.wait(time.Minute)
+	owner := r.proc(1)
+	owner.now = owner.now.Add(time.Second)
+	for _, id := range []cluster.NodeID{2, 3} {
+		owner.leases.takeHeartbeat(r.proc(id).self, state.HeartbeatMsg{Mark: 1})
+		if due := owner.leases.heartbeatDue(); due != (id == 3) {
+			t.Errorf("after node %d has asked, the answer is due: %t", id, due)
+		}
+	}
+}
+
+// An echo may cross the successor's next heartbeat.
+func TestLease_EchoOfAnEarlierMark(t *testing.T) {
+	t.Parallel()
+	r := withSuccessor(t, 3)
+	ls := r.proc(2).leases
+	asks := func() state.Echo {
+		ls.now, ls.greet = ls.now.Add(time.Second), true
+		return state.Echo{Node: 2, Mark: ls.nextHeartbeat().Mark}
+	}
+	first := asks()
+	want := ls.now.Add(state.SuccessorLease)
+	asks()
+	ls.takeHeartbeat(r.proc(1).self, state.HeartbeatMsg{Echoes: []state.Echo{first}})
+	if !ls.until[1].Equal(want) {
+		t.Errorf("the lease ends at %v, want %v", ls.until[1], want)
+	}
+}
+
+// The greeting has to wait while the last heartbeat is on its way. Other heartbeats arrive meanwhile.
+func TestLease_GreetingIsNotForgotten(t *testing.T) {
+	t.Parallel()
+	r := withSuccessor(t, 3)
+	ls := r.proc(1).leases
+	ls.takeHeartbeat(r.proc(3).self, state.HeartbeatMsg{})
+	ls.takeHeartbeat(r.proc(2).self, state.HeartbeatMsg{})
+	if !ls.greet {
+		t.Error("the newcomer has to wait for a round")
+	}
+}
+
+func TestLease_WithdrawnProofIsNotLate(t *testing.T) {
+	t.Parallel()
+	r := withSuccessor(t, 3)
+	r.proc(2).deaf = true
+	r.wait(2 * state.SuccessorLease)
+	r.send(2, MemberProvenOff{Node: 1})
+	r.wantLog(0, "has not renewed this node's takeover lease")
+}

@@ -42,6 +42,9 @@ func suppose(c *Core, w *state.Record, facts string) {
 		"part-failed":  func() { w.Repair = record.RepairFailed },
 		"checked":      func() { c.st.PolicyOf(w).Health.Check = "tcp" },
 		"failing":      func() { h.Report.State, h.Report.Text = api.HealthFailing, "503" },
+		"passing":      func() { h.Report.State = api.HealthPassing },
+		"on-n2":        func() { w.Owner, w.OwnerInstance = 2, c.st.Node(2).Instance },
+		"on-trial":     func() { w.Serving.From.By = string(api.Requester("anna").ForTrial()) },
 		"inconclusive": func() { h.Report.Inconclusive = true },
 		"recovering":   func() { h.Recovery.Active = true },
 		"unproven":     func() { h.Start.Waiting = true },
@@ -194,6 +197,32 @@ func TestObserve_PromotableClone(t *testing.T) {
 		suppose(b.Core, b.r, tc.role)
 		if got := observed(b.Core, b.own.Name); got != tc.want {
 			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
+// A node has shown that it can run a service once the service has passed its checks there, if it has any.
+func TestObserve_WorksHere(t *testing.T) {
+	t.Parallel()
+	for facts, want := range map[string]bool{
+		"": true, "checked passing": true, "checked": false, "checked failing": false, "on-n2": false,
+	} {
+		_, p, _, w := owner(t, web)
+		suppose(p.Core, w, facts)
+		if o, _ := p.Observe(w.Name); o.WorksHere != want {
+			t.Errorf("%q: got %+v", facts, o)
+		}
+	}
+}
+
+// The moves that try a new service out do not count against its availability.
+func TestObserve_OnTrial(t *testing.T) {
+	t.Parallel()
+	for facts, want := range map[string]bool{"stopping": false, "stopping on-trial": true} {
+		_, p, _, w := owner(t, web)
+		suppose(p.Core, w, facts)
+		if o, _ := p.Observe(w.Name); o.OnTrial != want {
+			t.Errorf("%q: got %+v", facts, o)
 		}
 	}
 }

@@ -453,6 +453,11 @@ func TestPair_Standby(t *testing.T) {
 		{"a new primary ends only the follow of this instance", canceled{ownRoutine: true}, func(b *bench) any {
 			return b.canceledBy(func() { b.pairs.driveStandby(b.l, b.r) })
 		}},
+		{"a promotion spares a look at the data only while that lasts", canceled{ownRoutine: true}, func(b *bench) any {
+			b.give(0, api.ServiceStopped)
+			b.keep()
+			return b.canceledBy(func() { b.sequences.cancelRoutine(b.l) })
+		}},
 		{"a follow that fails during a stop reports nothing", "false", func(b *bench) any {
 			b.fails(resource.ActionFollow, 1)
 			b.during[resource.ActionFollow] = func() { b.l.Degrade() }
@@ -462,6 +467,12 @@ func TestPair_Standby(t *testing.T) {
 		{"a rebuild needs a primary", "false", func(b *bench) any {
 			wantRebuild(b)
 			b.give(0, api.ServiceStopped)
+			b.pairs.driveStandby(b.l, b.r)
+			return b.l.rebuilding
+		}},
+		{"and waits while commits wait for this node", "false", func(b *bench) any {
+			wantRebuild(b)
+			b.knows("n2", "n1")
 			b.pairs.driveStandby(b.l, b.r)
 			return b.l.rebuilding
 		}},
@@ -486,6 +497,15 @@ func TestPair_Standby(t *testing.T) {
 			failed(func(b *bench) { b.l.FoundRole(true) })},
 		{"or is being promoted again", pair{primary: "n1", mayRollBack: true},
 			failed(func(b *bench) { b.sequences.add(b.sequences.routine(b.l), func(*sequence) {}) })},
+		{"none after a promotion by hand, which may have added data", pair{primary: "n1"}, failed(func(b *bench) {
+			b.fails("status", resource.ExitPromoted, 0)
+			for range b.results["status"] {
+				b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) {
+					b.prober.probeAll(seq, b.l.Tree().Promotables(), probeResults{})
+				})
+				b.run()
+			}
+		})},
 		{"none after another node has got the pair", pair{primary: "n3"},
 			failed(func(b *bench) { b.knows("n3", "") })},
 	})
@@ -503,7 +523,6 @@ func TestPair_StandbyInMaintenance(t *testing.T) {
 			b.give(2, api.ServiceStarted)
 			then(b)
 			b.pairs.advance()
-			b.pairs.expireOwedFollow(b.l, b.r)
 			return b.pairs.mayFollow(b.l, b.r, b.own)
 		}
 	}
@@ -513,6 +532,7 @@ func TestPair_StandbyInMaintenance(t *testing.T) {
 		{"it has followed the old primary", "true", follows(true, func(b *bench) {
 			b.l.following, b.l.followedAt = "n3", b.now
 		})},
+		{"it has only begun to follow the new one", "true", follows(true, func(b *bench) { b.pairs.advance() })},
 		{"it has followed the new one", "false", follows(true, func(b *bench) { b.keep() })},
 		{"the switchover has failed", "false", follows(true, func(b *bench) { b.give(0, api.ServiceStopped) })},
 		{"the instance is frozen", "false", follows(true, func(b *bench) { b.own.Flags = api.FlagFrozen })},

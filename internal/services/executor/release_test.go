@@ -145,6 +145,17 @@ func TestRelease_OnlyWhatIsSurelyStopped(t *testing.T) {
 	}
 }
 
+// Without its resources, this node cannot know that a service is stopped.
+func TestRelease_NotWithoutATree(t *testing.T) {
+	t.Parallel()
+	_, p, l, _ := owner(t, web)
+	l.Abandon()
+	p.leaver.sendRelease()
+	if sent := p.sent(); len(sent) > 0 {
+		t.Errorf("it sends %v", sent)
+	}
+}
+
 // As long as the state has the service on this node, a person may be cleaning up.
 func TestFailedStop_IsNotTriedWhileRecordedHere(t *testing.T) {
 	t.Parallel()

@@ -56,6 +56,8 @@ type proc struct {
 	kept    []api.SavedService
 	changed []Changed
 	queries []Query
+	clocks  []cluster.SavedClock // of each SaveSettings
+	timers  []time.Time          // when each Timer is due
 }
 
 // web is a service that prefers the nodes in the order of their numbers.
@@ -139,6 +141,9 @@ func (r *rig) act(p *proc, a Action) []Event {
 		p.kept = a.Services
 	case SaveSettings:
 		r.choices[p.self.Node] = a.Settings
+		p.clocks = append(p.clocks, a.Clock)
+	case Timer:
+		p.timers = append(p.timers, r.now.Add(a.After))
 	case Changed:
 		p.changed = append(p.changed, a)
 	case Query:

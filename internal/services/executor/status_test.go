@@ -282,3 +282,50 @@ func TestStatus_StaleDisks(t *testing.T) {
 		}
 	}
 }
+
+// The fencing has cleared the failures, but people must still see when the service is tried again.
+func TestStatus_RetryAfterABan(t *testing.T) {
+	t.Parallel()
+	r, _, _, w := owner(t, web)
+	w.State, w.RetryAt, w.Fencings = api.ServiceStopped, 2000, []record.Fencing{{Node: 1, Again: true}}
+	if got := r.shownAs("web").RetryAt; got.Unix() != 2000 {
+		t.Errorf("the next attempt is shown at %v", got)
+	}
+}
+
+func TestStatus_RecoveringFrom(t *testing.T) {
+	t.Parallel()
+	_, p, _, w := owner(t, web)
+	w.FailureReason = "it is broken"
+	for _, tc := range []struct{ service, cause, want string }{
+		{"service:web", "status check of service:web failed", "it is broken"},
+		{"service:web", "restart requested by anna", ""},
+		{"service:none", "", ""},
+	} {
+		w.TaskCause = tc.cause
+		if got := p.RecoveringFrom(tc.service); got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
+// Only the oldest member sends alerts, so that each one arrives once.
+func TestStatus_WhoSendsAlerts(t *testing.T) {
+	t.Parallel()
+	conf := newRig(t, 1, web).proc(1).Config()
+	for _, oldest := range []bool{false, true} {
+		s := Status{OldestMember: oldest}.Merge(cluster.Status{}, conf)
+		if !s.GroupMember || s.SendsAlerts != oldest {
+			t.Errorf("oldest %t: it is a member: %t; it sends alerts: %t", oldest, s.GroupMember, s.SendsAlerts)
+		}
+	}
+}
+
+func TestStatus_NeverRanOn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, web)
+	r.send(2, NeverRan{"service:web"})
+	if got := r.shownAs("web").NeverRanOn; !slices.Equal(got, []string{"n2"}) {
+		t.Errorf("it has never run on %q", got)
+	}
+}

@@ -57,6 +57,8 @@ func (x *step) violation() string {
 		return "it must stay promoted exactly until the opposite is proved"
 	case x.is("EndStop") && s.StopFailed() == x.ok:
 		return "the result of the stop is lost"
+	case x.is("Initialize") && s.StopFailed() != (was.StopFailed() && was.PossiblyRunning()):
+		return "a failed first stop must count exactly when something may be running"
 	case s.LeftToAdmin() && (goodStop || !was.LeftToAdmin() && !was.StopFailed()):
 		return "it is left to an administrator without a failed stop"
 	case s.ReportInFlight() && (!s.HasReport() || s.Report() != was.Report()):
