@@ -188,6 +188,7 @@ type form struct {
 // readForm notes the values that the form begins with, and takes what was posted. It
 // reports whether the form was posted without a fault.
 func (r *request) readForm(f *form) bool {
+	var read []*field
 	for _, s := range f.Sections {
 		for i := range s.Fields {
 			x := &s.Fields[i]
@@ -198,10 +199,14 @@ func (r *request) readForm(f *form) bool {
 			}
 			r.readField(x)
 			x.Advanced = x.Advanced && !x.changed()
-			x.Error = x.fault()
-			if x.Error != "" {
-				r.status, f.Error = http.StatusUnprocessableEntity, correctFields
-			}
+			read = append(read, x)
+		}
+	}
+	// The check of a field may look at any other one, so all are read first.
+	for _, x := range read {
+		x.Error = x.fault()
+		if x.Error != "" {
+			r.status, f.Error = http.StatusUnprocessableEntity, correctFields
 		}
 	}
 	return r.posted() && f.Error == ""
