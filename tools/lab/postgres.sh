@@ -31,9 +31,9 @@ append() { on "$1" sh -c "tee -a ${CONF:-/etc/postgresql/*/main}/$2" >/dev/null;
 # admit_client NODE lets the writer in.
 admit_client() { append "$1" pg_hba.conf <<<"host all postgres $NET.200/32 trust"; }
 
-# replicated N [DATA]: a cluster of N nodes, in which "haobox service add" has replicated the database of n1.
+# unreplicated N [DATA]: a cluster of N nodes without services or a key. Only n1 has a database, which is running.
 # SETTINGS has lines for postgresql.conf.
-replicated() {
+unreplicated() {
 	local n
 	"$LAB" conf "$1" | sed '/<rm>/,/<\/rm>/d' >"$TMP/cluster.conf"
 	machines "$1" "$TMP/cluster.conf"
@@ -47,6 +47,11 @@ replicated() {
 	done
 	must n1 "systemctl restart $UNIT"
 	within 60 on n1 haobox service list >/dev/null
+}
+
+# replicated N [DATA]: the same, after "haobox service add" has replicated that database.
+replicated() {
+	unreplicated "$@"
 	add() { T=90 on n1 haobox service add db --yes --postgres "$DATA" --ip "$NET.120/24"; }
 	add 2>&1 | grep 'haobox security key' || wrong "haobox service add does not ask for a key"
 	T=60 on n1 haobox security key || wrong "no key"

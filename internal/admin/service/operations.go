@@ -62,8 +62,8 @@ var (
 		Summary: "Check a new service on all nodes, add it, and try it on each node that may run it.",
 	}
 	AddPostgres = rpc.Operation[PostgresAddition, Result]{
-		Name: "service.add-postgres", Permission: access.Root, Limit: rpc.WaitLimit,
-		Summary: "Replicate a PostgreSQL server that is running on this node.",
+		Name: "service.add-postgres", Permission: access.Administer, Limit: rpc.WaitLimit,
+		Summary: "Restart a PostgreSQL server as a service, and replicate it to the other nodes.",
 	}
 	ProposeCheck = rpc.Operation[Name, ProposedCheck]{
 		Name: "service.propose-check", Permission: access.Configure, ReadOnly: true, Limit: rpc.WaitLimit,
@@ -138,7 +138,12 @@ type PostgresAddition struct {
 	Edit
 	// Data is the data folder of the server.
 	Data string `json:"data"`
+	// Node is where that server is running. Only root on that node may leave it out.
+	Node string `json:"node,omitempty"`
 }
+
+// Recipient tells luci which node must get the request.
+func (in PostgresAddition) Recipient() string { return in.Node }
 
 // Removal is the input of Remove.
 type Removal struct {

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/services/postgres"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -84,6 +85,9 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	if err == nil {
 		a.node, err = o.daemons().NodeName(ctx)
 	}
+	if err == nil {
+		err = in.checkRecipient(ctx, a.node)
+	}
 	if err != nil {
 		return Result{}, err
 	}
@@ -102,6 +106,19 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
 	return a.carryOut(ctx, change)
+}
+
+// checkRecipient refuses a request that may not be meant for the node own. A console, such as luci, may have reached
+// any node, and packages create a database in the same folder on each. The wrong one must not become the primary.
+func (in PostgresAddition) checkRecipient(ctx context.Context, own string) error {
+	switch {
+	case in.Node == "" && rpc.OriginOf(ctx).Console != "":
+		return rpc.Errorf(rpc.Invalid, "the request does not say which node has the data; "+
+			"run the command on that node, or choose it in luci's form")
+	case in.Node != "" && in.Node != own:
+		return rpc.Errorf(rpc.Invalid, "this request has reached %s; send it to %s itself", own, in.Node)
+	}
+	return nil
 }
 
 // carryOut does the steps of AddPostgres that change something. change is what the check of the edit has predicted.

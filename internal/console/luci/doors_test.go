@@ -27,7 +27,9 @@ func unknownTarget(row rpc.Row) []refused {
 }
 
 // takeAnyName are the operations whose target need not exist.
-var takeAnyName = []string{"service.add", "node.invite", "node.join", "trust.wipe", "service.propose-check"}
+var takeAnyName = []string{
+	"service.add", "service.add-postgres", "node.invite", "node.join", "trust.wipe", "service.propose-check",
+}
 
 func TestDoors_HasEachOperation(t *testing.T) {
 	t.Parallel()

@@ -48,11 +48,11 @@ func TestLaptop(t *testing.T) {
 		"HAOBOX_FINGERPRINT="+regexp.MustCompile(`[0-9a-f]{64}`).FindString(l.out))
 	for _, command := range []string{
 		"doctor", "cluster backup", "security trust wipe c", "quorum device add host", "cluster destroy --local --yes",
-		"service add db --postgres /db",
 	} {
 		l.runs(2, command, "run it on a node")
 	}
 	l.runs(0, "version")
+	l.runs(1, "service add db --postgres /db", "permission")
 	l.runs(1, "--cluster other status", "no cluster 'other'")
 	l.runs(0, "status --wait-for web=started")
 	l.runs(0, "service move web n2", "n2")

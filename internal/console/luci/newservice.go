@@ -1,6 +1,7 @@
 // This file is the form for "haobox service add", and the only way to add a service in luci. Unlike the other forms,
 // it makes no pending change: it turns its fields into the options of that command, and a node adds and starts the
-// service at once. Most fields are made from service.Options, as the command's flags are.
+// service at once. Most fields are made from service.Options, as the command's flags are. With a data directory of
+// PostgreSQL, the form calls the operation of "--postgres" instead, which is only for luci's administrators.
 
 package luci
 
@@ -10,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/admin/service"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -30,6 +32,7 @@ func (r servicePages) newServiceForm() *serviceForm {
 			topicSection(service.TopicResources, "Fill in at least one, and separate several values with spaces. "+
 				"A unit is stopped and disabled on all nodes, because the cluster starts it from now on.",
 				r.sharedFields()...),
+			r.postgresSection(),
 			topicSection(service.TopicHealth, "Without one, the service is not recovered if it hangs."),
 			topicSection(service.TopicPlacement, "By default, the service may run on any node.",
 				append(r.domainFields(), field{Name: "attributes", Label: "Other Attributes", Advanced: true,
@@ -40,8 +43,7 @@ func (r servicePages) newServiceForm() *serviceForm {
 	f.get("clone").Default = "all, or a number"
 	other := f.get("resource")
 	other.Kind, other.Default = multiline, "apache,server_root=/etc/apache2"
-	other.Help = "Write one on each line, as TYPE,KEY=VALUE. The nodes have these types: " + r.typeNames() + ". " +
-		`To replicate PostgreSQL, root must run "haobox service add --postgres" on the node that has the data.`
+	other.Help = "Write one on each line, as TYPE,KEY=VALUE. The nodes have these types: " + r.typeNames() + "."
 	for _, x := range f.fields() {
 		x.check = f.check
 	}
@@ -66,6 +68,23 @@ func topicSection(topic, help string, more ...field) *section {
 	}
 	s.Fields = append(s.Fields, more...)
 	return s
+}
+
+// postgresSection stands for --postgres. The command takes the server of its own node, so the form has to ask for one.
+func (r servicePages) postgresSection() *section {
+	nodes := []option{{"", "None"}}
+	for _, name := range nodeNames(r.scope.state.conf.Doc) {
+		nodes = append(nodes, option{name, name})
+	}
+	return &section{
+		Title: "Replicated PostgreSQL",
+		Help: "The cluster restarts a running server, and copies its data to the other nodes. " +
+			"The service becomes the primary. Only a luci administrator can do this.",
+		Fields: []field{
+			{Name: "postgres", Label: "Data Directory", Help: "On the other nodes, it must be empty or missing."},
+			{Name: "postgres-node", Label: "Node with the Data", Options: nodes},
+		},
+	}
 }
 
 // procedureFields are the options that say how to add the service, and do not describe it.
@@ -152,7 +171,7 @@ func optionOf(x *field) (name string, values []string) {
 		return "", []string{x.Name + "=" + x.Value}
 	case x.Name == "attributes":
 		return "", strings.Fields(x.Value)
-	case i < 0: // It is the name, or one of procedureFields.
+	case i < 0: // It is the name, or belongs to postgresSection or procedureFields.
 		return "", nil
 	case x.Kind == checkbox:
 		return x.Name, []string{"true"}
@@ -177,6 +196,10 @@ func (f *serviceForm) check(x *field) string {
 		return "Enter at least 1."
 	case x.Name == "health-command" && f.get("health").on():
 		return "Enter either a URL or a command."
+	case x.Name == "postgres" && !f.get("postgres-node").on():
+		return "Also choose the node with the data."
+	case x.Name == "postgres-node" && !f.addsPostgres():
+		return "Also enter the data directory."
 	}
 	if err != nil {
 		return sentence(err)
@@ -190,11 +213,13 @@ func (f *serviceForm) waitSeconds() int {
 	return seconds
 }
 
-// hasResource reports whether the service would have a resource. A clone to promote counts as one.
+func (f *serviceForm) addsPostgres() bool { return f.get("postgres").on() }
+
+// hasResource reports whether the service would have a resource. A clone to promote counts as one, as does a database.
 func (f *serviceForm) hasResource() bool {
 	const resourcesSection = 1
 	return slices.ContainsFunc(f.Sections[resourcesSection].Fields, func(x field) bool { return x.on() }) ||
-		f.get("promote").on()
+		f.get("promote").on() || f.addsPostgres()
 }
 
 func (f *serviceForm) input(dryRun bool) service.Edit {
@@ -261,14 +286,25 @@ func (r servicePages) newServicePage() error {
 		return r.show(p)
 	}
 	in := f.input(r.PostForm.Has("more")) // The form's second button, "more", is Dry Run.
-	return press(r.scope, service.Add, order[service.Result]{
+	o := r.additionOrder(p, f, in)
+	if !f.addsPostgres() {
+		return press(r.scope, service.Add, o, in)
+	}
+	database := service.PostgresAddition{Edit: in, Data: f.get("postgres").Value, Node: f.get("postgres-node").Value}
+	o.title += " with the database of " + database.Node
+	return press(r.scope, service.AddPostgres, o, database)
+}
+
+// additionOrder returns how to present the outcome of a form f on the page p. A failure or a dry run shows it again.
+func (r servicePages) additionOrder(p *page, f *serviceForm, in service.Edit) order[service.Result] {
+	return order[service.Result]{
 		title: "Add service " + in.Service, doing: "adding", tab: "services", patient: true, lasting: true,
 		done: func(out service.Result) { p.Notices = r.additionNotices(out, in.Check) },
 		answer: func(err error) error {
 			if err != nil {
 				r.reject(p.Form, errors.New(r.scope.c.forAllUsers(err.Error())))
 				f.mark(strings.Split(r.scope.redact(strings.TrimSpace(err.Error())), "\n"))
-				r.noteLeftover(p, in.Service)
+				r.noteLeftover(p, f)
 			}
 			if err != nil || in.Check {
 				return r.show(p)
@@ -278,16 +314,23 @@ func (r servicePages) newServicePage() error {
 			}
 			return r.redirect(r.scope.url("services"))
 		},
-	}, in)
+	}
 }
 
-// noteLeftover leads to a service that was added although it then failed. The form cannot add it a second time.
-func (r servicePages) noteLeftover(p *page, name string) {
-	if findService(r.scope.state.conf.Doc, name) == nil && findService(r.scope.c.snapshot().conf.Doc, name) != nil {
-		p.Notices = []notice{{busy, "Service " + name + " was added, but is not working on all its nodes. " +
-			"Its page shows its log, and lets you edit or remove it."}}
-		p.Buttons = []button{{Label: "Open " + name, Style: "primary", Href: r.scope.link("services", name).Href}}
+// noteLeftover leads to a service that was added although it then failed, and says how to go on.
+func (r servicePages) noteLeftover(p *page, f *serviceForm) {
+	name := f.get("name").Value
+	before, after := r.scope.state.conf.Doc, r.scope.c.snapshot().conf.Doc
+	isNew := findService(before, name) == nil && findService(after, name) != nil
+	if !isNew {
+		return
 	}
+	advice := "Its page shows its log, and lets you edit or remove it."
+	if f.addsPostgres() {
+		advice = "Fix the cause, and send this form again to continue."
+	}
+	p.Notices = []notice{{busy, "Service " + name + " was added, but is not working on all its nodes. " + advice}}
+	p.Buttons = []button{{Label: "Open " + name, Style: "primary", Href: r.scope.link("services", name).Href}}
 }
 
 // additionNotices says what has become of a new service, or what would.
@@ -312,7 +355,8 @@ func (r servicePages) additionNotices(out service.Result, dryRun bool) (all []no
 		}
 	}
 	if out.Offer != nil {
-		add(busy, "firewalld blocks its ports. To open them, choose Edit and fill in Ports to Open in firewalld.")
+		add(busy, "firewalld blocks its ports. To open them, edit "+status.Short(out.Offer.Service)+
+			", and fill in Ports to Open in firewalld.")
 	}
 	return all
 }

@@ -3,11 +3,13 @@
 package luci
 
 import (
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/util/access"
 )
@@ -45,6 +47,36 @@ func TestNewService(t *testing.T) {
 	c.tokenOf("viewer", "", access.View).gets(200, "GET c/service.output?service=shop", "", "withheld", "!order 4711")
 }
 
+// These nodes have no PostgreSQL, so the test ends where a node looks for the server. The lab case
+// postgres-added-in-luci goes on from there.
+func TestNewService_Postgres(t *testing.T) {
+	c := newConsole(t)
+	nodes := install(t, sample("c", "n1", "n2"), "n1", "n2")
+	for _, n := range nodes {
+		n.Write(corosyncconf.KeyPath, strings.Repeat("key ", 64)) // The database's password needs a key.
+	}
+	c.add(run(nodes))
+	const noServer = "PostgreSQL server is running in /srv/db"
+	b := c.as(root).open("/cluster/c/add-service").fill("Service Name", "db")
+	b.fill("Data Directory", "/srv/db").click("Add and Start").marks("postgres", "choose the node")
+	b.fill("Data Directory", "", "Node with the Data", "n1").click("Dry Run").marks("postgres-node", "directory")
+	// A node that got the request of another one would refuse it before it looks.
+	for _, n := range nodes {
+		b.fill("Data Directory", "/srv/db", "Node with the Data", n.Name).click("Add and Start").sees(noServer)
+	}
+
+	const call, input = "POST c/service.add-postgres", `{"service":"db","data":"/srv/db","node":"n2"}`
+	admin := c.tokenOf(root, "")
+	admin.gets(http.StatusConflict, call, input, noServer)
+	admin.gets(http.StatusBadRequest, call+"?on=n1", input, "has reached n1")
+
+	owner := access.OfRole("owner")
+	c.tokenOf("ann", "", owner...).gets(http.StatusForbidden, call, input)
+	c.as("bob", owner...).open("/cluster/c/add-service").
+		fill("Service Name", "db", "Data Directory", "/srv/db", "Node with the Data", "n2").
+		click("Dry Run").sees("Not Allowed", "!"+noServer)
+}
+
 // notInTheForm has the options of "haobox service add" that have no field of their name, and why.
 var notInTheForm = map[string]string{
 	"dry-run":     "it is a button",
@@ -52,7 +84,6 @@ var notInTheForm = map[string]string{
 	"yes":         "a question is a page",
 	"json":        "programs use the API",
 	"help":        "each field has its own",
-	"postgres":    "only root on the node with the data may call service.add-postgres",
 }
 
 func TestNewService_HasEachOptionOfTheCommand(t *testing.T) {

@@ -104,6 +104,8 @@ var situations = []struct {
 		{"service.promote", onWeb, "", "", "name the node"},
 		{"service.add", `{"service":"a b"}`, "", "", "not a valid"},
 		{"service.add", changeWeb, "", "", "already exists"},
+		{"service.add-postgres", `{"service":"db","data":"db","node":"n1"}`, "", "", "not an absolute path"},
+		{"service.add-postgres", `{"service":"db","data":"/db","node":"n9"}`, "", "", "has reached n1"},
 		{"service.set", changeWeb, "", "", "Change web?"},
 		{"service.remove", onWeb, "service remove web", "", "remove it first"},
 		{"service.remove", onOff, "service remove off", "", "Remove off?"},
@@ -255,6 +257,7 @@ var forConsoles = []refused{
 	{"key.change", "", "", "", "through luci"},
 	{"node.stop", "", "", "", "name of the node is missing"},
 	{"attribute.set", `{"name":"a"}`, "", "", "either --node or"},
+	{"service.add-postgres", `{"service":"db","data":"/db"}`, "", "", "which node has the data"},
 	{"logs.get", `{"since":"2001-01-01T00:00:00Z"}`, "", "", "last 24 hours"},
 }
 
