@@ -91,6 +91,22 @@ func TestWithdrawal_SlowEngine(t *testing.T) {
 	b.wantDid("ReadDisk, Unregister, Exit")
 }
 
+// A new vote ends the wait for the engine to confirm a withdrawal, so later decisions reach the disk.
+func TestWithdrawal_EndsWithTheNextVote(t *testing.T) {
+	t.Parallel()
+	for _, votesAgain := range []bool{false, true} {
+		c := voter()
+		c.withdraw()
+		if votesAgain {
+			c.vote(afterWrite)
+		}
+		next := c.withdrawal.nextBlock(c.now.Mono, Status{Message: MessageAck})
+		if written := next.Message == MessageAck; written != votesAgain {
+			t.Errorf("it votes again: %v; the decision is written: %v", votesAgain, written)
+		}
+	}
+}
+
 // A node that has won the election does not vote before the others can read that it is master.
 func TestWithdrawal_NoVoteWhileHeld(t *testing.T) {
 	t.Parallel()

@@ -83,3 +83,17 @@ func TestFenceDisk_FirstFeeding(t *testing.T) {
 		{"an old renewal", func(c *Core) { c.fenceDisk.renewedAt = 0 }, false},
 	})
 }
+
+// A notice counts from the write that has brought it to the disk. If each renewal began that time again, the reads
+// before the victim's reboot would prove nothing.
+func TestFenceDisk_RenewalKeepsTheAgeOfANotice(t *testing.T) {
+	t.Parallel()
+	checkRules(t, fencer, func(c *Core) time.Duration {
+		c.renewFenceBlock()
+		react(c, Timer{}, FenceWrote{})
+		return c.fenceDisk.writtenAt
+	}, []rule[time.Duration]{
+		{"a renewal", nil, 91 * time.Second},
+		{"a change", func(c *Core) { c.fenceDisk.scheduleWrite() }, 100 * time.Second},
+	})
+}

@@ -182,6 +182,20 @@ func TestPause_Announcements(t *testing.T) {
 	}
 }
 
+// TestPause_AnnouncedCall: an announcement names the call that hangs, and a read if the calls fail at once.
+func TestPause_AnnouncedCall(t *testing.T) {
+	t.Parallel()
+	checkRules(t, voter, func(c *Core) Action {
+		c.cfg.MaxPause = time.Minute
+		c.now.Mono += 3 * time.Second
+		c.outlastPause()
+		return c.out[len(c.out)-1]
+	}, []rule[Action]{
+		{"no call hangs", nil, Announce{CallRead}},
+		{"a write hangs", (*Core).heartbeat, Announce{CallWrite}},
+	})
+}
+
 func TestLease_Offer(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {

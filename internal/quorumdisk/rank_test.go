@@ -68,6 +68,22 @@ func TestRemote_RevivedMaster(t *testing.T) {
 	}
 }
 
+// TestRemote_MasterIsNotRevived: the vote is not delayed by a new master, nor by one whose clock is set back.
+func TestRemote_MasterIsNotRevived(t *testing.T) {
+	t.Parallel()
+	for name, before := range map[string]Status{
+		"a new master":             {Updater: 1, State: StateRunning, Timestamp: 19},
+		"a clock that is set back": {Updater: 1, State: StateMaster, Timestamp: 50},
+	} {
+		c := voter()
+		c.peers[1].observe(c.now.Mono, 1, before)
+		c.peers[1].observe(c.now.Mono, 1, Status{Updater: 1, State: StateMaster, Timestamp: 20, MasterMask: c.members})
+		if cast, _ := c.voteValue(); !cast {
+			t.Errorf("%s: no vote", name)
+		}
+	}
+}
+
 // TestRemote_Notice: a node obeys an eviction notice on a remote disk only if another one follows soon.
 func TestRemote_Notice(t *testing.T) {
 	t.Parallel()
@@ -189,6 +205,13 @@ func TestRank_Best(t *testing.T) {
 	})
 }
 
+func TestRank_UnrankedNodeIsBetterThanNone(t *testing.T) {
+	t.Parallel()
+	if got := voter().best(MaskOf(1)); got != 1 {
+		t.Errorf("the best node is %d", got)
+	}
+}
+
 func TestRank_UnrankedDaemonIsReported(t *testing.T) {
 	t.Parallel()
 	for standing, want := range map[Standing]bool{StandingUnknown: true, StandingOutside: false} {
@@ -198,6 +221,32 @@ func TestRank_UnrankedDaemonIsReported(t *testing.T) {
 		b.cycles(4)
 		if got := strings.Contains(strings.Join(b.log, "\n"), "incompatible qdiskd"); got != want {
 			t.Errorf("standing %d: reported is %v", standing, got)
+		}
+	}
+}
+
+// A block without a rank is reported only if a live daemon has written it, and then not in each cycle.
+func TestRank_OnlyLiveUnrankedDaemonsAreReported(t *testing.T) {
+	t.Parallel()
+	unranked := func(at uint64) Status { return Status{Updater: 4, State: StateRunning, Timestamp: at} }
+	ranked := func(at uint64) Status {
+		return Status{Updater: 4, State: StateRunning, Timestamp: at, Rank: Rank{Standing: StandingInside}}
+	}
+	for name, tc := range map[string]struct {
+		reads []Status
+		lines int
+	}{
+		"heartbeats":                  {[]Status{unranked(1), unranked(2), unranked(3), unranked(4)}, 1},
+		"a block from before":         {[]Status{unranked(1), unranked(1)}, 0},
+		"a block that was cleared":    {[]Status{ranked(1), ranked(2), {Updater: 4}}, 0},
+		"another node has written it": {[]Status{ranked(1), ranked(2), {Updater: 1, State: StateRunning}}, 0},
+	} {
+		c := voter()
+		for _, s := range tc.reads {
+			c.observeBlocks(&Blocks{3: {Status: s}})
+		}
+		if got := strings.Count(fmt.Sprint(c.out), "incompatible qdiskd"); got != tc.lines {
+			t.Errorf("%s: %d lines in the log, want %d", name, got, tc.lines)
 		}
 	}
 }
@@ -236,6 +285,7 @@ func TestRank_Bid(t *testing.T) {
 		{"unless its node is down", bids(StateNone), "Master none"},
 		{"an equal is starting", starts, "Running bid"},
 		{"a lower node is", together(starts, inside), "Master none"},
+		{"one without a rank is", func(c *Core) { starts(c); c.peers[3].block.Rank = Rank{} }, "Running bid"},
 	})
 }
 

@@ -3,6 +3,7 @@ package quorumdisk
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestReach_FollowsTheNetwork(t *testing.T) {
@@ -73,5 +74,89 @@ func TestReach_SparesNoMember(t *testing.T) {
 	c.own.Reach, c.peers[4] = ReachNoLink, insider(StateRunning, 0)
 	if c.mustSpare(1) || !c.mustSpare(4) {
 		t.Errorf("spared: the member %v, the other node %v", c.mustSpare(1), c.mustSpare(4))
+	}
+}
+
+// TestReach_CutOffNodeDoesNotFence: node 3 is alive on the other side of a split.
+func TestReach_CutOffNodeDoesNotFence(t *testing.T) {
+	t.Parallel()
+	for reach, want := range map[Reach]bool{ReachNoLink: true, ReachLink: false} {
+		c := fencer()
+		c.own.Reach, c.peers[3] = reach, insider(StateRunning, 0)
+		refused := slices.Contains(c.Step(c.now, Fence{3}), Action(Fenced{3, errCutOff}))
+		if begun := c.victims[3].job != nil; refused != want || begun == want {
+			t.Errorf("with the reach %d, the fencing is refused: %v, and has begun: %v", reach, refused, begun)
+		}
+	}
+}
+
+// TestReach_MasterYields: the master loses its link for clients, while node 2 has one.
+func TestReach_MasterYields(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		ringWorks, lostBefore, yields bool
+	}{
+		"the ring stands still":            {yields: true},
+		"an earlier outage does not count": {lostBefore: true, yields: true},
+		"the ring works":                   {ringWorks: true},
+	} {
+		cfg := testConfig(1)
+		cfg.RebootDelay = 10 * time.Second // This is the token timeout.
+		b := newBed(t, cfg)
+		b.othersHang = true // That rules out an ordinary handover.
+		b.master()
+		b.other(2, StateRunning, func(s *Status) {
+			s.Reach, s.Rank = ReachLink, Rank{Standing: StandingInside, SiteNodes: 1}
+		})
+		b.cycles(5)
+		if tc.lostBefore {
+			b.tell(Network{Lost: true})
+			b.cycles(yieldAfter - 1)
+			b.tell(Network{Link: true})
+			b.cycles(1)
+		}
+		b.tell(Network{Lost: true})
+		for cycle := range yieldAfter {
+			b.all = nil
+			if b.own().State != StateMaster {
+				t.Fatalf("%s: it has stepped down after only %d cycles", name, cycle)
+			}
+			b.cycles(1)
+			if !slices.Contains(b.all, Action(RollCall{})) {
+				t.Errorf("%s: cycle %d has no roll call", name, cycle)
+			}
+			if tc.ringWorks {
+				b.tell(RollCall{})
+			}
+		}
+		yielded := b.own().State == StateRunning
+		if yielded != tc.yields || b.logged("Giving the master role up to node 2") != tc.yields {
+			t.Errorf("%s: it is %v: %q", name, b.own().State, b.log)
+		}
+	}
+}
+
+// TestReach_YieldingNeedsAGoodRead: this master has long been behind node 4, which is in another ring.
+func TestReach_YieldingNeedsAGoodRead(t *testing.T) {
+	t.Parallel()
+	checkRules(t, voter, func(c *Core) State {
+		c.own.State, c.peers[1], c.peers[4] = StateMaster, peer{}, insider(StateRunning, 0)
+		c.reach = reachState{ahead: MaskOf(4), behindCycles: 20}
+		c.advanceHandover()
+		return c.own.State
+	}, []rule[State]{
+		{"a good cycle", nil, StateRunning},
+		{"a bad cycle", func(c *Core) { c.cycle.failed = true }, StateMaster},
+	})
+}
+
+// TestReach_OnlyTheMasterCalls: another node that clients cannot reach has no need to test the ring.
+func TestReach_OnlyTheMasterCalls(t *testing.T) {
+	t.Parallel()
+	b := follow(t, nil)
+	b.tell(Network{Lost: true})
+	b.cycles(yieldAfter)
+	if slices.Contains(b.all, Action(RollCall{})) {
+		t.Error("it has sent a roll call")
 	}
 }

@@ -97,6 +97,7 @@ func TestRules_Vote(t *testing.T) {
 		{"that has run out", func(c *Core) { c.peers[4].leasedUntil = 100 * s }, casts},
 		{"a lease in this ring", func(c *Core) { c.peers[3].leasedUntil = 101 * s }, casts},
 		{"the master's disk pauses", func(c *Core) { c.peers[1].paused = true }, keeps},
+		{"while its predecessor leaves", func(c *Core) { c.peers[1].paused, c.own.State = true, StateExiting }, keeps},
 		{"the hold is over", heldInNewRing(0), casts},
 		{"the ring can wait for its end", heldInNewRing(5*s - 1), waits},
 		{"it cannot", heldInNewRing(5 * s), withdraws},
