@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	rpc "github.com/digitalocean/go-libvirt"
@@ -136,6 +137,8 @@ func (h *fakeHost) hasLockedDisk(context.Context, rpc.Domain) (bool, error) {
 func (h *fakeHost) destroy(context.Context, rpc.Domain) error {
 	h.note("destroy")
 	switch {
+	case h.has("mute"):
+		return errNoAnswer
 	case h.has("unkillable"):
 		return errors.New("cannot kill QEMU")
 	case h.has("overtaken"):
@@ -287,6 +290,28 @@ func TestPower(t *testing.T) {
 			t.Errorf("%s of %s: %q, %v; want %q, %q", c.action, c.hosts, orders, err, c.orders, c.fault)
 		}
 	}
+}
+
+// TestSwitchOff_Aftermath: a guest that was on is not reported as "already off". Only a request that libvirt has not
+// answered stays open, and so holds the next start back.
+func TestSwitchOff_Aftermath(t *testing.T) {
+	t.Parallel()
+	type aftermath struct{ changed, open bool }
+	synctest.Test(t, func(t *testing.T) {
+		for host, want := range map[string]aftermath{
+			"destroyed":                 {},
+			"running":                   {changed: true},
+			"saved image":               {changed: true},
+			"running>crashed overtaken": {changed: true},
+			"running mute":              {changed: true, open: true},
+		} {
+			g, _ := newGuest(host)
+			changed, err := g.switchOff(t.Context(), time.Hour)
+			if got := (aftermath{changed, g.ledger.Remaining(agentproto.Off, g.plug) > 0}); got != want {
+				t.Errorf("%s: %+v, %v; want %+v", host, got, err, want)
+			}
+		}
+	})
 }
 
 // slowHost is a host whose start does not end.

@@ -115,8 +115,8 @@ func TestAgent_OpenRequests(t *testing.T) {
 
 func TestStories_Overdue(t *testing.T) {
 	foreign := func(w *world, p *Plan) {
-		w.ledger, p.Cycle = &agentproto.Ledger{Now: func() time.Time { return w.now }}, true
-		w.ledger.Begin(agentproto.Off, p.Guest, 0)(true)
+		p.Cycle = true
+		w.leaveOpen(agentproto.Off, p.Guest)
 	}
 	runStories(t, []story{
 		{"an order is repeated only when its answer is given up", "off", "on; Deactivate: drop@15s", nil,
@@ -129,5 +129,56 @@ func TestStories_Overdue(t *testing.T) {
 			"0s SSI_Query, 0s Recycle, 0s waiting up to *, 0s *has appeared before it was proven off*"},
 		{"the logon of a cycle could not be held back", "reboot", "on", foreign,
 			"0s Deactivate, 1s waiting up to *, 40s Activate, 40s ok"},
+		{"an order without an answer does not extend power_timeout", "off", "on; Deactivate: hang",
+			func(_ *world, p *Plan) { p.PowerTimeout = 2 * time.Second }, "0s Deactivate, 2s *power OFF*"},
+		{"nor does it hold the logon back for ever", "reboot", "off; Status: on; Deactivate: hang", nil,
+			"0s Deactivate, 20s SSI_Query, 20s waiting up to *, 55s Activate, 56s ok"},
+		{"off watches the guest for as long as a logon is open", "off", "off",
+			func(w *world, p *Plan) { w.leaveOpen(agentproto.On, p.Guest) },
+			"0s watching guest CNODE1 for up to 40 s*, 40s SSI_Query, 40s Recycle, 40s already"},
 	})
+}
+
+// leaveOpen gives the world a ledger with a request of another agent, whose fate is unknown.
+func (w *world) leaveOpen(action, guest string) {
+	w.ledger = &agentproto.Ledger{Now: func() time.Time { return w.now }}
+	w.ledger.Begin(action, guest, 0)(true)
+}
+
+// TestCore_RebootLeavesNothingOpen: an open logon would delay the next fencing of the guest.
+func TestCore_RebootLeavesNothingOpen(t *testing.T) {
+	t.Parallel()
+	w := newWorld(powerOn)
+	p := w.plan(agentproto.Reboot)
+	o, _ := w.run(t, p)
+	if open := w.ledger.Remaining(agentproto.On, p.Guest); o.Err != nil || open > 0 {
+		t.Errorf("the logon stays open for %v; the error is %v", open, o.Err)
+	}
+}
+
+// TestCore_DeferredRebootAsksNoMore: the core sends nothing once it has left the logon to its caller.
+func TestCore_DeferredRebootAsksNoMore(t *testing.T) {
+	t.Parallel()
+	w := newWorld(powerOn)
+	p := w.plan(agentproto.Reboot)
+	p.DeferOn = true
+	w.leaveOpen(agentproto.Off, p.Guest)
+	o, _ := w.run(t, p)
+	if lastCall := w.times[len(w.times)-1]; !o.Deferred || !lastCall.Before(w.now) {
+		t.Errorf("%+v at %v, with a last call at %v", o, w.now, lastCall)
+	}
+}
+
+// TestCore_NoWaitForAGuestThatIsOn: another agent sends an order while the core asks for the status.
+func TestCore_NoWaitForAGuestThatIsOn(t *testing.T) {
+	t.Parallel()
+	w := newWorld(powerOn)
+	p, ledger := w.plan(agentproto.On), &agentproto.Ledger{Now: func() time.Time { return w.now }}
+	core := NewCore(p, ledger)
+	status := core.Step(w.now, nil).Calls[0]
+	ledger.Begin(agentproto.Off, p.Guest, 0)
+	acts := core.Step(w.now, new(w.serve(status)))
+	if acts.Done == nil || !acts.Done.On || len(acts.Notices) > 0 {
+		t.Errorf("the outcome is %+v, with the notices %q", acts.Done, acts.Notices)
+	}
 }

@@ -66,7 +66,11 @@ func TestFence_Permits(t *testing.T) {
 				}
 				return &agentproto.FaultError{Detail: "no permit"}
 			}
+			began := time.Now()
 			out := d.fence(t.Context(), plan)
+			if own := time.Since(began) - time.Duration(asked)*tc.wait; tc.off && own >= plan.PowerTimeout {
+				t.Errorf("%s: the guest is off, but the agent has waited until its limit", name)
+			}
 			if orders := b.requests(smapi.ImageDeactivate); orders != tc.orders || (out.Err == nil) != tc.off {
 				t.Errorf("%s: %v after %d orders", name, out.Err, orders)
 			}

@@ -246,6 +246,8 @@ func TestStories_SilentMembers(t *testing.T) {
 			"0s SSI_Query@1, 0s member ZVM2:" + isDown + "0s SSI_Query@1, 0s Recycle@1, 0s Activate@1, 0s ok"},
 		{"down: a connection that is never refused costs a second", "status", "off | dead", down("Joined Down Down"),
 			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "1s SSI_Query@1, 1s Name_Query_DM@1, 1s off"},
+		{"down: also while the other member is slow", "status", "off; Status: - -@3s | dead", down("Joined Down"),
+			"1s SSI_Query@1, 1s member ZVM2:" + isDown + "3s SSI_Query@1, 3s Name_Query_DM@1, 3s off"},
 		{"down: only in mode Stable", "off", "off | closed", func(w *world, p *Plan) {
 			down("Joined Down")(w, p)
 			w.mode = "Influx"
@@ -305,6 +307,8 @@ func TestStories_Reboot(t *testing.T) {
 			checked + "0s *privileges*may not call SSI_Query*Image_Activate returned 100/16*"},
 		{"also the one that the guest exists", "reboot", "off; Recycle: 100/16; Activate: 100/16", nil,
 			checked + "0s *privileges*does not say whether it exists*"},
+		{"or one whose answer is lost, and which starts the guest", "reboot", "off; SSI: 100/16; Activate: lose", nil,
+			checked + "0s Activate, 0s ok"},
 		{"a proof does not", "reboot", "off; Activate: 100/16", nil, checked + "0s *power ON: *100/16*, 0s ok"},
 		{"a guest that was forced off has existed", "reboot", "on; Activate: 200/4", nil,
 			"0s Deactivate, 1s Activate, 1s *power ON: *200/4*, 1s ok"},
@@ -342,6 +346,8 @@ func TestStories_On(t *testing.T) {
 		{"a refusal ends it at once", "on", "locked", nil, "0s Status_Query, 0s Unable to connect*120/0*"},
 		{"also one of the member that starts the guest", "on", "off; Status: - 100/16 | off", once,
 			"0s Activate@1, 0s Status_Query@1, 0s *privileges*"},
+		{"the next attempt asks that member again", "on", "off; Status: - 100/16 | off", nil,
+			"0s Activate@1, 0s Status_Query@1, 0s Activate@1, 0s ok"},
 		{"the only server is named if it is silent", "on", "closed", once, "10s Unable to connect*"},
 		{"one of several is not", "on", "off; Activate: lie... | closed", brief,
 			"0s Activate@1, 1s Activate@1, 3s *not logged on after 3 s"},

@@ -120,6 +120,10 @@ func TestQueryTopology(t *testing.T) {
 				t.Errorf("with a silent address and the limit %v: %+v, %v", limit, c, err)
 			}
 		}
+		b.fault(t, "function=SSI_Query,do=code,rc=100,rs=16")
+		if c, err := query("", 0); err != nil || !c.Forbidden {
+			t.Errorf("without the authority for SSI_Query: %+v, %v", c, err)
+		}
 	})
 }
 
