@@ -61,6 +61,8 @@ func TestAttempt(t *testing.T) {
 		{"they learn of the order of another master", fencing.Fence{OpenOff: 1500 * time.Millisecond},
 			texts{"fence_zvm + a"}, works, "open_off=2 action=off agent=fence_zvm action=off agent=a " +
 				"open_off=2 action=on agent=fence_zvm action=on agent=a", true},
+		{"unless they control no hypervisor", fencing.Fence{OpenOff: time.Second}, texts{"fence_qdisk"}, works,
+			"agent=fence_qdisk", true},
 		{"that is only for a reboot", fence, texts{`fence_zvm action="off"`}, works,
 			"action=off agent=fence_zvm", true},
 		{"an agent fails", fence, texts{"a"}, Ended{Exit: 1}, "agent=a", false},

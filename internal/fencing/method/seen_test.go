@@ -27,6 +27,7 @@ func TestSeen(t *testing.T) {
 		"1 1":           {{}},
 		"0 0":           {{Seen: seen(api.CodeStatusOn, true)}},
 		"device device": {{Running: true}},
+		"auto auto":     {{Running: true, Brief: true}},
 		"0 1": {
 			{Seen: seen(api.CodeStatusOff, true)}, {Seen: seen(api.CodeStatusOff, false)},
 			{Seen: seen(api.CodeStatusError, true)},

@@ -330,6 +330,8 @@ func TestFollow_Rewinds(t *testing.T) {
 		}, "slot, stop, rewind, start, connect", ""},
 		{"delayed", func(f *fakeNode) { f.start(); delayed(f); f.rules[0].only(1) }, "slot, stop",
 			"restarting the server"},
+		{"delayed, and does not stop", func(f *fakeNode) { f.start(); delayed(f); f.on(writeState).fail(broken) },
+			"slot, failed", "it broke"},
 		{"at a target", func(f *fakeNode) { f.start(); atTarget(f); f.rules[0].only(1) }, "slot, stop",
 			"restarting the"},
 		{"needs more WAL to take connections", func(f *fakeNode) { crashed(f); f.on("login").fail(notReady) },
@@ -365,6 +367,11 @@ func TestFollow_Rewinds(t *testing.T) {
 		{"marked: the settings cannot be restored", func(f *fakeNode) {
 			f.on("write " + fakeData + "/postgresql.conf").fail(broken)
 		}, "slot, rewind, failed", "this node's postgresql.conf"},
+		{"marked: pg_rewind does nothing, and the mark stays", func(f *fakeNode) {
+			noRebuild(f)
+			f.on("pg_rewind --").say("")
+			f.on("remove " + mark).fail(broken)
+		}, "slot, failed", "it broke"},
 		{"marked: the mark stays", func(f *fakeNode) { f.on("remove " + mark).fail(broken) }, "slot, rewind, failed",
 			"it broke"},
 	})

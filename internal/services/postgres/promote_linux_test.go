@@ -156,7 +156,7 @@ func TestPromote_HoldsCommits(t *testing.T) {
 			"it broke"},
 		{"a lock holds the checkpoint up", func(f *fakeNode) { f.on("CHECKPOINT").fail(locked) },
 			"wait for haobox_n2, " + restarted, ""},
-		{"delayed replay", delayed, hold + "checkpoint, checkpoint, promote, wait for haobox_n2", ""},
+		{"delayed replay", delayed, hold + "checkpoint, checkpoint, promote, wait for haobox_n2", "is the primary"},
 		{"recovery target", atTarget, restarted, "again for its promotion: it has stopped at a recovery target"},
 		{"recovery target, alone", func(f *fakeNode) { atTarget(f); alone(f) },
 			"stop, start, " + hold + "promote, wait for nobody", ""},

@@ -342,6 +342,35 @@ func TestReplica_Interrupted(t *testing.T) {
 	}
 }
 
+// A command that has waited for a snapshot which never came is part of the next snapshot, and is not applied again.
+func TestReplica_InterruptedWithAHeldCommand(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, lists(3), 1, 2)
+	g.view(1, 2, 3)
+	g.flush(1, 2, 3)
+	g.say(2, "a")
+	g.flush(2)
+	g.leave(1)
+	g.want("2:a", 2, 3)
+}
+
+// A member whose history has lost is not current until it has the other one, even if the engine has reported the
+// winner as a new member, and not as the other side of a split.
+func TestReplica_LosesToAJoiner(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, lists(2), 1)
+	g.say(1, "a")
+	g.newRing(2)
+	g.settle()
+	g.all[1].sees = nil // This makes it a new member.
+	g.newRing(1, 2)
+	g.flush(1, 2)
+	if g.all[2].r.Current() {
+		t.Error("node 2 is current before the snapshot")
+	}
+	g.want("1:a", 1, 2)
+}
+
 // A member that leaves decides nothing more. The others go on without a word, even if
 // their state is fresh.
 func TestReplica_Leave(t *testing.T) {

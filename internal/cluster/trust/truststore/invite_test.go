@@ -241,6 +241,22 @@ func TestInvitation_LastsByTheUptime(t *testing.T) {
 	})
 }
 
+// The uptime is less exact than the clock, which must not make the end of an invitation differ from list to list.
+func TestInvitation_KeepsItsEnd(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		n.write("/proc/sys/kernel/random/boot_id", "a\n")
+		n.write("/proc/uptime", "100.00 1.00\n")
+		must(Invite(n.env.Env, n.conf(), Guest{New: true}, time.Hour))
+		want := time.Now().Add(time.Hour)
+		n.write("/proc/uptime", "101.01 1.00\n") // The write takes a second.
+		all := n.trusts()
+		i := slices.IndexFunc(all, func(x trust.Trust) bool { return x.Kind == trust.Invitation })
+		if i < 0 || !all[i].Until.Equal(want) {
+			t.Errorf("got %+v, want an invitation until %v", all, want)
+		}
+	})
+}
+
 // jumped is a clock that has been set.
 type jumped struct {
 	platform.Clock

@@ -36,7 +36,7 @@ import (
 //
 //	< agent netfs                   chooses the agent; it is fs at first, for /dev/sda with ext4 on /m
 //	< set fstype=xfs                changes parameters; "_" is a blank in a value
-//	< dialect ocf, < depth 20       change the call, and so do "< others 1" and "< timeout 2m"
+//	< dialect ocf, < depth 20       change the call, and so do "< others 1", "< timeout 2m" and "< enforced 2m"
 //	< file PATH TEXT                writes a file; "< link PATH TARGET" and "< remove PATH" work likewise
 //	< old PATH, < env NAME VALUE    makes a file older than the others, or sets a variable
 //	< process 77 cwd=/m fd/3=/m/x   makes a process with links in its folder of /proc
@@ -167,6 +167,8 @@ func (k *kernel) obey(order string) {
 		k.call.Dialect, k.call.Timeout = agents.OCF, 20*time.Second
 	case "timeout":
 		k.call.Timeout, _ = time.ParseDuration(rest)
+	case "enforced":
+		k.call.Enforced, _ = time.ParseDuration(rest)
 	case "depth":
 		k.call.Depth, _ = strconv.Atoi(rest)
 	case "others":
@@ -350,7 +352,7 @@ func (k *kernel) runAgent(ctx context.Context, action string, params []agents.Pa
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	c.Dialect, c.Timeout, c.Others = k.call.Dialect, k.call.Timeout, k.call.Others
+	c.Dialect, c.Timeout, c.Enforced, c.Others = k.call.Dialect, k.call.Timeout, k.call.Enforced, k.call.Others
 	c.Log = func(level slog.Level, text string) {
 		if level > slog.LevelDebug {
 			k.say(platform.LevelName(level) + ": " + text)
