@@ -145,5 +145,5 @@ func (h *daemonHost) runsServices(ctx context.Context) bool {
 	if err != nil {
 		return daemon.AnyServiceSaved(h.d.Env.FS)
 	}
-	return weight > 0
+	return weight > 0 || daemon.AnyServiceSaved(h.d.Env.FS) // The weight is 0 while rgmanager is starting.
 }
