@@ -81,6 +81,8 @@ func (m Machine) LocalNodeName(ctx context.Context, c *Call) (string, error) {
 // none. A name that is not that of a node never counts as a proof. node must not be empty.
 func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof string, err error) {
 	switch {
+	case node == "":
+		return "", errNoNode
 	case c.underPacemaker():
 		return proveInactiveByPacemaker(ctx, c, node)
 	case node == c.Env.Getenv(OffVariable):
