@@ -110,7 +110,7 @@ func (vd *validator) validateAndSend(q *heldRequest) {
 		q.node, q.until = n.Process(), vd.now.Add(ValidateLimit)
 		vd.held = append(vd.held, q)
 		vd.broadcast(state.ValidateMsg{ID: q.id, To: q.node, Service: q.service})
-	case stops && len(q.refused) > 0:
+	case len(q.refused) > 0:
 		vd.refuse(q)
 	default:
 		vd.sendRequest(q)
