@@ -83,6 +83,17 @@ func TestCheckSBD(t *testing.T) {
 	}
 }
 
+// Some kernels do not show the timeout of the watchdog. Any other failure to read it proves nothing.
+func TestCheckSBD_UnknownTimeout(t *testing.T) {
+	t.Parallel()
+	for target, guarded := range map[string]bool{"missing": true, ".": false} {
+		env, conf := withSBD(t, map[string]string{"sys/class/watchdog/watchdog0/timeout": "->" + target})
+		if err := CheckSBD(t.Context(), env.Env, conf, "n1"); (err == nil) != guarded {
+			t.Errorf("the timeout is a link to %q: got %v", target, err)
+		}
+	}
+}
+
 // TestSBDWatch follows the end of sbd into the memory of another node.
 func TestSBDWatch(t *testing.T) {
 	t.Parallel()

@@ -107,7 +107,10 @@ func watchdogOf(files platform.FS, pid string) (time.Duration, error) {
 		if number == "" {
 			number = "0"
 		}
-		text, _ := files.ReadFile("/sys/class/watchdog/watchdog" + number + "/timeout")
+		text, err := files.ReadFile("/sys/class/watchdog/watchdog" + number + "/timeout")
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return 0, fmt.Errorf("read the timeout of sbd's watchdog: %w", err)
+		}
 		seconds, _ := strconv.Atoi(strings.TrimSpace(string(text)))
 		return time.Duration(seconds) * time.Second, nil
 	}
