@@ -155,9 +155,12 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The record of the named secrets is only a second copy of their values, so a failure to read it is no error. The
-	// next loop reads the file of each secret, and fails if it cannot.
-	recorded, _ := secrets.Values(c.env.FS)
+	// The record has the value of a secret even if its file is lost or was edited.
+	_, err = c.env.FS.ReadFile(secrets.RecordPath)
+	if err := unreadableSecrets(secrets.RecordPath, err); err != nil {
+		return nil, err
+	}
+	recorded, _ := secrets.Values(c.env.FS) // It fails only without a record. The next loop reads the files.
 	for _, value := range recorded {
 		k.redactor.Learn(value)
 	}
