@@ -53,7 +53,12 @@ type knownConf struct {
 	files    map[string]string // configurations without secrets, or what is wrong with them
 	subjects []string          // of "haobox why": services and nodes
 	others   []string          // nodes
+	warning  string            // a line for the sender, or ""
 }
+
+// failedScript does not name the script, because its command line may have a secret.
+const failedScript = "a password script has failed, so its password cannot be hidden: " +
+	"search the archive for it before you send it\n"
 
 // collector gathers a report on one node.
 type collector struct{ env platform.Env }
@@ -74,6 +79,7 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 	if err != nil {
 		return err
 	}
+	fmt.Fprint(c.env.Stderr, k.warning)
 	out := c.env.Stdout
 	if to != "-" {
 		to = cmp.Or(to, folder+".tar.gz")
@@ -232,8 +238,11 @@ func (c collector) learnSecrets(ctx context.Context, k *knownConf, sources confi
 		out := platform.Tail{Limit: maxGathered}
 		// A script that fails does not prevent the report, which may be about just that failure. Whatever it has
 		// printed counts as a password.
-		_, _ = c.env.Runner.Run(ctx,
+		res, err := c.env.Runner.Run(ctx,
 			platform.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Limit: scriptLimit})
+		if err != nil || !res.OK() {
+			k.warning = failedScript
+		}
 		k.redactor.LearnFile(lastLines(&out))
 	}
 	for _, file := range sources.Files {
@@ -348,7 +357,8 @@ func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, n
 			return err
 		}
 	}
-	if err := addFile(archive, folder+"/README", k.redactor.Text(Index(host, now, index, k.others)), now); err != nil {
+	readme := k.redactor.Text(Index(host, now, index, k.others)) + k.warning
+	if err := addFile(archive, folder+"/README", readme, now); err != nil {
 		return err
 	}
 	return archive.Close()
