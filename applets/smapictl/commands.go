@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/exit"
 )
@@ -197,12 +198,16 @@ func (t *tool) active(c *cli.Context) error {
 // guest may be running on another member, so its state is "unknown". The first call asks the server, and prints a
 // warning in that case.
 //
-// A system outside any SSI cluster answers that question with an error, and so does one that does not allow the user
-// to ask. So after any error the state is "off", which then says only that the guest is not active on this system.
+// A system outside any SSI cluster says so with an error. After any other error, the state is "unknown" too.
 func (t *tool) stateOfInactive(c *cli.Context) string {
 	if t.inactiveState == "" {
 		t.inactiveState = smapi.PowerOff.String()
-		if ssi, err := t.client.SSI(c.Context); err == nil && len(ssi.Hosts()) > 1 {
+		switch ssi, err := t.client.SSI(c.Context); {
+		case err != nil && !zvm.IsStandalone(err):
+			t.inactiveState = "unknown"
+			fmt.Fprintf(t.env.Stderr, "smapictl: cannot tell whether a guest that is not active here runs on "+
+				"another member of an SSI cluster: %v\n", err)
+		case len(ssi.Hosts()) > 1:
 			t.inactiveState = "unknown"
 			fmt.Fprintf(t.env.Stderr, "smapictl: a guest that is not active here may run on "+
 				"another member of the SSI cluster (%s): ask them all\n", smapi.SystemNames(ssi.Hosts()))

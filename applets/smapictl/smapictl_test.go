@@ -136,6 +136,13 @@ func TestCommands(t *testing.T) {
 		c.Systems[0].Guests[0].Member = "ZVM2"
 	}
 	inactive := func(c *zvmsim.Config) { c.Systems[0].Guests[0].On = false }
+	failedSSI := func(how string) func(*zvmsim.Config) {
+		f, err := zvmsim.ParseFault("function=SSI_Query," + how)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return func(c *zvmsim.Config) { inactive(c); c.Faults = append(c.Faults, f) }
+	}
 	shared := func(c *zvmsim.Config) {
 		c.Systems[0].Guests[0].Directory = []string{"USER CNODE1", "MDISK 0200 3390 1 10 QDISK1 MW"}
 		c.Systems[0].Guests[1].Directory = []string{"USER CNODE2", "LINK CNODE1 0200 0201 RR"}
@@ -169,6 +176,8 @@ func TestCommands(t *testing.T) {
 			c.Systems[0].Members[1].State = zvmsim.MemberDown
 		},
 			"list", 0, `CNODE1    off\nCNODE2    on\n`, ``},
+		{"list without an answer about SSI", failedSSI("do=code,rc=396,rs=1"), "list", 0,
+			`CNODE1    unknown\nCNODE2    on\n`, `smapictl: cannot tell whether .*: SSI_Query: return code 396.*\n`},
 		{"list of one member", members, "list", 0, `CNODE1    unknown\nCNODE2    on\n`, `smapictl: .*\n`},
 		{"status of all as JSON", nil, "status --json", 0,
 			`\{"guest":"CNODE1","state":"on"\}\n\{"guest":"CNODE2","state":"on"\}\n`, ``},

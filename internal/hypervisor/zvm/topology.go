@@ -58,6 +58,12 @@ func restIsDown(ssi smapi.SSI, answering, silent int) bool {
 	return len(ssi.Hosts()) == answering && answering+silent <= len(ssi.Members)
 }
 
+// IsStandalone reports whether the error of SSI_Query says that the system is not in an SSI cluster.
+func IsStandalone(err error) bool {
+	e, answered := errors.AsType[*smapi.ResultError](err)
+	return answered && result{smapi.SSIQuery, e.Return, e.Reason}.standalone()
+}
+
 // notDown ends the message about a silent member that SSI_Query has not excused.
 func notDown(ssi smapi.SSI) string {
 	switch {
