@@ -169,7 +169,8 @@ func moving(s api.Service) bool {
 	if s.State == api.ServiceStarted || s.Busy() == "" {
 		return false
 	}
-	return !slices.Contains([]api.Obstacle{api.WaitForOwner, api.WaitForNode, api.WaitForQuorum}, s.Wait.For)
+	notAwaited := []api.Obstacle{api.WaitForOwner, api.WaitForNode, api.WaitForQuorum, api.WaitForHealth}
+	return !slices.Contains(notAwaited, s.Wait.For)
 }
 
 // AwaitMoves waits for the moves that maintenance mode lets finish. It fails if one of them leaves its service down.
