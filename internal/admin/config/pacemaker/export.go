@@ -193,6 +193,7 @@ func (x *exporter) resources() {
 		if len(n.Methods) == 0 {
 			x.note("node %s has no method: nothing can fence it", n.Name)
 		}
+		delayed := false
 		for i, m := range n.Methods {
 			if !x.checkMethod(n.Name, m) {
 				continue
@@ -208,8 +209,8 @@ func (x *exporter) resources() {
 				r := x.resource(n, d, *fd, x.switchesOnAgain(m, d.Name))
 				addOnce(&l.devices, r.name)
 				// fenced waits once, but Pacemaker before each device. So only the very first device gets the delay.
-				if i == 0 && len(l.devices) == 1 {
-					r.host(n.Name).delay = n.FenceDelay
+				if !delayed {
+					r.host(n.Name).delay, delayed = n.FenceDelay, true
 				}
 			}
 			if len(l.devices) > 0 {

@@ -258,3 +258,21 @@ func TestExport_HealthCheck(t *testing.T) {
 		t.Errorf("%v\n%s", err, got)
 	}
 }
+
+// TestExport_DelayOfLaterMethod: the first device that is exported gets the delay, and no other.
+func TestExport_DelayOfLaterMethod(t *testing.T) {
+	t.Parallel()
+	doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes>
+		<clusternode name="n" nodeid="1"><fence delay="7"><method name="1"><device name="missing"/></method>
+		<method name="2"><device name="a" port="1"/></method><method name="3"><device name="b" port="1"/></method>
+		</fence></clusternode></clusternodes><fencedevices><fencedevice name="a" agent="fence_apc"/>
+		<fencedevice name="b" agent="fence_wti"/></fencedevices></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := Export(config.Decode(doc), "pcs", Options{})
+	before, after, delayed := strings.Cut(got, "pcmk_delay_base=")
+	if err != nil || !delayed || strings.Contains(before, "fence_wti") || strings.Contains(after, "pcmk_delay_base=") {
+		t.Errorf("only the device a should have the delay: %v\n%s", err, got)
+	}
+}
