@@ -113,3 +113,16 @@ func TestParse_Schema(t *testing.T) {
 		}
 	}
 }
+
+// TestNode_Attribute has what crm_simulate 2.1.5 does: a rule sees the transient value if there are both.
+func TestNode_Attribute(t *testing.T) {
+	t.Parallel()
+	n := cib.Node{
+		Attributes: map[string]string{"site": "west", "rack": "1"}, Transient: map[string]string{"site": "east"},
+	}
+	for name, want := range map[string]string{"site": "east", "rack": "1", "room": ""} {
+		if got, set := n.Attribute(name); got != want || set != (want != "") {
+			t.Errorf("%s is %q, %t; want %q", name, got, set, want)
+		}
+	}
+}

@@ -29,9 +29,9 @@ func (n *Node) Attribute(name string) (value string, set bool) {
 	case "#kind":
 		return "cluster", true
 	}
-	value, set = n.Attributes[name]
+	value, set = n.Transient[name]
 	if !set {
-		value, set = n.Transient[name]
+		value, set = n.Attributes[name]
 	}
 	return value, set
 }

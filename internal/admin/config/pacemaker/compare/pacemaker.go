@@ -62,8 +62,9 @@ func newPacemaker(env platform.Env, c *cib.CIB, imported *convert.Result) (*pace
 	p.now = strconv.FormatInt(env.Clock.Now().AddDate(0, 1, 0).Unix(), 10)
 	for _, n := range c.Nodes {
 		x := *n
-		x.Transient = maps.Clone(n.Transient)
+		x.Transient = map[string]string{}
 		maps.Copy(x.Transient, n.Attributes)
+		maps.Copy(x.Transient, n.Transient)
 		maps.DeleteFunc(x.Transient, func(name, _ string) bool { return cib.IsBookkeeping(name) })
 		if !n.Remote {
 			p.nodes = append(p.nodes, &x)
