@@ -27,6 +27,7 @@ var textReaders = map[string]string{
 	"internal/config/redact.go":                    "any that may hold a secret",
 	"internal/console/luci/audit.go":               "stored lines of the audit log, only to lay them out",
 	"internal/console/luci/snapshot.go":            "a remedy, only to show a command once",
+	"internal/console/ricci/server/packages.go":    "dpkg-query's",
 	"internal/fencing/fenceexec":                   "that of third-party fence agents",
 	"internal/hypervisor/libvirt":                  "that of libvirt and of the library for SSH",
 	"internal/ksys":                                "that of PowerHA, RSCT and AIX",

@@ -48,7 +48,8 @@ type manager struct {
 	// install installs what is missing, upgrade brings what is there up to date.
 	install, upgrade []string
 	// version prints the version of an installed package, and fails or prints nothing
-	// for others. repos prints something if there are sources of packages.
+	// for others. dpkg's also knows removed packages, so it prints the status first.
+	// repos prints something if there are sources of packages.
 	version, repos []string
 	deb            bool
 	// renamed has the packages whose names are not those of Red Hat.
@@ -67,8 +68,8 @@ func managers() []manager {
 			repos: []string{"zypper", "-q", "repos"}, renamed: map[string]string{"dlm": "libdlm"}},
 		{install: []string{"apt-get", "-y", wait, "install", "--no-upgrade"},
 			upgrade: []string{"apt-get", "-y", wait, "install", "--only-upgrade"},
-			version: []string{"dpkg-query", "-W", "-f", "${Version}"}, repos: []string{"apt-get", "indextargets"},
-			deb: true},
+			version: []string{"dpkg-query", "-W", "-f", "${db:Status-Status} ${Version}"},
+			repos:   []string{"apt-get", "indextargets"}, deb: true},
 	}
 }
 
@@ -104,7 +105,11 @@ func (w *Worker) installed(ctx context.Context, m manager, p product) string {
 	if err != nil {
 		return ""
 	}
-	return strings.TrimSpace(out)
+	version, present := strings.CutPrefix(out, "installed ")
+	if m.deb && !present {
+		return ""
+	}
+	return strings.TrimSpace(version)
 }
 
 // install installs the missing packages of a request. Unless the argument "upgrade" is false, it also upgrades those

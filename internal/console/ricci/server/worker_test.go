@@ -174,10 +174,15 @@ func TestWorker_Install(t *testing.T) {
 			t.Parallel()
 			env := platformtest.NewEnv(t)
 			query := platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
-				if cmd.Args[len(cmd.Args)-1] != "corosync" {
+				// dlm-controld was removed, but not purged.
+				status := map[string]string{"corosync": "installed", "dlm-controld": "config-files"}
+				format, name := cmd.Args[len(cmd.Args)-2], cmd.Args[len(cmd.Args)-1]
+				if status[name] == "" {
 					return platform.Result{ExitCode: 1}, nil
 				}
-				_, err := io.WriteString(cmd.Stdout, "3.1.9-1")
+				fields := strings.NewReplacer("${db:Status-Status}", status[name], "${Version}", "3.1.9-1",
+					"%{VERSION}", "3.1.9", "%{RELEASE}", "1")
+				_, err := io.WriteString(cmd.Stdout, fields.Replace(format))
 				return platform.Result{}, err
 			}}
 			env.Runner.Programs = map[string]platformtest.Program{"rpm": query, "dpkg-query": query,
