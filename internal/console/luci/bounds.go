@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/monitor/doctor"
 	"github.com/haobox/haobox/internal/console/ricci"
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/console/webapi"
@@ -194,7 +195,7 @@ const (
 	partsOfPlace   = 25_000
 	partsOfElement = 6
 	// admissionLimit bounds the wait for places. It outlasts one examination by the doctor.
-	admissionLimit = doctorLimit + askLimit
+	admissionLimit = doctor.Limit + askLimit
 
 	// maxUploads is how many requests for a cluster may have more than maxBody in memory.
 	maxUploads = 2

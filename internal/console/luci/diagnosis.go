@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/internal/admin/monitor/doctor"
 	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
@@ -15,11 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// doctorLimit bounds the checks on a node. They include the fence devices.
-const doctorLimit = time.Minute
-
 func (r overviewPages) doctorPage() error {
-	ctx, cancel := context.WithTimeout(r.Context(), doctorLimit)
+	ctx, cancel := context.WithTimeout(r.Context(), doctor.Limit)
 	defer cancel()
 	peers := r.scope.state.peers
 	found := make([][]doctor.Finding, len(peers))

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/monitor/doctor"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -45,10 +46,6 @@ func jsonSource[T any](name string, get func(api.Client, context.Context) (T, er
 	}}
 }
 
-// doctorLimit is longer than that of the slowest question of "haobox doctor", its
-// fence devices: haobox(8).
-const doctorLimit = 80 * time.Second
-
 // Sources lists what to collect for a cluster with these nodes and services. Logs and
 // configuration files are added separately, because their names vary.
 func Sources(subjects []string) []Source {
@@ -60,10 +57,10 @@ func Sources(subjects []string) []Source {
 		}}
 	}
 	file := func(name, path string) Source { return Source{Name: name, Path: path} }
-	doctor := ours("status/doctor.txt", "haobox", "doctor")
-	doctor.Limit = doctorLimit
+	findings := ours("status/doctor.txt", "haobox", "doctor")
+	findings.Limit = doctor.Limit
 	out := []Source{
-		doctor,
+		findings,
 		ours("status/version.txt", "haobox", "--version"),
 		ours("status/overview.txt", "haobox", "status", "--no-output"),
 		ours("status/times.txt", "haobox", "doctor", "--times"),

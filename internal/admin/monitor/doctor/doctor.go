@@ -30,6 +30,10 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
+// Limit is how long a caller should allow for Gather. It outlasts the slowest question, so that a device that hangs
+// costs one finding and not all.
+const Limit = 2 * time.Minute
+
 // Finding is one line of the answer.
 type Finding struct {
 	Verdict severity.Level `json:"verdict"`

@@ -14,12 +14,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 )
+
+// The question disk-links is the slowest: it waits for the fence devices first.
+func TestLimit(t *testing.T) {
+	t.Parallel()
+	if slowest := fenceLimit + diskLimit + driver.CheckLimit + questionsGrace; Limit <= slowest {
+		t.Errorf("callers give up after %v, but a question may take %v", Limit, slowest)
+	}
+}
 
 // TestGather: a question that hangs is given up by its own limit, and one that ends
 // by it may still say what it knows.

@@ -36,7 +36,7 @@ var (
 		Summary: "List the fencings, oldest first.",
 	}
 	Doctor = rpc.Operation[rpc.None, []doctor.Finding]{
-		Name: "node.doctor", Permission: access.View, ReadOnly: true, Limit: time.Minute,
+		Name: "node.doctor", Permission: access.View, ReadOnly: true, Limit: doctor.Limit,
 		Summary: "Show what is missing or wrong on a node.",
 	}
 	FenceAgents = rpc.Operation[rpc.None, []string]{
