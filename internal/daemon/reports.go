@@ -119,6 +119,13 @@ func (r *reporter) join() {
 	r.group = g
 }
 
+// forgetGroup has the next report join again. It runs in the loop, so it cannot overtake the join that it undoes.
+func (r *reporter) forgetGroup() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.group = nil
+}
+
 // step takes an event of the group, in a goroutine of the engine. It updates the board, and then saves on disk which
 // nodes report that sbd does not guard them. fence_sbd reads that when such a node can no longer be asked.
 func (r *reporter) step(ev cluster.Event) {
@@ -126,7 +133,7 @@ func (r *reporter) step(ev cluster.Event) {
 	now := r.d.Env.Clock.Now()
 	r.send(r.board.Step(now, ev))
 	if _, lost := ev.(cluster.Lost); lost {
-		r.group = nil
+		r.loop.Post(r.forgetGroup)
 	}
 	news := r.board.Reports(now)
 	r.mu.Unlock() // A disk that hangs must not hold up the questions.

@@ -98,3 +98,29 @@ func TestCostly(t *testing.T) {
 		t.Errorf("%d runs in an hour at rest, and %d in three looks after a change", rest, change)
 	}
 }
+
+// losingEngine loses each group before Join has returned it.
+type losingEngine struct {
+	cluster.Engine
+	joins int
+}
+
+func (e *losingEngine) Join(_ string, deliver func(cluster.Event)) (cluster.Group, error) {
+	e.joins++
+	deliver(cluster.Lost{Err: cluster.ErrLost})
+	return struct{ cluster.Group }{}, nil
+}
+
+func TestReporter_LostWhileJoining(t *testing.T) {
+	t.Parallel()
+	env, e := newEnv(t, 1, "").Env, &losingEngine{}
+	r := &reporter{d: &Daemon{Env: env}, engine: e, loop: StartLoop(t.Context(), env.Clock)}
+	for range 2 {
+		if err := r.loop.Do(t.Context(), r.join); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if e.joins != 2 {
+		t.Errorf("it has joined %d times, want 2", e.joins)
+	}
+}
