@@ -225,11 +225,11 @@ type cpgGroup struct {
 }
 
 func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster.Group, error) {
-	if e.closed.Load() {
-		return nil, cluster.ErrNotJoined
-	}
 	e.groupMu.Lock()
 	defer e.groupMu.Unlock()
+	if e.closed.Load() { // This needs the lock, or Close could miss the new group and wait for it forever.
+		return nil, cluster.ErrNotJoined
+	}
 	for _, g := range e.groups {
 		if g.name == name && !g.finished() {
 			return nil, fmt.Errorf("join group %s twice: %w", name, cluster.ErrRefused)
