@@ -416,14 +416,17 @@ func (r *creator) build() int {
 	return r.deploy()
 }
 
-// sayNoCluster prints clmgr's answer that there is no cluster, with the same blank lines as the paper's script.
+// sayNoCluster says that there is no cluster, with the same blank lines as the paper's script. That script also prints
+// clmgr's answer, which calls it an error.
 func (r *creator) sayNoCluster(answer CommandResult) {
 	blank := "\n"
 	if r.o.Type == "dr" {
 		blank = ""
 	}
-	r.say(blank + strings.TrimRight(answer.Text(), "\n") + "\n" + blank +
-		"No PHA cluster is present. Creating PHA cluster with name " + r.o.clusterName() + ".\n")
+	if r.o.PaperOutput {
+		r.say(blank + strings.TrimRight(answer.Text(), "\n") + "\n")
+	}
+	r.say(blank + "No PHA cluster is present. Creating PHA cluster with name " + r.o.clusterName() + ".\n")
 }
 
 // lacksSecondSite reports whether a linked cluster has only its first site, as after a run that failed.
