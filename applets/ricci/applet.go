@@ -52,7 +52,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			return failed(args[0], fingerprint(env))
 		case c.Bool("list-clients"):
 			return failed(args[0], clients(env))
-		case c.String("revoke") != "":
+		case c.IsSet("revoke"):
 			return failed(args[0], revoke(env, c.String("revoke")))
 		case c.IsSet("unlock"):
 			return failed(args[0], server.Unlock(env.FS, c.String("unlock")))
