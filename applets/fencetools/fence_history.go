@@ -88,7 +88,10 @@ type historyEntry struct {
 }
 
 func newHistoryEntry(op api.FenceOp, conf *config.Config) historyEntry {
-	by := fmt.Sprintf("node %d", op.Master)
+	by := "-" // An external fencing has no master.
+	if op.Master != 0 {
+		by = fmt.Sprintf("node %d", op.Master)
+	}
 	if conf != nil {
 		if n := conf.NodeByID(int(op.Master)); n != nil {
 			by = n.Name
