@@ -59,9 +59,12 @@ func (fc fileCommands) migrate() *cli.Command {
 				},
 			})
 			if to != "" {
-				if _, err := fc.env.FS.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
+				switch _, err := fc.env.FS.Lstat(to); {
+				case err == nil:
 					return cmdline.Fail("haobox config migrate: %s already exists: "+
 						"give the corrected file another name", to)
+				case !errors.Is(err, fs.ErrNotExist):
+					return cmdline.Fail("haobox config migrate: write the corrected file: %v", err)
 				}
 				// It has passwords, as the old one.
 				if err := fc.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {
