@@ -94,8 +94,11 @@ func (fc fileCommands) writeSetup(dir string, files []zvmsetup.File) error {
 	if dir == "" {
 		return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: -o needs the name of a directory")
 	}
-	if _, err := fc.env.FS.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
+	switch _, err := fc.env.FS.Lstat(dir); {
+	case err == nil:
 		return cmdline.Fail("haobox fence zvm-setup: %s already exists: choose a new directory", dir)
+	case !errors.Is(err, fs.ErrNotExist):
+		return cmdline.Fail("haobox fence zvm-setup: create the directory: %v", err)
 	}
 	if err := fc.env.FS.MkdirAll(dir, 0o700); err != nil {
 		return cmdline.Fail("haobox fence zvm-setup: create the directory: %v", err)
