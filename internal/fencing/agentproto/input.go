@@ -210,6 +210,8 @@ func (v *Values) readLine(n int, line string) error {
 			return nil
 		case !ok && o == nil: // It may be the rest of a password with a line break.
 			v.Notes = append(v.Notes, fmt.Sprintf("line %d of standard input is ignored: it is not NAME=VALUE", n))
+		case !ok:
+			v.Notes = append(v.Notes, fmt.Sprintf("line %d of standard input is ignored: %s has no value", n, key))
 		default:
 			v.Notes = append(v.Notes,
 				fmt.Sprintf("line %d of standard input is ignored: unknown option '%s'", n, abbreviate(key)))

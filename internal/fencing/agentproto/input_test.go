@@ -296,6 +296,16 @@ func TestFromText_Notes(t *testing.T) {
 	}
 }
 
+func TestFromText_NoteSaysWhy(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{"plug": "plug has no value", "frob=1": "unknown option 'frob'"} {
+		v, err := FromText(sample, []byte(line))
+		if err != nil || len(v.Notes) != 1 || !strings.HasSuffix(v.Notes[0], want) {
+			t.Errorf("%s: %+v, %v; want the note %q", line, v, err, want)
+		}
+	}
+}
+
 // An operand that names another action is refused: "-n GUEST status" must not reboot the guest.
 func TestFromCommandLine_ActionAsOperand(t *testing.T) {
 	t.Parallel()
