@@ -115,6 +115,7 @@ type Disk struct {
 	MinScore   int      `json:"min_score"`
 	MaxScore   int      `json:"max_score"`
 	Heuristics []string `json:"heuristics"`
+	Reboots    bool     `json:"reboots"`
 }
 
 // Detection describes how a node failure is detected and handled.
@@ -316,7 +317,7 @@ func disk(c *config.Config) *Disk {
 	d := &Disk{Where: "label " + q.Label, Votes: q.Votes, VotesAuto: q.VotesAuto,
 		Interval: durationText(q.Interval), TKO: q.TKO,
 		Evicts: durationText(q.Interval * time.Duration(q.TKO+1)), Recovery: durationText(q.MasterRecovery()),
-		MasterWins: q.MasterWins, MinScore: q.MinScore, Heuristics: []string{}}
+		MasterWins: q.MasterWins, MinScore: q.MinScore, Heuristics: []string{}, Reboots: q.Reboot}
 	if q.Label == "" {
 		d.Where = "device " + q.Device
 	}

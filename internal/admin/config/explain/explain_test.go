@@ -269,3 +269,14 @@ func TestHealthCheck(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestQuorumDisk_Reboot(t *testing.T) {
+	t.Parallel()
+	for flag, want := range map[string]string{"0": "gives up its vote.", "1": "gives up its vote and reboots."} {
+		p := page(t, "c", []byte(`<cluster name="c" config_version="1"><quorumd label="q" reboot="`+flag+`">
+			<heuristic program="true"/></quorumd></cluster>`))
+		if got := render(t, p, asText); !strings.Contains(got, want) {
+			t.Errorf("reboot=%s: want %q in\n%s", flag, want, got)
+		}
+	}
+}

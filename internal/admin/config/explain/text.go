@@ -118,7 +118,11 @@ func (t printer) quorum(p *Page) {
 			t.line("    Heuristic %s", h)
 		}
 		if len(d.Heuristics) > 0 {
-			t.line("    A node with a score below %d of %d gives up its vote and reboots.", d.MinScore, d.MaxScore)
+			outcome := "gives up its vote"
+			if d.Reboots {
+				outcome += " and reboots"
+			}
+			t.line("    A node with a score below %d of %d %s.", d.MinScore, d.MaxScore, outcome)
 		}
 	}
 }
