@@ -42,6 +42,9 @@ func Follow(ctx context.Context, env platform.Env, undelivered func(error)) erro
 			return nil
 		case q, more := <-votes:
 			stop()
+			if ctx.Err() != nil {
+				return nil // That closes votes, too.
+			}
 			if !more {
 				return errors.New("virsh has exited, so failures are no longer reported; start both again")
 			}
