@@ -292,7 +292,8 @@ func (r *request) typedValues() []*card {
 		if value == "" || !changed {
 			continue
 		}
-		if was == masked || strings.HasPrefix(was, secrets.Prefix) {
+		isPasswordField := r.PostForm.Has("sealed." + name)
+		if isPasswordField || was == masked || strings.HasPrefix(was, secrets.Prefix) {
 			value = masked
 		}
 		c.add(cell{Text: name}, cell{Text: config.EditableValue("", name, value)})

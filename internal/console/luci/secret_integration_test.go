@@ -112,3 +112,13 @@ func TestViewersSeeNoCommands(t *testing.T) {
 	viewer.open("/cluster/c/versions/1").sees("archive_command=&apos;***&apos;", "check ***")
 	viewer.crawl()
 }
+
+// TestErrorPageHidesTypedSecret relies on browser.load, too. The field's name does not say that it has a password.
+func TestErrorPageHidesTypedSecret(t *testing.T) {
+	c := newConsole(t)
+	c.add(install(t, sample("c", "n1", "n2"), "n1"))
+	b := c.as("ed", access.View, access.Configure).open("/cluster/c/secret").
+		fill("Name", "my-name", "Value", "typed-hush")
+	const forbidden = "/admin/add"
+	b.post(forbidden, b.values(b.find(b.doc, "Set", "button"))).sees("What You Typed", "my-name")
+}
