@@ -318,7 +318,10 @@ func (r nodePages) fenceHistory() *card {
 	}
 	c := &card{Title: "Fence History", Head: []string{"Time", "Node", "Result", "Reason", "By", "Took"}}
 	for _, op := range slices.Backward(ops) {
-		result, by := cell{Level: good, Text: "Fenced"}, fmt.Sprint("node ", op.Master)
+		result, by := cell{Level: good, Text: "Fenced"}, "" // An external fencing has no master.
+		if op.Master != 0 {
+			by = fmt.Sprint("node ", op.Master)
+		}
 		if !op.OK {
 			result = cell{Level: bad, Text: "Failed, " + phrase.Count(max(op.Attempts, 1), "attempt"),
 				Note: r.scope.redact(cmp.Or(op.Detail, op.Code.String()))}
