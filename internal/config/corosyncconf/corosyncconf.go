@@ -39,8 +39,8 @@ const (
 	// Key sizes that knet takes, in bytes (corosync-keygen(8)).
 	minKey = 128
 	maxKey = 4096
-	// maxLinks is how many links knet has (corosync.conf(5), "linknumber").
-	maxLinks = 8
+	// MaxLinks is how many links knet has (corosync.conf(5), "linknumber").
+	MaxLinks = 8
 	// defaultPort is that of cman(5) and corosync.conf(5).
 	defaultPort = 5405
 	// cmanFailRecvConst is the default of fail_recv_const in cman(5).
@@ -287,7 +287,7 @@ func (t *translator) links() int {
 	if len(t.c.Nodes) == 0 {
 		return 1
 	}
-	return min(1+len(altnames(t.c.Nodes[0])), maxLinks)
+	return min(1+len(altnames(t.c.Nodes[0])), MaxLinks)
 }
 
 func (t *translator) checkLinks() {
@@ -303,8 +303,8 @@ func (t *translator) checkLinks() {
 			break
 		}
 	}
-	if links > maxLinks {
-		t.note(first.Elem.Pos(), "at most %d links are used", maxLinks)
+	if links > MaxLinks {
+		t.note(first.Elem.Pos(), "at most %d links are used", MaxLinks)
 	}
 }
 

@@ -38,7 +38,7 @@ func (r Running) KeyFile() string {
 
 // Links returns the numbers of corosync's links.
 func (r Running) Links() (out []int) {
-	for link := range maxLinks {
+	for link := range MaxLinks {
 		if r[fmt.Sprintf("nodelist.node.0.ring%d_addr", link)] != "" {
 			out = append(out, link)
 		}

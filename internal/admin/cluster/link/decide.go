@@ -51,6 +51,9 @@ func (all Addresses) AddTo(doc *xmldoc.Document, live cluster.Status) (number in
 	if same > 0 { // The addresses of link 0 are a mistake, which checkUnused reports.
 		return same, nil
 	}
+	if len(existing) == corosyncconf.MaxLinks {
+		return 0, fmt.Errorf("the cluster already has %d links, the most that corosync allows", len(existing))
+	}
 	if err := all.checkFamily(conf, existing[0]); err != nil {
 		return 0, err
 	}

@@ -91,6 +91,18 @@ func TestAddTo_NeedsAllNodes(t *testing.T) {
 	wantError(t, err, "n2 is offline")
 }
 
+func TestAddTo_AtMostEight(t *testing.T) {
+	t.Parallel()
+	doc, live := newCluster(t)
+	for _, network := range []string{"1", "2", "3", "4", "5", "6", "7"} {
+		if _, err := add(doc, live, pair("10.0."+network+".1", "10.0."+network+".2")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, err := add(doc, live, pair("10.0.8.1", "10.0.8.2"))
+	wantError(t, err, "already has 8 links")
+}
+
 // Both commands can be repeated, and links go in the reverse order of their addition.
 func TestAddAndRemove(t *testing.T) {
 	t.Parallel()
