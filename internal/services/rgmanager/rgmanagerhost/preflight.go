@@ -61,6 +61,9 @@ func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) 
 		}
 		return nil
 	})
+	if err != nil {
+		return nil, err
+	}
 	op, out := preflight.TryHealthChecks, map[string][]api.Finding{}
 	members := peer.Client{
 		Env: h.d.Env, Conf: h.d.Conf(), Local: rpc.Table{op.Handle(api.NewClient(h.d.Env.FS).TryHealthChecks)},
@@ -73,7 +76,7 @@ func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) 
 			}}
 		}
 	}
-	return out, err
+	return out, nil
 }
 
 // serveHealthChecks is the other side of askHealthChecks.
