@@ -461,6 +461,18 @@ func TestDaemon_OwnerShutsDownBeforeItManages(t *testing.T) {
 	m.want("stop", "exit 0")
 }
 
+// The saved settings have cluster times, so a new process goes on with the cluster time of the one before.
+func TestDaemon_ResumesTheClusterTime(t *testing.T) {
+	t.Parallel()
+	const offset = 600
+	m := newHosts(t, 1, "", web)[0]
+	m.RestoreClock(cluster.SavedClock{Offset: offset})
+	m.start()
+	if ahead := m.Now().Unix() - m.Core().ClusterTime(m.Now()); ahead != offset {
+		t.Errorf("the time of day is %d s ahead of the cluster time, want %d s", ahead, offset)
+	}
+}
+
 func TestDaemon_Timer(t *testing.T) {
 	t.Parallel()
 	m := newHosts(t, 1, method, web)[0]
