@@ -1,5 +1,5 @@
-// Package applets holds the table of every command in the binary and finds
-// the one a command line asks for. The table is the one place to look.
+// Package applets holds the table of all commands in the haobox binary, and finds the one that a command line asks
+// for. As in BusyBox, such a command is called an applet.
 package applets
 
 import (
@@ -23,8 +23,7 @@ import (
 // it for a command that is not found.
 const ExitNotFound = 127
 
-// All returns the table sorted by name: the applets of every system and those
-// of this one.
+// All returns the table sorted by name. It has the portable applets, and those for this operating system.
 func All() []applet.Entry {
 	all := slices.Concat(common(), native())
 	slices.SortFunc(all, func(a, b applet.Entry) int { return strings.Compare(a.Name, b.Name) })
@@ -41,9 +40,12 @@ func Find(name string) (*applet.Applet, bool) {
 	return nil, false
 }
 
-// Main runs the applet chosen by argv: by the base name of argv[0], else, for
-// a binary with a name that is not an applet (haobox-1.2, a test binary), by
-// argv[1]. The name it was called by is what the applet gets as args[0].
+// Main runs the applet that argv asks for, and passes it the name by which it was called as args[0]. It takes the
+// first of these:
+//
+//  1. The applet that argv[0] names, as through a symlink, unless that is haobox itself.
+//  2. The applet that argv[1] names, as in "haobox clustat", unless that is a command of haobox.
+//  3. haobox, if the name of the binary begins with that, as "haobox-1.2" does.
 func Main(ctx context.Context, env platform.Env, argv []string) error {
 	if len(argv) == 0 {
 		return exit.Errorf(ExitNotFound, "haobox: called without a name; call it as haobox or as an applet")
@@ -64,8 +66,10 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 	if !ok {
 		return exit.Errorf(ExitNotFound, "%s: no applet of this name; 'haobox --list' lists the applets", name)
 	}
+	// Let the installed agents' metadata say which of their parameters are secrets.
 	sensitive.UseAgentsOf(env.FS)
 	err := a.Run(ctx, env, append([]string{name}, argv[1:]...))
+	// If a command-line tool lacks a permission and the user is not root, add that advice and keep the exit status.
 	toolWasDenied := a.Class == applet.Tool && errors.Is(err, fs.ErrPermission)
 	if toolWasDenied && localnode.CheckRoot(env) != nil {
 		return exit.Errorf(exit.Status(err, io.Discard), "%w; %s", err, localnode.RootAdvice)
@@ -79,7 +83,8 @@ func Main(ctx context.Context, env platform.Env, argv []string) error {
 func isHaoboxCommand(a *applet.Applet, words []string) bool {
 	noSubcommand := len(words) == 1 || strings.HasPrefix(words[1], "-")
 	if a.Name == words[0] && noSubcommand {
-		return false // Agents are called like this, and have no time to build the tree of commands.
+		// This is how agents are called. They must start fast, and IsCommand would build the whole tree of commands.
+		return false
 	}
 	return haobox.IsCommand(words[0])
 }

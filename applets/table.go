@@ -20,8 +20,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// common lists the applets of every system, sorted by name. Those that need
-// Linux are in table_linux.go.
+// common lists the applets of every system, sorted by name. Those that need Linux are in table_linux.go. An applet is
+// one of the programs in the haobox binary. Section is that of its manual page, and Links are the symbolic links that
+// are installed for it.
 func common() []applet.Entry {
 	return []applet.Entry{
 		{Applet: &ccs.Applet, Group: applet.Tools, Links: []string{"sbin/ccs"}},
@@ -46,10 +47,7 @@ func common() []applet.Entry {
 		{Applet: &applet.Applet{
 			Name: "phasim", Section: 8, Class: applet.Tool, Summary: phasim.Summary,
 			Run: func(ctx context.Context, env platform.Env, args []string) error {
-				return phasim.Run(ctx, env, ksystools.Machine(), func(name string) phasim.Program {
-					_, program := ksysProgram(strings.TrimSuffix(name, ".sh"))
-					return program
-				}, args)
+				return phasim.Run(ctx, env, ksystools.Machine(), simulatedProgram, args)
 			},
 		}, Group: applet.KSYS, Aliases: phasim.Names(), Links: []string{"sbin/phasim"}},
 		{Applet: &rgtools.RGTest, Group: applet.Tools, Links: []string{"sbin/rg_test"}},
@@ -61,7 +59,8 @@ func common() []applet.Entry {
 	}
 }
 
-// agentWithTwoNames is the row of a fence agent whose usual name may be taken by the distribution's agent.
+// agentWithTwoNames is the row of a fence agent whose usual name may be taken by the distribution's agent. It gets a
+// second name that only haobox uses.
 func agentWithTwoNames(a *applet.Applet) applet.Entry {
 	own := config.OwnAgentName(a.Name)
 	return applet.Entry{
@@ -69,18 +68,18 @@ func agentWithTwoNames(a *applet.Applet) applet.Entry {
 	}
 }
 
-// zvmAgent is a fence agent for z/VM; kind, zvm.IUCV or zvm.IP, is its way there.
-func zvmAgent(name, summary, kind string) *applet.Applet {
+// zvmAgent returns a fence agent for z/VM. transport is zvm.IUCV or zvm.IP.
+func zvmAgent(name, summary, transport string) *applet.Applet {
 	return &applet.Applet{
 		Name: name, Section: 8, Class: applet.Agent, Summary: summary,
 		Run: func(ctx context.Context, env platform.Env, args []string) error {
-			return fencetools.RunZVM(ctx, env, kind, args)
+			return fencetools.RunZVM(ctx, env, transport, args)
 		},
 	}
 }
 
-// ksysProgram returns the program for KSYS nodes of that name, nil if there is
-// none.
+// ksysProgram looks up one of our programs that keep KSYS, the controller of IBM VM Recovery Manager, highly
+// available. program is nil for an unknown name.
 func ksysProgram(name string) (summary string, program ksystools.Program) {
 	script := func(summary string, run func(*ksys.Script, context.Context) int) (string, ksystools.Program) {
 		return summary, ksystools.Script(name, summary, run)
@@ -104,7 +103,13 @@ func ksysProgram(name string) (summary string, program ksystools.Program) {
 	return "", nil
 }
 
-// ksysApplet is the row of a program for KSYS nodes.
+// simulatedProgram looks up a program of ksysProgram for phasim, the simulator of PowerHA. The name may end in ".sh".
+func simulatedProgram(name string) phasim.Program {
+	_, program := ksysProgram(strings.TrimSuffix(name, ".sh"))
+	return program
+}
+
+// ksysApplet is the row of a program for KSYS nodes. name must be one that ksysProgram knows.
 func ksysApplet(name string, class applet.Class, link string) applet.Entry {
 	summary, program := ksysProgram(name)
 	e := applet.Entry{
@@ -112,6 +117,7 @@ func ksysApplet(name string, class applet.Class, link string) applet.Entry {
 		Group:  applet.KSYS,
 		Links:  []string{link},
 	}
+	// All but ksysstatus take the place of a shell script, and so also answer to its name.
 	if name != "ksysstatus" {
 		e.Aliases = []string{name + ".sh"}
 	}

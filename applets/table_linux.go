@@ -23,7 +23,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// native lists the applets that need Linux, sorted by name.
+// native lists the applets that need Linux: the resource agents, and then the others by name. An applet is a program
+// within the haobox binary, which chooses it by the name that it is called by. Aliases are further such names, and
+// Links are the symbolic links that an installation creates, relative to its prefix.
 func native() []applet.Entry {
 	return slices.Concat(resourceAgents(), []applet.Entry{
 		{Applet: &ccstools.Sync, Group: applet.Tools, Links: []string{"sbin/ccs_sync"}},
@@ -32,8 +34,8 @@ func native() []applet.Entry {
 		{Applet: &rgtools.Clustat, Group: applet.Tools, Links: []string{"sbin/clustat"}},
 		{Applet: &rgtools.Clusvcadm, Group: applet.Tools, Links: []string{"sbin/clusvcadm"}},
 		{Applet: &cmantool.Applet, Group: applet.Tools, Links: []string{"sbin/cman_tool"}},
-		{Applet: &haoboxcrm.Applet, Group: applet.ResourceAgents,
-			Aliases: ocf.PacemakerCommands()}, // linked in ocf.CommandFolder
+		// OCF agents find these stand-ins for Pacemaker's commands by links in ocf.CommandFolder.
+		{Applet: &haoboxcrm.Applet, Group: applet.ResourceAgents, Aliases: ocf.PacemakerCommands()},
 		{Applet: &fencetools.AckManual, Group: applet.Tools, Links: []string{"sbin/fence_ack_manual"}},
 		{Applet: &fencetools.Check, Group: applet.Tools, Links: []string{"sbin/fence_check"}},
 		{Applet: &fencetools.Domain, Group: applet.FenceAgents, Links: []string{"sbin/fence_domain"},
@@ -41,8 +43,8 @@ func native() []applet.Entry {
 		{Applet: &fencetools.History, Group: applet.Tools, Links: []string{"sbin/fence_history"}},
 		{Applet: &fencetools.Node, Group: applet.Tools, Links: []string{"sbin/fence_node"}},
 		{Applet: &fencetools.Qdisk, Group: applet.FenceAgents, Links: []string{"sbin/fence_qdisk"}},
-		{Applet: &fencetools.SBD, Group: applet.FenceAgents,
-			Aliases: []string{"fence_sbd"}}, // A link would take the agent from Pacemaker.
+		// This one has no link, which would replace the fence_sbd that Pacemaker uses.
+		{Applet: &fencetools.SBD, Group: applet.FenceAgents, Aliases: []string{"fence_sbd"}},
 		{Applet: &fencetools.Tool, Group: applet.Tools, Links: []string{"sbin/fence_tool"}},
 		{Applet: &fenced.Applet, Group: applet.Daemons, Links: []string{"sbin/fenced"}},
 		{Applet: &haoboxsnmp.Applet, Group: applet.Daemons, Aliases: []string{haoboxsnmp.TrapName},
@@ -58,8 +60,8 @@ func native() []applet.Entry {
 	})
 }
 
-// resourceAgents are NAME.sh for rgmanager and NAME for Pacemaker. The two are
-// told apart by the name that the agent is called by.
+// resourceAgents returns an applet for each built-in resource agent. rgmanager calls it as NAME.sh and Pacemaker as
+// NAME, and by that name the agent knows whose conventions to follow.
 func resourceAgents() []applet.Entry {
 	out := make([]applet.Entry, len(catalog.Kinds()))
 	for i, k := range catalog.Kinds() {

@@ -1,5 +1,6 @@
-// Package applet is the contract between main, the table of applets and each applet folder. It imports nothing of
-// haobox but the interfaces of package platform, because the table imports the applets and the applets import this.
+// Package applet defines an applet, which is one of the commands that the haobox binary runs according to the name by
+// which it is called. It is the contract between main, the table of applets and each applet folder. It imports nothing
+// of haobox but the interfaces of package platform, because the table imports the applets and the applets import this.
 package applet
 
 import (
@@ -15,8 +16,8 @@ type Class int
 const (
 	// Tool is a command for people and scripts.
 	Tool Class = iota
-	// Agent is started by a cluster manager for one action: no forks, a start
-	// budget of 3 ms, result in the exit status.
+	// Agent is started by a cluster manager for one action, and gives its result in the exit status. It should not
+	// fork, and should start within 3 ms.
 	Agent
 	// Daemon stays until it is told to stop.
 	Daemon
@@ -49,14 +50,13 @@ type Applet struct {
 	//
 	// Run parses args with package cmdline.
 	//
-	// The argument --help alone succeeds and prints on standard output, among
-	// other things, a line per option: blanks, then all spellings of the
-	// option ("   -n, --plug value  the guest"), then two blanks or a tab and
-	// the description. Commands of an applet stand below a line "COMMANDS:",
-	// one a line, up to an empty line that no heading of a group follows; each
-	// answers --help in the same way.
-	// The generator of the manual pages and the shell completion read these lines;
-	// nothing else lists an applet's options.
+	// The argument --help alone must succeed, and print the help on standard output. The generator of the manual pages
+	// and the shell completion have no other list of the options, so the help must keep to this form:
+	//
+	//   - Each option has a line with blanks, all its spellings, two blanks or a tab, and the description, as in
+	//     "   -n, --plug value  the guest".
+	//   - Subcommands follow a line "COMMANDS:", one on each line. An empty line ends them, unless the heading of a
+	//     group comes next. Each subcommand answers --help in the same way.
 	Run func(ctx context.Context, env platform.Env, args []string) error
 }
 

@@ -7,12 +7,12 @@ import (
 	"github.com/haobox/haobox/internal/config/edit"
 )
 
-// fenceAgents asks the installed fence agents for their metadata, or only the one
-// that words name. An agent without metadata is left out.
-func (t *tool) fenceAgents(words []string) (out []edit.Agent) {
+// fenceAgents returns the metadata of the installed fence agents, for "ccs --lsfenceopts [AGENT]". If there are
+// operands, only the agent that the first one names is asked. An agent that returns no metadata is left out.
+func (t *tool) fenceAgents(operands []string) (out []edit.Agent) {
 	files := edit.InstalledFenceAgents(t.env)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if len(words) > 0 && words[0] != name {
+		if len(operands) > 0 && operands[0] != name {
 			continue
 		}
 		if a, err := edit.AskFenceAgent(t.ctx, t.env, files[name]); err == nil {

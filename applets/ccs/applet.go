@@ -194,7 +194,7 @@ func (t *tool) do(c *edit.Command, args []string) error {
 		case "lsfenceopts":
 			return t.options(t.fenceAgents(words), words)
 		case "start", "stop":
-			return t.startStop(c.Name, nil)
+			return t.startStop(c.Name, nil) // Without a configuration, it acts only on the host of -h.
 		}
 	}
 	return t.onConfig(c, args, words)
@@ -202,26 +202,26 @@ func (t *tool) do(c *edit.Command, args []string) error {
 
 // onConfig runs a command that needs a configuration. c is nil for a bare --sync.
 func (t *tool) onConfig(c *edit.Command, args, words []string) error {
-	p, err := t.open(c)
+	place, err := t.open(c)
 	if err != nil {
 		return err
 	}
 	// commit may close the store early, so a second call must do nothing.
-	p.close = sync.OnceFunc(p.close)
-	defer p.close()
-	old, err := p.read()
+	place.close = sync.OnceFunc(place.close)
+	defer place.close()
+	old, err := place.read()
 	if err != nil {
 		return err
 	}
-	var now *xmldoc.Document
+	var now *xmldoc.Document // This is the configuration after the command.
 	var message string
 	switch {
 	case c != nil && c.Name == "createcluster":
-		now, err = t.create(p.name, old, words[0])
+		now, err = t.create(place.name, old, words[0]) // Command.Words has checked that there is a name.
 	case old == nil:
-		return fail("ccs: %s does not exist; --createcluster creates a new one", p.name)
+		return fail("ccs: %s does not exist; --createcluster creates a new one", place.name)
 	case c == nil || c.Name == "setconf":
-		return t.commit(c, p, old, old, "")
+		return t.commit(c, place, old, old, "")
 	case c.Name == "checkconf":
 		return t.check(old)
 	case c.Name == "startall", c.Name == "stopall":
@@ -238,14 +238,14 @@ func (t *tool) onConfig(c *edit.Command, args, words []string) error {
 	if err != nil {
 		return err
 	}
-	return t.commit(c, p, old, now, message)
+	return t.commit(c, place, old, now, message)
 }
 
 // commit saves the result of a command, prints its message, and with --sync distributes the file. With --sync, all
 // nodes are asked first, so that a refusal leaves the file unchanged. c is nil for a bare --sync.
 //
 // old is nil for a new file. --setconf and a bare --sync edit nothing, so they pass one document as both old and now.
-func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, message string) (err error) {
+func (t *tool) commit(c *edit.Command, place *store, old, now *xmldoc.Document, message string) (err error) {
 	var hosts []string
 	if t.has("sync") {
 		if hosts, err = t.approve(now); err != nil {
@@ -259,7 +259,7 @@ func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, mess
 				return err
 			}
 		}
-		if err := p.write(old, now); err != nil {
+		if err := place.write(old, now); err != nil {
 			return err
 		}
 	}
@@ -269,7 +269,7 @@ func (t *tool) commit(c *edit.Command, p *store, old, now *xmldoc.Document, mess
 		}
 	}
 	if t.has("sync") {
-		p.close() // ricci of this node may be about to replace the file
+		place.close() // ricci of this node may be about to replace the file
 		return t.sync(now, hosts)
 	}
 	return nil
@@ -299,17 +299,17 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 	if file == "" {
 		return t.openHost(replaces)
 	}
-	p := &store{name: file, close: func() {}}
+	place := &store{name: file, close: func() {}}
 	edits := c != nil && c.Edits()
 	if edits || creates {
 		release, err := configapply.Lock(t.ctx, t.env, file)
 		if err != nil {
 			return nil, fail("ccs: %v", err)
 		}
-		p.close = release
+		place.close = release
 	}
-	p.read = func() (*xmldoc.Document, error) { return t.readFile(file, replaces) }
-	p.write = func(_, now *xmldoc.Document) error {
+	place.read = func() (*xmldoc.Document, error) { return t.readFile(file, replaces) }
+	place.write = func(_, now *xmldoc.Document) error {
 		warn := func(line string) { t.warn("%s", line) }
 		if t.has("sync") {
 			warn = nil // With --sync, approve has already printed the warnings.
@@ -323,13 +323,13 @@ func (t *tool) open(c *edit.Command) (*store, error) {
 		return nil
 	}
 	switch {
-	case sends:
-		p.write = t.send
+	case sends: // --setconf reads the file, and writes to the host.
+		place.write = t.send
 	case t.has("host"):
-		p.close()
+		place.close()
 		return nil, fail("ccs: use either -f or -h: only --setconf takes both")
 	}
-	return p, nil
+	return place, nil
 }
 
 // readFile returns nil for a missing file, and for a broken one that is being replaced.
@@ -393,7 +393,7 @@ func (t *tool) change(
 	if message, err = c.Edit(now, args); err != nil {
 		return nil, "", err
 	}
-	// Read again, so that what is found has its place in the new file.
+	// Parse the result again, so that the issues refer to the lines of the new file.
 	if now, err = config.Parse(old.Name, now.Bytes()); err != nil {
 		return nil, "", fail("ccs: the changed configuration cannot be read: %v", err)
 	}

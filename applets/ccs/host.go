@@ -3,6 +3,8 @@
 //     checks whether the file would work on all nodes.
 //  2. sync stores the file on the nodes that have answered.
 //  3. sync has the running cluster activate the file.
+//
+// t.set and t.has know the options by their long names: -h is "host", and -i is "ignore".
 
 package ccs
 
@@ -92,12 +94,12 @@ func (t *tool) openHost(replaces bool) (*store, error) {
 			}
 			return doc, nil
 		},
-		write: func(old, now *xmldoc.Document) error {
+		write: func(old, next *xmldoc.Document) error {
 			more := t.changeCluster()
 			if old != nil {
 				more = append(more, ricci.Int(ricci.Replaces, config.Decode(old).Version))
 			}
-			return t.setConfig(s, now, more)
+			return t.setConfig(s, next, more)
 		},
 	}, nil
 }
@@ -111,17 +113,17 @@ func (t *tool) changeCluster() []ricci.Var {
 	return nil
 }
 
-// send is --setconf.
-func (t *tool) send(_, now *xmldoc.Document) error {
+// send carries out --setconf: it stores next on the host of -h, whatever file that has.
+func (t *tool) send(_, next *xmldoc.Document) error {
 	s, err := t.session()
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	return t.setConfig(s, now, t.changeCluster())
+	return t.setConfig(s, next, t.changeCluster())
 }
 
-// setConfig stores a file on a host. Unless approve has done so, it warns of what the preflight finds.
+// setConfig stores a file on a host. It warns of what the preflight finds, except with --sync, where approve does.
 func (t *tool) setConfig(s *client.Session, doc *xmldoc.Document, more []ricci.Var) error {
 	if err := s.SetConfig(doc, more...); err != nil {
 		return fail("ccs: %v", err)
@@ -141,13 +143,13 @@ func (t *tool) warnOf(problems []string) {
 }
 
 // preflight has a member try a file on all nodes. A problem is a refusal with --activate, and otherwise a warning.
-func (t *tool) preflight(doc *xmldoc.Document, v configapply.CheckResults) error {
-	members := v.RunningAnotherFile()
-	if members == nil {
+func (t *tool) preflight(doc *xmldoc.Document, checks configapply.CheckResults) error {
+	members := checks.RunningAnotherFile()
+	if members == nil { // No running cluster would change.
 		return nil
 	}
 	var problems []string
-	// If the preflight cannot run, ccs continues: the activation runs its own preflight.
+	// Any member will do. If the preflight cannot run, ccs continues: the activation runs its own preflight.
 	_ = t.ricci(doc).With(t.ctx, members[0], func(s *client.Session) (err error) {
 		problems, err = s.Preflight(doc)
 		return err
@@ -181,24 +183,24 @@ func (t *tool) report(errs []error) (failed int) {
 // approve asks all nodes about a configuration before any of them gets it. It returns those that answer.
 func (t *tool) approve(doc *xmldoc.Document) (hosts []string, err error) {
 	all := nodes(doc)
-	v := configapply.CheckOn(t.ctx, t.ricci(doc), all, doc)
-	silent := t.report(v.Errors)
+	checks := configapply.CheckOn(t.ctx, t.ricci(doc), all, doc)
+	unreached := t.report(checks.Errors)
 	needsAllNodes := t.has("activate") && !t.has("ignore")
 	switch {
-	case v.Refusal() != nil:
-		return nil, fail("ccs: nothing was changed, because %v", v.Refusal())
-	case silent > 0 && needsAllNodes:
+	case checks.Refusal() != nil:
+		return nil, fail("ccs: nothing was changed, because %v", checks.Refusal())
+	case unreached > 0 && needsAllNodes:
 		return nil,
 			fail("ccs: nothing was changed, because %d of %d nodes could not be reached: fix that, "+
-				"or use -i to continue without them", silent, len(all))
+				"or use -i to continue without them", unreached, len(all))
 	}
-	if err := t.preflight(doc, v); err != nil {
+	if err := t.preflight(doc, checks); err != nil {
 		return nil, err
 	}
-	for _, line := range v.Notes() {
+	for _, line := range checks.Notes() {
 		t.warn("%s", line)
 	}
-	return v.Reached(), nil
+	return checks.Reached(), nil
 }
 
 // sync sends a configuration to hosts, and with --activate has the running cluster use it.
@@ -248,18 +250,18 @@ func (t *tool) check(doc *xmldoc.Document) error {
 	if t.report(errs) > 0 {
 		return exit.With(exitFailed)
 	}
-	v := configapply.CheckOn(t.ctx, t.ricci(doc), nodes(doc), doc)
-	if v.Refusal() != nil {
-		return fail("ccs: all nodes have the same file, but %v", v.Refusal())
+	checks := configapply.CheckOn(t.ctx, t.ricci(doc), nodes(doc), doc)
+	if checks.Refusal() != nil {
+		return fail("ccs: all nodes have the same file, but %v", checks.Refusal())
 	}
-	if v.RunningAnotherFile() != nil {
-		t.warn("the file is not active on %s: use --sync --activate", strings.Join(v.RunningAnotherFile(), ", "))
+	if checks.RunningAnotherFile() != nil {
+		t.warn("the file is not active on %s: use --sync --activate", strings.Join(checks.RunningAnotherFile(), ", "))
 	}
 	return t.print("All nodes in sync.\n")
 }
 
-// startStop starts or stops the cluster on the nodes of conf, all at the same time: they wait
-// for each other. With nil it is the host of -h alone.
+// startStop starts or stops the cluster on the nodes of conf, all at the same time: they wait for each other. If conf
+// is nil, it acts only on the host of -h. what is "start" or "stop".
 func (t *tool) startStop(what string, conf *xmldoc.Document) error {
 	hosts, all := []string{t.host()}, conf != nil
 	if all {

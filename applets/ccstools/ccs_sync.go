@@ -88,7 +88,7 @@ func (t *syncCmd) send(ctx context.Context) error {
 	t.Transport = client.NodeTransport(t.env, t.certs, t.port, t.fingerprints)
 	t.Warn = func(line string) { fmt.Fprintln(t.env.Stderr, "ccs_sync:", line) }
 	sent, err := assemble.ConfigApply(t.env).Send(ctx, t.SendOptions)
-	if t.verbose {
+	if t.verbose { // Some hosts may have received the file despite an error.
 		for _, host := range sent.Hosts {
 			fmt.Fprintf(t.env.Stdout, "Sent version %s to %s\n", sent.Version, host)
 		}

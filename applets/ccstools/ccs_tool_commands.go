@@ -15,24 +15,29 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// inFlag returns the option that names the input file.
 func inFlag() cli.Flag {
 	return &cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "read `FILE` instead of " + config.Path}
 }
 
+// editFlags returns the options of every command that edits the configuration, followed by more.
 func editFlags(more ...cli.Flag) []cli.Flag {
 	return append([]cli.Flag{inFlag(),
 		&cli.StringFlag{Name: "output", Aliases: []string{"o"}, Usage: "write to `FILE`, - for standard output"}},
 		more...)
 }
 
+// str returns an option that takes a string.
 func str(long, short, usage string) cli.Flag {
 	return &cli.StringFlag{Name: long, Aliases: []string{short}, Usage: usage}
 }
 
+// boolean returns an option that takes no value.
 func boolean(long, short, usage string) cli.Flag {
 	return &cli.BoolFlag{Name: long, Aliases: []string{short}, Usage: usage}
 }
 
+// commands returns the subcommands of ccs_tool.
 func (t *toolCmd) commands() []*cli.Command {
 	list := []*cli.Command{
 		{Name: "help", Usage: "print the commands", Action: cli.ShowAppHelp,
@@ -41,8 +46,8 @@ func (t *toolCmd) commands() []*cli.Command {
 			Action: t.query,
 			Flags:  []cli.Flag{boolean("lite", "n", "use the reduced path language")}},
 		{Name: "addnode", Usage: "add a node", ArgsUsage: "NAME [name=value...]", Action: t.addNode,
-			Flags: editFlags(str("nodeid", "n", "the node's `ID`"), str("votes", "v",
-				"the node's `VOTES` (default: 1)"),
+			Flags: editFlags(str("nodeid", "n", "the node's `ID`"),
+				str("votes", "v", "the node's `VOTES` (default: 1)"),
 				str("altname", "a", "the node's `NAME` on the second ring"),
 				str("fence", "f", "the `DEVICE` that fences the node"))},
 		{Name: "addfence", Usage: "add a fence device", ArgsUsage: "NAME AGENT [name=value...]",
@@ -75,8 +80,8 @@ func (t *toolCmd) commands() []*cli.Command {
 				str("fence", "f", "add a fence device that uses `AGENT`"), inFlag()}},
 		{Name: "addnodeids", Usage: "assign an ID to every node that has none", Action: t.addNodeIDs,
 			Flags: editFlags(str("start", "n", "count from `START` (default: 1)"),
-				str("multicast", "m", "also set the multicast `ADDRESS`"), boolean("verbose", "v",
-					"print the assigned IDs"))},
+				str("multicast", "m", "also set the multicast `ADDRESS`"),
+				boolean("verbose", "v", "print the assigned IDs"))},
 	}
 	for _, k := range edit.Kinds() {
 		list = append(list,
@@ -104,9 +109,9 @@ func (t *toolCmd) addNode(c *cli.Context) error {
 		AltName: c.String("altname"), Fence: c.String("fence"), FenceArgs: more}.Add)
 }
 
-// addPlain adds a thing whose first words are its name and these attributes;
-// options of the command are attributes too.
-func (t *toolCmd) addPlain(word string, attrs ...string) cli.ActionFunc {
+// addPlain returns the action that adds an element of a kind, such as "fence". The operands are its name, a value for
+// each of attrs, and then any name=value pairs. Options become attributes too; only addservice has any of them.
+func (t *toolCmd) addPlain(kind string, attrs ...string) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		if c.NArg() < 1+len(attrs) {
 			return toolUsage(c)
@@ -126,7 +131,7 @@ func (t *toolCmd) addPlain(word string, attrs ...string) cli.ActionFunc {
 			return err
 		}
 		return t.edit(c, func(doc *xmldoc.Document) error {
-			_, err := edit.KindOf(word).Add(doc, words[0], append(args, more...))
+			_, err := edit.KindOf(kind).Add(doc, words[0], append(args, more...))
 			return err
 		})
 	}
@@ -178,9 +183,10 @@ func (t *toolCmd) create(c *cli.Context) error {
 			c.String("nodes"))
 	}
 	doc := edit.Create(file, c.Args().First(), nodes, c.Bool("two-node"), c.String("fence"))
-	for _, i := range config.Validate(doc, config.Options{}).Issues {
-		if i.Schema {
-			return exit.Errorf(toolExitFailed, "ccs_tool create: %s: %s", i.Path, i.Text)
+	// The new file is only a skeleton for later edits, so nothing but a breach of the grammar is refused.
+	for _, issue := range config.Validate(doc, config.Options{}).Issues {
+		if issue.Schema {
+			return exit.Errorf(toolExitFailed, "ccs_tool create: %s: %s", issue.Path, issue.Text)
 		}
 	}
 	return t.output(c, doc)
@@ -198,7 +204,8 @@ func (t *toolCmd) addNodeIDs(c *cli.Context) error {
 				fmt.Fprintf(t.env.Stdout, "Node %s now has id %d\n", n.Name, n.ID)
 			}
 		})
-		if !edit.SetMulticast(doc, c.String("multicast")) {
+		hasMulticast := edit.SetMulticast(doc, c.String("multicast"))
+		if !hasMulticast {
 			fmt.Fprintln(t.env.Stderr,
 				"WARNING: this configuration has no multicast address: it is derived from the cluster name.")
 			fmt.Fprintln(t.env.Stderr, "WARNING: use -m to set one if another cluster of that name is on the network.")

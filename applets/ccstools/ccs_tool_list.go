@@ -1,3 +1,5 @@
+// This file has the commands of ccs_tool that list a part of cluster.conf, such as lsnode and lsfence.
+
 package ccstools
 
 import (
@@ -29,7 +31,7 @@ func (t *toolCmd) list(name, usage string, show func(listing)) *cli.Command {
 		Action: func(c *cli.Context) error {
 			doc, err := t.input(c)
 			if err == nil {
-				show(listing{config.Decode(doc), t.env.Stdout, c.Bool("verbose")})
+				show(listing{Config: config.Decode(doc), out: t.env.Stdout, verbose: c.Bool("verbose")})
 			}
 			return err
 		}}
@@ -42,13 +44,13 @@ func (l listing) header() {
 
 // properties prints, with -v, an element's attributes except the named ones. It
 // hides secrets.
-func (l listing) properties(e *xmldoc.Element, but ...string) {
+func (l listing) properties(e *xmldoc.Element, except ...string) {
 	if !l.verbose {
 		return
 	}
 	var b strings.Builder
 	for _, a := range e.Attrs {
-		if slices.Contains(but, a.Name) {
+		if slices.Contains(except, a.Name) {
 			continue
 		}
 		b.WriteString(" " + a.Name + "=" + l.Redactor().OnlyPasswords().Value(e.Name, a.Name, a.Value))
@@ -58,12 +60,13 @@ func (l listing) properties(e *xmldoc.Element, but ...string) {
 
 func lsNode(l listing) {
 	l.header()
-	if addr := l.Doc.Root.Child("cman").Child("multicast").Get("addr"); addr != "" {
+	addr := l.Doc.Root.Child("cman").Child("multicast").Get("addr") // Child and Get accept a missing element.
+	if addr != "" {
 		fmt.Fprintf(l.out, "Multicast address for cluster: %s\n\n", addr)
 	}
 	fmt.Fprintln(l.out, "Nodename                        Votes Nodeid Fencetype")
 	for _, n := range l.Nodes {
-		fence := ""
+		fence := "" // The column has room only for the first device of the first method.
 		if len(n.Methods) > 0 && len(n.Methods[0].Devices) > 0 {
 			fence = n.Methods[0].Devices[0].Name
 		}
@@ -99,14 +102,14 @@ func lsService(l listing) {
 	}
 }
 
-// lsResource lists shared resources with one attribute beside the name.
-func lsResource(word, first, second, attr string) func(listing) {
+// lsResource lists the shared resources of a kind, such as "ip", in two columns: their names, and the attribute attr.
+func lsResource(kind, nameHeading, attrHeading, attr string) func(listing) {
 	return func(l listing) {
 		l.header()
-		fmt.Fprintf(l.out, "%-32s %s\n", first, second)
-		for _, e := range edit.KindOf(word).List(l.Doc) {
-			fmt.Fprintf(l.out, "%-32s %s\n", edit.KindOf(word).Name(e), e.Get(attr))
-			l.properties(e, "name", "address", attr)
+		fmt.Fprintf(l.out, "%-32s %s\n", nameHeading, attrHeading)
+		for _, e := range edit.KindOf(kind).List(l.Doc) {
+			fmt.Fprintf(l.out, "%-32s %s\n", edit.KindOf(kind).Name(e), e.Get(attr))
+			l.properties(e, "name", "address", attr) // The address is the name of an ip resource.
 		}
 	}
 }
@@ -116,7 +119,7 @@ func lsDomains(l listing) {
 	fmt.Fprintln(l.out, "Name                             Ordered Restricted Nofailback Nodes")
 	for _, d := range l.Outline().Domains {
 		var nodes []string
-		for _, n := range d.Elem.ChildrenNamed("failoverdomainnode") { // as addfdomain takes them
+		for _, n := range d.Elem.ChildrenNamed("failoverdomainnode") { // The command addfdomain takes this form.
 			nodes = append(nodes, strings.TrimSuffix(n.Get("name")+":"+n.Get("priority"), ":"))
 		}
 		fmt.Fprintf(l.out, "%-32s     %3d        %3d        %3d %s\n", d.Name, phrase.Bit(d.Ordered),

@@ -15,6 +15,9 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
+// This file has the commands of cman_tool that change the running cluster, and "services". t.has, t.set and t.numbers
+// know the options by their letter, and t.names has the values of -n. t.die only returns an error; it does not exit.
+
 // admin runs the commands kill, expected and votes. If a node cannot be killed, it prints that and still succeeds.
 func (t *tool) admin() error {
 	switch {
@@ -33,21 +36,21 @@ func (t *tool) admin() error {
 	if err := t.refuseDiskMaster(); err != nil {
 		return t.die("can't change the votes: %v", err)
 	}
-	do := e.(cluster.Admin) // Both corosync and the embedded engine implement it.
+	control := e.(cluster.Admin) // Both corosync and the embedded engine implement it.
 	switch t.command {
 	case "expected":
 		t.warnOfSigns()
-		if err := do.SetExpected(t.ctx, t.numbers["e"]); err != nil {
+		if err := control.SetExpected(t.ctx, t.numbers["e"]); err != nil {
 			return t.die("can't set expected votes: %s", errnoText(err))
 		}
 		t.env.Log.Warn(fmt.Sprintf("expected votes set to %d by hand", t.numbers["e"]))
 	case "votes":
-		return t.setVotes(e, do)
+		return t.setVotes(e, control)
 	case "kill":
 		for _, name := range t.names {
 			node, err := t.find(e, name)
 			if err == nil {
-				err = do.Kill(t.ctx, node.ID, "cman_tool kill")
+				err = control.Kill(t.ctx, node.ID, "cman_tool kill")
 			}
 			if err != nil {
 				fmt.Fprintf(t.env.Stderr, "Can't kill node %s : %s\n", name, errnoText(err))
@@ -76,25 +79,28 @@ func (t *tool) warnOfSigns() {
 	facts, _ := status.Facts(t.ctx, t.env, localnode.CallLimit) // After an error, no node is awaited.
 	nodes := facts.Awaited()
 	const noSign = 0
-	if sign := status.SignsOf(t.ctx, t.env, nodes...).Strongest(nodes...); sign.Liveness != noSign {
+	sign := status.SignsOf(t.ctx, t.env, nodes...).Strongest(nodes...)
+	if sign.Liveness != noSign {
 		fmt.Fprintf(t.env.Stderr, "cman_tool: warning: %s, so services may be running there\n", sign.Text)
 	}
 }
 
 // setVotes changes the votes of the named node, or of this one.
-func (t *tool) setVotes(e cluster.Engine, do cluster.Admin) (err error) {
+func (t *tool) setVotes(e cluster.Engine, control cluster.Admin) (err error) {
 	node := e.Local()
 	if len(t.names) > 0 {
 		if node, err = t.find(e, t.names[0]); err != nil {
 			return t.die("Can't set votes for node %s : %s", t.names[0], errnoText(err))
 		}
 	}
-	if err := do.SetVotes(t.ctx, node.ID, t.numbers["v"]); err != nil && len(t.names) > 0 {
+	err = control.SetVotes(t.ctx, node.ID, t.numbers["v"])
+	switch {
+	case err == nil:
+		return nil
+	case len(t.names) > 0:
 		return t.die("Can't set votes for node %s : %s", node.Name, errnoText(err))
-	} else if err != nil {
-		return t.die("can't set votes: %s", errnoText(err))
 	}
-	return nil
+	return t.die("can't set votes: %s", errnoText(err))
 }
 
 // find returns the node of a name.
@@ -121,7 +127,7 @@ func (t *tool) services() error {
 		return t.die("%s", layout.NotJoined)
 	}
 	if hint := layout.FenceDomainHint(domain); hint != "" {
-		defer t.warn(hint)
+		defer t.warn(hint) // It goes below the listing.
 	}
 	if _, err := io.WriteString(t.env.Stdout, layout.FenceDomain(domain)+"\n"); err != nil {
 		return t.die("write the output: %v", err)

@@ -24,7 +24,7 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// Applet is the table's row.
+// Applet registers cman_tool as a command of the haobox binary.
 var Applet = applet.Applet{
 	Name: "cman_tool", Section: 8, Class: applet.Tool,
 	Summary: "join, leave and show the cluster",
@@ -37,12 +37,10 @@ const (
 	exitTimeout = 2
 )
 
-const (
-	// maxList is the largest number of nodes (-n), and of fields (-F), on one command line.
-	maxList = 10
-)
+// maxList is the largest number of nodes (-n), and of fields (-F), on one command line.
+const maxList = 10
 
-// tool is one call.
+// tool is one invocation of cman_tool, with its parsed command line.
 type tool struct {
 	ctx  context.Context
 	env  platform.Env
@@ -76,7 +74,7 @@ func (t *tool) run(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if t.onCorosync() && !localnode.OnCorosync(t.env) {
+	if t.needsCorosync() && !localnode.OnCorosync(t.env) {
 		return t.die("%s is for corosync; the nodes of the embedded engine (%s) join and leave with their daemons",
 			t.command, localnode.EngineVariable)
 	}
@@ -102,16 +100,16 @@ func (t *tool) run(c *cli.Context) error {
 	case "debug":
 		return t.debug()
 	}
-	return t.admin()
+	return t.admin() // The remaining commands are kill, expected and votes.
 }
 
-// onCorosync reports whether the command works only with corosync, and not with the embedded cluster engine.
-func (t *tool) onCorosync() bool {
+// needsCorosync reports whether the command works only with corosync, and not with the embedded cluster engine.
+func (t *tool) needsCorosync() bool {
 	switch t.command {
 	case "join", "prepare", "retry", "leave", "debug":
 		return true
 	}
-	return t.command == "version" && t.has("r")
+	return t.command == "version" && t.has("r") // -r activates a new configuration.
 }
 
 func (t *tool) has(option string) bool { _, set := t.set[option]; return set }
@@ -121,7 +119,7 @@ func (t *tool) die(format string, args ...any) error {
 	return exit.Errorf(exitError, "%s: %w", t.name, fmt.Errorf(format, args...))
 }
 
-// open connects to the cluster.
+// open connects to the cluster engine. t.fail words an error as cman_tool does, and returns nil for nil.
 func (t *tool) open() (cluster.Engine, error) {
 	e, err := localnode.Connect(t.ctx, t.env)
 	return e, t.fail(err)
@@ -148,7 +146,7 @@ func (t *tool) status() (cluster.Status, error) {
 	return s, t.fail(err)
 }
 
-// show is status and nodes.
+// show runs the commands "status" and "nodes".
 func (t *tool) show() error {
 	s, err := t.status()
 	if err != nil {

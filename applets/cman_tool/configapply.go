@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file turns the commands that change this node into calls of packages configapply and membership.
+// This file turns the commands that change this node into calls of packages configapply and membership. It has the
+// options by their letters: t.has reports whether one was given, and t.set and t.numbers hold their values.
 
 package cmantool
 
@@ -28,7 +29,7 @@ func (t *tool) join() error {
 		return t.die("-X cannot work: corosync 3 needs a list of nodes; write %s", config.File(t.env.Getenv))
 	}
 	var wait *membership.WaitOptions
-	if t.has("w") || t.has("q") {
+	if t.has("w") || t.has("q") { // -w waits for membership, and -q for quorum.
 		wait = new(t.waitOptions())
 	}
 	return t.fail(membership.Join(t.ctx, assemble.ConfigApply(t.env), t.applyOptions(), wait))
@@ -51,12 +52,12 @@ func (t *tool) wait() error { return t.fail(membership.Wait(t.ctx, t.env, t.wait
 
 // leave stops corosync in order. A loss of quorum is only a warning, because runbooks stop a cluster node by node.
 func (t *tool) leave() error {
-	if !t.remove {
+	if !t.remove { // "leave remove" lowers the quorum of the remaining nodes.
 		if loss := lifecycle.QuorumLoss(t.ctx, t.env); loss != "" {
 			t.warn("warning: " + loss + `; to bring the node back, run "haobox node start" on it`)
 		}
 	}
-	if t.check {
+	if t.check { // "leave check" only warns.
 		return nil
 	}
 	return t.fail(membership.Leave(t.ctx, t.env, membership.LeaveOptions{
@@ -88,8 +89,9 @@ func (t *tool) version() error {
 		Options: t.applyOptions(),
 		Origin:  confchange.Origin{By: localnode.Person(t.env), Command: "cman_tool version -r"},
 	}
-	if !t.has("S") {
-		o.SendWith = client.NodeTransport(t.env, "", 0, t.fingerprints)
+	if !t.has("S") { // With -S, the file is not sent to the other nodes first.
+		const defaultCertificate, defaultPort = "", 0
+		o.SendWith = client.NodeTransport(t.env, defaultCertificate, defaultPort, t.fingerprints)
 	}
 	return t.fail(assemble.ConfigApply(t.env).Activate(t.ctx, o))
 }
@@ -97,12 +99,12 @@ func (t *tool) version() error {
 // step is "version step". It reads one step of the activation of a new cluster.conf as JSON from standard input,
 // carries it out on this node, and prints the answer as JSON.
 func (t *tool) step() error {
-	var order configapply.StepRequest
-	err := json.NewDecoder(t.env.Stdin).Decode(&order)
+	var request configapply.StepRequest
+	err := json.NewDecoder(t.env.Stdin).Decode(&request)
 	if err != nil {
 		return t.die("read the request: %v", err)
 	}
-	answer, _ := assemble.ConfigApply(t.env).Step(t.ctx, order) // The answer has the error.
+	answer, _ := assemble.ConfigApply(t.env).Step(t.ctx, request) // The answer has the error.
 	return json.NewEncoder(t.env.Stdout).Encode(answer)
 }
 
@@ -112,6 +114,7 @@ func (t *tool) waitOptions() membership.WaitOptions {
 	return membership.WaitOptions{Quorum: t.has("q"), Timeout: t.timeout(), Hint: t.warn}
 }
 
+// applyOptions returns the options that override cluster.conf, and prints the progress on standard error.
 func (t *tool) applyOptions() configapply.Options {
 	return configapply.Options{
 		Validation: t.validation(),
@@ -130,7 +133,8 @@ func (t *tool) applyOptions() configapply.Options {
 	}
 }
 
-// validation reads -D, of whose value only the first letter counts: fail, warn or none.
+// validation reads -D, of whose value only the first letter counts: fail, warn or none. Without -D the mode is
+// fail, and a bare -D means none.
 func (t *tool) validation() configapply.Validation {
 	mode := t.set["D"]
 	switch {
@@ -145,7 +149,8 @@ func (t *tool) validation() configapply.Validation {
 // warn prints a line with the command's name on standard error.
 func (t *tool) warn(line string) { fmt.Fprintf(t.env.Stderr, "%s: %s\n", t.name, line) }
 
-// fail gives an error the words and the exit status of cman_tool. It returns nil for nil.
+// fail gives an error the words and the exit status of cman_tool. It returns nil for nil, and leaves the error of an
+// interrupted command as it is.
 func (t *tool) fail(err error) error {
 	if err == nil || err == t.ctx.Err() {
 		return err
@@ -155,7 +160,7 @@ func (t *tool) fail(err error) error {
 		if err.Stopped {
 			return t.die("%s\n%s: %v", localnode.NotRunningText, t.name, err)
 		}
-		return t.die("%v", err) // These are the words of the original, to which nothing may be added.
+		return t.die("%v", err) // Scripts read these words of RHEL 6's cman, so nothing may be added.
 	case *membership.LeaveError:
 		return t.die("Error leaving cluster: %s", errnoText(err.Err))
 	}

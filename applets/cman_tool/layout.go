@@ -18,16 +18,15 @@ import (
 // protocolVersion is what cman 3 printed as its version; scripts compare it.
 const protocolVersion = "6.2.0"
 
-// noTime stands where a join time is not known: the width of one.
+// noTime fills the column of a join time that is not known.
 const noTime = "                   "
 
-// statusText returns the output of "cman_tool status". What cman knew and corosync 3 does not
-// have (active subsystems, bound ports, multicast addresses) keeps its line.
-// cfg may be nil.
+// statusText returns the output of "cman_tool status". Corosync 3 has no active subsystems, bound ports or
+// multicast addresses, so those lines have fixed values. The trailing blanks are cman's. cfg may be nil.
 func statusText(s cluster.Status, cfg *config.Config) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
-	local, _ := s.Node(s.Local)
+	local, _ := s.Node(s.Local) // If the node is not listed, its lines show zero values.
 	member, state := "No", "Not-in-Cluster"
 	if slices.Contains(s.Members(), s.Local) {
 		member, state = "Yes", "Cluster-Member"

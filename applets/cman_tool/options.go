@@ -13,7 +13,8 @@ import (
 	"github.com/haobox/haobox/internal/util/version"
 )
 
-// flags returns the options of the original. Each stores its last value in t.set.
+// flags returns the options of the original, RHEL 6's cman_tool. Each stores its last value in t.set. They have no
+// descriptions here, because a letter's meaning depends on the command. The help text explains them.
 func (t *tool) flags() []cli.Flag {
 	flags := []cli.Flag{
 		cmdline.HelpFlag("-h, -?", ""),
@@ -27,6 +28,7 @@ func (t *tool) flags() []cli.Flag {
 			flags = append(flags, &f)
 		}
 	}
+	// These take no value, a mandatory value, and an optional value, in this order.
 	add(cmdline.FuncFlag{}, "2", "A", "P", "S", "X", "a", "f", "q", "w", "z")
 	add(cmdline.FuncFlag{Arg: "VALUE"}, "C", "F", "N", "c", "e", "i", "k", "m", "n", "o", "p", "t", "v")
 	add(cmdline.FuncFlag{Optional: true}, "D", "d", "r")
@@ -41,7 +43,7 @@ func (t *tool) setOption(name, value string) error {
 	case "F":
 		t.format = append(t.format, strings.Split(value, ",")...)
 	case "v", "e", "p", "N", "t", "i":
-		n, err := strconv.ParseInt(value, 10, 32) // an int of the original
+		n, err := strconv.ParseInt(value, 10, 32) // The original reads it into a C int.
 		if err != nil {
 			return t.die("argument to %s (%s) is not an integer", name, value)
 		}
@@ -56,7 +58,7 @@ func (t *tool) setOption(name, value string) error {
 
 // readOperands reads the words that modify the command.
 func (t *tool) readOperands(c *cli.Context) error {
-	if c.App.Command(c.Command.Name) != nil {
+	if c.App.Command(c.Command.Name) != nil { // Without a command word, c.Command is the program itself.
 		t.command = c.Command.Name
 	}
 	for _, w := range c.Args().Slice() {
@@ -66,7 +68,7 @@ func (t *tool) readOperands(c *cli.Context) error {
 		case w == "remove" && t.command == "leave":
 			t.remove = true
 		case w == "step" && t.command == "version":
-			t.command = w
+			t.command = w // "version step" is a command of its own: one step of activating a new cluster.conf.
 		case w == "check" && t.command == "leave":
 			t.check = true
 		case w == "force" && t.command == "leave":
@@ -80,6 +82,7 @@ func (t *tool) readOperands(c *cli.Context) error {
 
 // checkOptions refuses an incomplete or contradictory command line.
 func (t *tool) checkOptions() error {
+	// -w waits for the membership, -q waits for quorum, and -t limits that wait.
 	joinsWithoutWaiting := t.command == "join" && !t.has("w") && !t.has("q")
 	switch {
 	case t.command == "":

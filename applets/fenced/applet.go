@@ -89,7 +89,7 @@ func serve(ctx context.Context, env platform.Env, args []string, o options) erro
 // wakeWorker has systemd start ricci's worker if a long operation was unfinished when this node went down. After a
 // power failure of all nodes, nothing else would. Fencing does not depend on it.
 func wakeWorker(ctx context.Context, env platform.Env, cluster string) {
-	all, _ := api.ReadOperations(env.FS, cluster) // The worker could not read it either.
+	all, _ := api.ReadOperations(env.FS, cluster) // After an error, the worker could not read the record either.
 	if !slices.ContainsFunc(all, api.Operation.Unfinished) {
 		return
 	}
@@ -154,13 +154,14 @@ func (o *options) addDir(dir string) {
 	}
 }
 
-// delayFlag is an option with a number of seconds, at least least. -1 means forever.
-func delayFlag(name, usage string, least int64, delay **time.Duration) cli.Flag {
+// delayFlag is an option with a number of seconds. -1 means forever, if minimum allows it. *delay stays nil unless the
+// option is given, so that cluster.conf applies.
+func delayFlag(name, usage string, minimum int64, delay **time.Duration) cli.Flag {
 	return &cmdline.FuncFlag{Name: name, Arg: "SECS", Usage: usage, Set: func(value string) error {
-		n, err := strconv.ParseInt(value, 10, 32) // an int of the original
+		n, err := strconv.ParseInt(value, 10, 32) // RHEL 6's fenced has a C int for it.
 		switch {
-		case err != nil || n < least:
-			return fmt.Errorf("-%s is %q: it must be a number of seconds, at least %d", name, value, least)
+		case err != nil || n < minimum:
+			return fmt.Errorf("-%s is %q: it must be a number of seconds, at least %d", name, value, minimum)
 		case n < 0:
 			*delay = new(fencing.Forever)
 		default:

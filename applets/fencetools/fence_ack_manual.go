@@ -55,8 +55,9 @@ func runAck(ctx context.Context, env platform.Env, args []string) error {
 		return exit.With(ackExitError)
 	}
 	help := cmdline.HelpFlag("-h", "show help")
+	// As in the original command, -h prints the usage and fails. Only --help on its own succeeds.
 	if !slices.Equal(args[1:], []string{"--help"}) {
-		help.Instead = misuse // the original's -h fails
+		help.Instead = misuse
 	}
 	return cmdline.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: ackUsage,
@@ -82,6 +83,7 @@ func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) e
 	if err := localnode.CheckRoot(env); err != nil {
 		return exit.Errorf(ackExitError, "fence_ack_manual: %w", err)
 	}
+	// fenced reads acknowledgements from a named pipe. If there is no running configuration, the default is tried.
 	pipe := config.DefaultOverridePath
 	if conf, err := localnode.RunningConfig(env); err == nil {
 		pipe = cmp.Or(conf.FenceDaemon.OverridePath, pipe)
@@ -90,7 +92,9 @@ func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) e
 				"fenced will ignore it\n", conf.Name, node)
 		}
 	}
-	if sign := status.SignsOf(ctx, env, node).Strongest(node); sign.Liveness != 0 {
+	sign := status.SignsOf(ctx, env, node).Strongest(node)
+	seemsAlive := sign.Liveness != 0
+	if seemsAlive {
 		fmt.Fprintf(env.Stderr, "fence_ack_manual: warning: %s, so services may be running there\n", sign.Text)
 	}
 	fmt.Fprintf(env.Stdout, "About to override fencing for %s.\n"+

@@ -55,11 +55,13 @@ Ask the fence devices of all nodes for their status, from the fence master.
 
 // checkCmd is one call.
 type checkCmd struct {
-	env                              platform.Env
-	noLog, verbose, showArgs, forced bool
-	file                             string
-	out                              io.Writer
-	retryPassword                    bool
+	env platform.Env
+	// out is standard output, and also the log file unless noLog is set.
+	out io.Writer
+
+	// These are the options.
+	noLog, verbose, showArgs, forced, retryPassword bool
+	file                                            string
 }
 
 func runCheck(ctx context.Context, env platform.Env, args []string) error {
@@ -99,13 +101,14 @@ func runCheck(ctx context.Context, env platform.Env, args []string) error {
 			if c.Args().Present() {
 				return misuse(c)
 			}
-			return t.run(ctx, env)
+			return t.run(ctx)
 		},
 	}, args)
 }
 
-// run opens the log, takes the lock and checks all nodes.
-func (t *checkCmd) run(ctx context.Context, env platform.Env) error {
+// run opens the log, takes the lock that allows one check at a time on this node, and checks all nodes.
+func (t *checkCmd) run(ctx context.Context) error {
+	env := t.env
 	if err := localnode.CheckRoot(env); err != nil {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
@@ -138,6 +141,7 @@ func (t *checkCmd) checkNodes(ctx context.Context) error {
 	if err != nil {
 		return exit.Errorf(checkExitError, "fence_check: %w", err)
 	}
+	// The checker records its results for "haobox status", unless they are about a file that is not in force.
 	checker := ondemand.NewChecker(t.env, conf,
 		ondemand.CheckOptions{Drivers: hypervisor.Drivers(), Insist: t.retryPassword, NoRecord: t.file != ""})
 	failed, warned := false, false
@@ -186,7 +190,8 @@ func (t *checkCmd) unable(code int, reason string) error {
 }
 
 // checkCluster fails unless this node has quorum and is the master of the fence domain, and no node is waiting to be
-// fenced. checkNodes calls it before each node, so that the check ends when a real fencing begins. -f skips it.
+// fenced. checkNodes calls it before each node, so that the check ends when a real fencing begins. -f skips it. The
+// messages are those of the original fence_check, so they say "cman" for corosync.
 func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error {
 	if t.forced {
 		return nil
@@ -211,16 +216,16 @@ func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error 
 		return t.unable(checkExitNotReady, "node is not quorate")
 	}
 	announce("node is in fence domain")
-	in, err := api.NewClient(t.env.FS).FenceDomain(ctx)
-	if err != nil || !in.Joined {
+	domain, err := api.NewClient(t.env.FS).FenceDomain(ctx)
+	if err != nil || !domain.Joined {
 		return t.unable(checkExitNotReady, "node is not part of the fence domain")
 	}
 	announce("node is fence master")
-	if in.Master != cluster.NodeID(e.Local().ID) {
+	if domain.Master != cluster.NodeID(e.Local().ID) {
 		return t.unable(checkExitNotReady, "node is not fence master")
 	}
 	announce("real fencing is in progress")
-	if len(in.Victims) > 0 {
+	if len(domain.Victims) > 0 {
 		return t.unable(checkExitNotReady, "real fencing operation in progress")
 	}
 	return nil

@@ -55,12 +55,14 @@ is that of a fence agent, lines of name=value: node=NODEID, and timeout=SECONDS
 
 // domainRequest is what is asked.
 type domainRequest struct {
-	node   uint64
+	node uint64
+	// action is that of the fence agent protocol. "on" succeeds at once, and any other waits until the node is off.
 	action string
 	limit  time.Duration
 }
 
 func runDomain(ctx context.Context, env platform.Env, args []string) error {
+	// An unknown option is taken for an operand, so it is reported as a bad node ID.
 	return cmdline.Dialect{FaultsAreOperands: true}.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: domainHelp,
 		Flags:                 []cli.Flag{cmdline.HelpFlag("-h", "show help")},
@@ -70,7 +72,7 @@ func runDomain(ctx context.Context, env platform.Env, args []string) error {
 
 func awaitFencing(ctx context.Context, env platform.Env, operands []string) error {
 	if len(operands) == 0 {
-		announceInput(env, "fence_domain")
+		announceInput(env, "fence_domain") // A person at a terminal is told why it waits.
 	}
 	r, err := parseDomain(env.Stdin, operands)
 	if err == nil && r.action != "on" { // "on" is unfencing, which only fenced does
@@ -82,19 +84,21 @@ func awaitFencing(ctx context.Context, env platform.Env, operands []string) erro
 	return nil
 }
 
-// parseDomain reads the command line, or standard input without one.
+// parseDomain reads the node ID from args, or else the lines of name=value from in. It ignores the names that it does
+// not know, because dlm_controld may pass more arguments.
 func parseDomain(in io.Reader, args []string) (domainRequest, error) {
 	r := domainRequest{limit: defaultLimit}
-	lines := bufio.NewScanner(io.LimitReader(in, maxInput))
-	if len(args) > 0 {
-		if len(args) > 1 {
-			return r, fmt.Errorf("got %d arguments, but expected one node id", len(args))
-		}
-		lines = bufio.NewScanner(strings.NewReader("node=" + args[0]))
+	if len(args) > 1 {
+		return r, fmt.Errorf("got %d arguments, but expected one node id", len(args))
 	}
+	input := io.LimitReader(in, maxInput)
+	if len(args) == 1 {
+		input = strings.NewReader("node=" + args[0])
+	}
+	lines := bufio.NewScanner(input)
 	for lines.Scan() {
 		name, value, _ := strings.Cut(strings.TrimSpace(lines.Text()), "=")
-		n, err := strconv.ParseUint(value, 10, 32)
+		n, err := strconv.ParseUint(value, 10, 32) // Only node and timeout must be numbers.
 		switch name {
 		case "node":
 			if err != nil || n == 0 {

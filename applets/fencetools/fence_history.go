@@ -37,7 +37,7 @@ var History = applet.Applet{
 
 const historySummary = "show what was fenced, by whom and how"
 
-// Exit statuses of our own.
+// These are the exit statuses.
 const (
 	historyExitFailed = 1
 	historyExitUsage  = 2
@@ -58,7 +58,8 @@ func runHistory(ctx context.Context, env platform.Env, args []string) error {
 				return exit.Errorf(historyExitUsage,
 					"fence_history: unexpected argument '%s'; see 'fence_history --help'", c.Args().First())
 			}
-			conf, _ := localnode.RunningConfig(env) // only for names, also that of the cluster
+			// conf only supplies the names of the nodes and of the cluster, so the command goes on with nil.
+			conf, _ := localnode.RunningConfig(env)
 			return showHistory(c, env, conf)
 		},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error {
@@ -101,11 +102,12 @@ func newHistoryEntry(op api.FenceOp, conf *config.Config) historyEntry {
 	if op.Code != 0 {
 		result = op.Code.String()
 	}
-	return historyEntry{Node: op.Name, NodeID: uint32(op.Node), By: by, ByID: uint32(op.Master),
-		Reason: op.Reason.String(),
-		How:    op.How.String(), OK: op.OK,
-		Result: result, Method: op.Method, Device: op.Device, Agent: op.Agent, Attempts: op.Attempts, Start: op.Start,
-		End: op.End, Detail: op.Detail}
+	return historyEntry{
+		Node: op.Name, NodeID: uint32(op.Node), By: by, ByID: uint32(op.Master),
+		Reason: op.Reason.String(), How: op.How.String(), OK: op.OK, Result: result,
+		Method: op.Method, Device: op.Device, Agent: op.Agent, Attempts: op.Attempts,
+		Start: op.Start, End: op.End, Detail: op.Detail,
+	}
 }
 
 func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
@@ -121,8 +123,9 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 		}
 		return table.Flush()
 	}
-	events, err := history.Source{Daemon: api.Fenced, Client: client, Files: env.FS, Conf: conf}.Events(c.Context,
-		api.EventQuery{})
+	// If fenced does not answer, err says why, and events has what this node has saved on its disk, or is nil.
+	source := history.Source{Daemon: api.Fenced, Client: client, Files: env.FS, Conf: conf}
+	events, err := source.Events(c.Context, api.EventQuery{})
 	needsFenced := events == nil || c.Bool("follow")
 	switch {
 	case err != nil && needsFenced:
@@ -177,7 +180,7 @@ func historyLine(w io.Writer, o historyEntry, asJSON bool) error {
 	if o.OK {
 		result = "off"
 	}
-	if o.How == api.HowMember.String() {
+	if o.How == api.HowMember.String() { // The node has rejoined before it was fenced.
 		result = "came back"
 	}
 	agent, device := "-", "-"

@@ -24,7 +24,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Node is the command.
+// Node is the command fence_node.
 var Node = applet.Applet{
 	Name: "fence_node", Section: 8, Class: applet.Tool,
 	Summary: "fence a node with the methods of cluster.conf",
@@ -33,7 +33,8 @@ var Node = applet.Applet{
 
 // Exit statuses of fence_node(8).
 const (
-	nodeExitFailed    = 1
+	nodeExitFailed = 1
+	// nodeExitUndefined means that there was nothing to run: no such node, or it has no method or unfence device.
 	nodeExitUndefined = 2
 )
 
@@ -46,13 +47,13 @@ text is printed on standard error.
 
 {{options .Flags 2 10}}`
 
-// nodeCmd is one call.
+// nodeCmd holds the arguments of one call of fence_node.
 type nodeCmd struct {
 	env          platform.Env
 	name         string // argv[0]
 	node         string // as typed
 	mode         method.Mode
-	method       int
+	method       int // the number given with -m, or 0 for all methods
 	verbose      int
 	notifyFenced bool
 }
@@ -144,7 +145,7 @@ func (t *nodeCmd) parseNode(words []string) error {
 	return nil
 }
 
-// printEntries prints what each device did.
+// printEntries prints what each device did, with -v or if a status query has failed.
 func (t *nodeCmd) printEntries(r ondemand.NodeResult) {
 	statusFailed := t.mode == method.ModeStatus && !r.Result.OK && !r.Undefined
 	if t.verbose == 0 && !statusFailed {
@@ -162,7 +163,7 @@ func (t *nodeCmd) printEntries(r ondemand.NodeResult) {
 			fmt.Fprintf(t.env.Stderr, "agent says: %s\n", e.Detail)
 		}
 	}
-	if r.Overflow > 0 {
+	if r.Overflow > 0 { // So many entries did not fit into the result.
 		fmt.Fprintf(t.env.Stderr, "fence_node log overflow %d\n", r.Overflow)
 	}
 }

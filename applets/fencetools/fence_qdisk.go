@@ -32,8 +32,8 @@ var Qdisk = applet.Applet{
 }
 
 const (
-	// longestWatchdog is the longest timeout that diag288_wdt takes. qdiskd ends each fencing by itself, so this only
-	// bounds the wait for a qdiskd that hangs.
+	// longestWatchdog is the longest timeout of diag288_wdt, the watchdog of IBM Z. qdiskd ends each fencing by
+	// itself, so this only bounds the wait for a qdiskd that hangs.
 	longestWatchdog = time.Hour
 	// qdiskStartPause is the pause before the action status asks a starting qdiskd again. Our choice.
 	qdiskStartPause = 500 * time.Millisecond
@@ -85,7 +85,7 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 		err = awaitGuarantee(ctx, env.Clock, client, node, v.Duration("status_timeout"))
 	case agentproto.Off, agentproto.Reboot:
 		err = client.WithLimit(config.QdiskFenceLimit(longestWatchdog)).FenceByDisk(ctx, node)
-	default:
+	default: // The remaining actions list the nodes.
 		attempt, err = action, errors.New("this agent has no list of nodes; see cman_tool nodes")
 	}
 	if err != nil {
@@ -95,8 +95,8 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 	if action == agentproto.Monitor {
 		return agentproto.ExitOK
 	}
-	const isOn, alreadyDone = true, false // This agent never reports that a node is off already.
-	text, _ := agentproto.Result(action, isOn, alreadyDone)
+	const isOn, alreadyDone = true, false                   // This agent never reports that a node is off already.
+	text, _ := agentproto.Result(action, isOn, alreadyDone) // With isOn, its exit status is always ExitOK.
 	return agentproto.Print(env, text+"\n")
 }
 

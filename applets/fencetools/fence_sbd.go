@@ -58,6 +58,7 @@ func runSBD(ctx context.Context, env platform.Env, args []string) error {
 
 // sbdAction carries out an action, and returns the exit status.
 func sbdAction(ctx context.Context, env platform.Env, action string, v *agentproto.Values, log *agentproto.Log) int {
+	// A slot usually has the name of its node, so each option is the default of the other.
 	slot, node := cmp.Or(v.Text("plug"), v.Text("nodename")), cmp.Or(v.Text("nodename"), v.Text("plug"))
 	if slot == "" && agentproto.NeedsPlug(action) {
 		return log.Usage(&agentproto.UsageError{Text: "Failed: You have to enter the name of a node"})
@@ -72,7 +73,7 @@ func sbdAction(ctx context.Context, env platform.Env, action string, v *agentpro
 		return agentproto.ExitOK
 	case action == agentproto.Monitor:
 		_, err = client.Read(ctx, devices)
-	case !agentproto.NeedsPlug(action):
+	case !agentproto.NeedsPlug(action): // What is left without a target are the actions that list the nodes.
 		err = errors.New(`this agent has no list of nodes; see "sbd list"`)
 	case daemon.Unguarded(env.FS, node):
 		err = fmt.Errorf("according to its last report, sbd does not guard %s, so a poison pill would prove nothing",

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file is fence_tool(8): join, leave and show the fence domain.
+// This file is fence_tool(8): join, leave and show the fence domain. "The original" is the fence_tool of RHEL 6. This
+// one keeps its messages, which is why they speak of cman and of a lockfile.
 
 package fencetools
 
@@ -123,7 +124,7 @@ func secondsFlag(name, usage string, seconds *int) cli.Flag {
 	}}
 }
 
-// die is an error of fence_tool: its name and a text.
+// die returns an error that begins with the command's name, and has the exit status toolExitError.
 func (t *toolCmd) die(format string, args ...any) error {
 	return exit.Errorf(toolExitError, "%s: %w", t.name, fmt.Errorf(format, args...))
 }
@@ -176,7 +177,7 @@ func (t *toolCmd) ls() error {
 		return t.die("ls: %s", layout.NotJoined)
 	}
 	if hint := layout.FenceDomainHint(in); hint != "" {
-		defer t.warn("%s", hint)
+		defer t.warn("%s", hint) // It follows the listing.
 	}
 	var b strings.Builder
 	b.WriteString(layout.FenceDomain(in))
@@ -207,35 +208,27 @@ func (t *toolCmd) dump() error {
 func (t *toolCmd) join() error {
 	var e cluster.Engine
 	var err error
-	if !t.pollUntil(t.connectWait, "retrying cman connection", func() bool {
-		conf, why := localnode.RunningConfig(t.env) // for the embedded engine
+	connect := func() bool {
+		// Only the embedded engine needs the configuration, so confErr matters only if the connection fails.
+		conf, confErr := localnode.RunningConfig(t.env)
 		if e, err = localnode.Observe(t.ctx, t.env, conf, corosync.Config{Limit: ondemand.CallLimit}); err != nil {
-			err = errors.Join(err, why)
+			err = errors.Join(err, confErr)
 		}
 		return err == nil
-	}) {
+	}
+	if !t.pollUntil(t.connectWait, "retrying cman connection", connect) {
 		return t.unreachable("can't connect to cman", cluster.NewUnavailable(err))
 	}
 	defer e.Close()
-	if t.quorumWait != 0 && !t.pollUntil(t.quorumWait, "delaying for quorum", func() bool {
+	quorate := func() bool {
 		st, err := e.Status(t.ctx)
 		return err == nil && st.Quorate
-	}) {
+	}
+	if t.quorumWait != 0 && !t.pollUntil(t.quorumWait, "delaying for quorum", quorate) {
 		t.warn("continuing without quorum")
 	}
-	if t.membersWait != 0 && !t.pollUntil(t.membersWait, "delaying for members", func() bool {
-		conf, err := localnode.RunningConfig(t.env)
-		st, errStatus := e.Status(t.ctx)
-		if err != nil || errStatus != nil {
-			return false
-		}
-		for _, n := range conf.Nodes {
-			if !slices.Contains(st.Members(), cluster.NodeID(n.ID)) {
-				return false
-			}
-		}
-		return true
-	}) {
+	complete := func() bool { return t.allNodesAreMembers(e) }
+	if t.membersWait != 0 && !t.pollUntil(t.membersWait, "delaying for members", complete) {
 		t.warn("continuing without all members")
 	}
 	err = t.client().JoinFenceDomain(t.ctx)
@@ -249,6 +242,21 @@ func (t *toolCmd) join() error {
 	}
 	t.wait("join")
 	return nil
+}
+
+// allNodesAreMembers reports whether every node of cluster.conf is known to be a member.
+func (t *toolCmd) allNodesAreMembers(e cluster.Engine) bool {
+	conf, err := localnode.RunningConfig(t.env)
+	st, errStatus := e.Status(t.ctx)
+	if err != nil || errStatus != nil {
+		return false
+	}
+	for _, n := range conf.Nodes {
+		if !slices.Contains(st.Members(), cluster.NodeID(n.ID)) {
+			return false
+		}
+	}
+	return true
 }
 
 // wait waits, as long as -w says, until the operation op ("join" or "leave") has taken effect. A timeout is only a

@@ -26,8 +26,8 @@ func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) e
 	return runAgent(ctx, env, zvm.Options(kind), args, a.Run)
 }
 
-// runAgent runs a fence agent, which returns its exit status. Without arguments, the agent gets no command line, and
-// reads its options from standard input.
+// runAgent runs a fence agent, which returns its exit status. args[0] is the name of the program. Without further
+// arguments, the agent gets a nil command line, which tells it to read its options from standard input.
 func runAgent(
 	ctx context.Context, env platform.Env, options []agentproto.Option, args []string,
 	agent func(context.Context, platform.Env, *agentproto.CommandLine) int,
@@ -47,7 +47,8 @@ func announceInput(env platform.Env, name string) {
 	}
 }
 
-// parseAgentLine parses the command line of a fence agent, and calls run with the result.
+// parseAgentLine parses the command line of a fence agent, and calls run with the result. It also does so if the line
+// cannot be parsed, so that the agent reports the error in its own words and with its own exit status.
 func parseAgentLine(
 	ctx context.Context, env platform.Env, options []agentproto.Option, args []string,
 	run func(*agentproto.CommandLine) error,
@@ -77,7 +78,7 @@ func agentFlags(options []agentproto.Option, line *agentproto.CommandLine) []cli
 	add := func(o *agentproto.Option, dashes, name string, aliases []string) {
 		f := &cmdline.FuncFlag{Name: name, Aliases: aliases, Set: cmdline.NeverFails(func(value string) {
 			if o.Name == "password" {
-				argv.Hide(value)
+				argv.Hide(value) // Otherwise ps(1) would show the password.
 			}
 			line.Settings = append(line.Settings,
 				agentproto.Setting{Name: o.Name, Spelling: dashes + name, Value: value})

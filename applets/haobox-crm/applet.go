@@ -27,7 +27,7 @@ import (
 // the name of one of Pacemaker's.
 const Name = "haobox-crm"
 
-// Applet is the table's row.
+// Applet is this program's entry in the table of applets.
 var Applet = applet.Applet{
 	Name: Name, Section: 8, Class: applet.Agent,
 	Summary: "emulate the Pacemaker commands that OCF agents call",
@@ -56,6 +56,7 @@ type command struct {
 	rgmanager api.Client
 }
 
+// run serves one of Pacemaker's commands. args[0] is either that command, or Name with the command after it.
 func run(ctx context.Context, env platform.Env, args []string) error {
 	if args[0] == Name {
 		if len(args) == 1 || !slices.Contains(ocf.PacemakerCommands(), args[1]) {
@@ -64,13 +65,14 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 		args = args[1:]
 	}
 	t := command{name: args[0], env: env, rgmanager: api.NewClient(env.FS).WithLimit(callLimit)}
+	// The map has an entry for each of ocf.PacemakerCommands, which are the only aliases of the applet.
 	app := map[string]func() *cli.App{
 		"crm_attribute": t.crmAttribute, "crm_master": t.crmMaster, "attrd_updater": t.attrdUpdater,
 		"crm_node": t.crmNode, "crm_resource": t.crmResource, "crm_mon": t.crmMon, "cibadmin": t.cibadmin,
 		"pacemakerd": t.pacemakerd,
 	}[t.name]()
 	app.Flags = append(app.Flags, cmdline.VersionFlag("print the emulated Pacemaker version",
-		"Pacemaker "+ocf.PacemakerVersion+" (stand-in of haobox)", "version", "$"))
+		"Pacemaker "+ocf.PacemakerVersion+" (stand-in of haobox)", "version", "$")) // Pacemaker's short option is -$.
 	app.HideHelpCommand = true
 	app.OnUsageError = func(_ *cli.Context, err error, _ bool) error {
 		if fault := (*getopt.SyntaxError)(nil); errors.As(err, &fault) {
@@ -81,7 +83,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	action := app.Action
 	app.Action = func(c *cli.Context) error {
 		maxOperands := 0
-		if c.IsSet("promotion") { // Its resource may follow as an operand.
+		if c.IsSet("promotion") { // The resource of --promotion may follow as an operand.
 			maxOperands = 1
 		}
 		if c.NArg() > maxOperands {
@@ -92,14 +94,13 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Run(ctx, env, app, args)
 }
 
-// explain is the applet without one of the commands.
+// explain runs if no known command is named. It prints the help, or an error that lists the commands.
 func explain(ctx context.Context, env platform.Env, args []string) error {
 	commands := strings.Join(ocf.PacemakerCommands(), " | ")
 	return cmdline.Run(ctx, env, &cli.App{
 		Usage: "answer OCF agents in place of Pacemaker", ArgsUsage: commands, HideHelpCommand: true,
 		Action: func(*cli.Context) error {
-			return exit.Errorf(exitUsage, "%s: specify a command: %s",
-				Name, commands)
+			return exit.Errorf(exitUsage, "%s: specify a command: %s", Name, commands)
 		},
 	}, args)
 }
@@ -117,7 +118,7 @@ func (t command) refuse(ctx context.Context, format string, args ...any) error {
 func (t command) log(ctx context.Context, text string) {
 	if resource := t.env.Getenv("OCF_RESOURCE_INSTANCE"); resource != "" {
 		line := api.LogLine{Severity: platform.Severity(platform.LevelWarning), Text: "[ocf:" + resource + "] " + text}
-		_ = t.rgmanager.WithLimit(logLimit).Log(ctx, api.RGManager, line) // standard error has it in any case
+		_ = t.rgmanager.WithLimit(logLimit).Log(ctx, api.RGManager, line) // Standard error has it in any case.
 	}
 }
 

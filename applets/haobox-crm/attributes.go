@@ -23,7 +23,8 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// These are the sections of Pacemaker's configuration that hold attributes.
+// These are the sections of Pacemaker's configuration that hold attributes: those of a node until its reboot, those of
+// a node forever, and those of the whole cluster. An attribute of the cluster has the node "".
 const (
 	sectionReboot  = "status"
 	sectionForever = "nodes"
@@ -81,7 +82,8 @@ func (t command) score(c *cli.Context, resource, section string) error {
 	return t.attribute(c, "master-"+resource, section)
 }
 
-// attribute reads, writes or removes an attribute. section counts unless the command line has a lifetime.
+// attribute reads, writes or removes an attribute. --lifetime overrides section. Either may be the name of a section
+// or of a lifetime, so the first switch translates lifetimes to sections.
 func (t command) attribute(c *cli.Context, name, section string) (err error) {
 	a := api.Attribute{Name: name, Value: c.String("update"), Lifetime: api.Forever}
 	section = cmp.Or(c.String("lifetime"), section)
@@ -184,17 +186,17 @@ func (t command) setDelay(c *cli.Context, name string) error {
 		return nil
 	}
 	delay, valid := cib.Timeout(c.String("delay"))
-	want := api.Dampen{Name: name, Seconds: int64((delay + time.Second - 1) / time.Second)}
+	want := api.Dampen{Name: name, Seconds: int64((delay + time.Second - 1) / time.Second)} // It rounds up.
 	inRange := want.Seconds >= 0 && want.Seconds <= api.MaxDampening
 	if !valid || !inRange {
 		return t.refuse(c.Context, "the delay %q is not a time of up to a day, such as 5s", c.String("delay"))
 	}
-	has, err := t.dampening(c.Context, name)
+	current, err := t.dampening(c.Context, name)
 	if err != nil {
 		return err
 	}
-	keepsOldDelay := has.Name != "" && !changesDelay(c)
-	if has.Dampen == want || keepsOldDelay {
+	keepsOldDelay := current.Name != "" && !changesDelay(c)
+	if current.Dampen == want || keepsOldDelay {
 		return nil
 	}
 	return t.dampen(c.Context, want)
@@ -240,7 +242,7 @@ func (t command) printLatest(c *cli.Context, node, name string) error {
 		return exit.Errorf(exitNoAttribute, "%s: no node has the attribute %s", t.name, name)
 	}
 	if !c.Bool("all") {
-		value, _ := valueOf(all, node, api.UntilReboot)
+		value, _ := valueOf(all, node, api.UntilReboot) // If only other nodes have it, the value is printed as "".
 		all = []api.Attribute{{Node: node, Value: value}}
 	}
 	for _, a := range all {
@@ -291,7 +293,8 @@ func valuesOf(all []api.Attribute, node string, lifetimes ...api.Lifetime) (valu
 	return values
 }
 
-// valueOf returns the value for a node and lifetime. Pacemaker counts those of the configuration as Forever.
+// valueOf returns the value for a node and lifetime, from attributes that all have the same name. As in valuesOf,
+// Configured counts as Forever, so it only matters whether a lifetime is UntilReboot.
 func valueOf(all []api.Attribute, node string, lifetime api.Lifetime) (value string, found bool) {
 	for _, a := range all {
 		if a.Node == node && (a.Lifetime == api.UntilReboot) == (lifetime == api.UntilReboot) {

@@ -29,7 +29,7 @@ func (t command) cibadmin() *cli.App {
 	}
 }
 
-// printCIB prints the parts of a CIB that we have. Those are neither constraints nor the history of resources.
+// printCIB prints the CIB, or one section of it. It has no constraints and no history of the resources.
 func (t command) printCIB(c *cli.Context) error {
 	scope := c.String("scope")
 	switch {
@@ -48,6 +48,7 @@ func (t command) printCIB(c *cli.Context) error {
 	}
 	root := newCIB(s, primitives, attributes)
 	if scope != "" {
+		// Each section's name occurs once. Walk goes on in the old tree, so the assignment does not disturb it.
 		root.Walk(func(e *xmldoc.Element) {
 			if e.Name == scope {
 				root = e.Clone()
@@ -57,11 +58,14 @@ func (t command) printCIB(c *cli.Context) error {
 	return t.printf("%s", xmldoc.New("", root).Bytes())
 }
 
+// newCIB builds the document. primitives are the <ocf> resources. Attributes that last forever go into the
+// configuration, and those that last until a reboot into the status. One without a node is a property of the cluster.
 func newCIB(s *api.Status, primitives []primitive, attributes []api.Attribute) *xmldoc.Element {
 	haveQuorum := "0"
 	if s.Quorate {
 		haveQuorum = "1"
 	}
+	// haobox has no designated controller (DC), so leader picks a node to stand in for it.
 	root := xmldoc.NewElement("cib", "crm_feature_set", ocf.FeatureSet, "validate-with", "none",
 		"have-quorum", haveQuorum, "dc-uuid", strconv.Itoa(int(leader(s).ID)))
 	configuration, status := add(root, "configuration"), add(root, "status")

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file has the commands that report nodes and resources.
+// This file has crm_node, crm_resource and crm_mon, which imitate Pacemaker's commands of those names, so that OCF
+// agents can ask about nodes and resources. Their output follows Pacemaker's.
 
 package haoboxcrm
 
@@ -81,9 +82,11 @@ type primitive struct {
 
 // role returns Pacemaker's name for the role that the resource has in one service or instance.
 func (p primitive) role(s api.Service) string {
+	// These are the states between a start and a successful stop.
+	mayBeActive := slices.Contains([]api.ServiceState{api.ServiceStarted, api.ServiceChecking,
+		api.ServiceStopping, api.ServiceRecoverable, api.ServiceFailed}, s.State)
 	switch {
-	case s.Owner == 0 || !slices.Contains([]api.ServiceState{api.ServiceStarted, api.ServiceChecking,
-		api.ServiceStopping, api.ServiceRecoverable, api.ServiceFailed}, s.State):
+	case s.Owner == 0 || !mayBeActive:
 		return "Stopped"
 	case !p.promotable:
 		return "Started"
@@ -171,9 +174,9 @@ func (t command) printResource(c *cli.Context) error {
 	switch {
 	case i < 0:
 		return exit.Errorf(exitNoSuchObject, "%s: no service has an <ocf> resource %s", t.name, name)
-	case asksNotify && all[i].clone:
+	case asksNotify && all[i].clone: // The instances of a clone always get notifications.
 		return t.printf("true\n")
-	case asksNotify: // Pacemaker also succeeds
+	case asksNotify: // Pacemaker also exits with 0 for an attribute that is not set.
 		fmt.Fprintf(t.env.Stderr, "Attribute 'notify' not found for '%s'\n", name)
 		return nil
 	}
@@ -200,8 +203,8 @@ func (t command) printResource(c *cli.Context) error {
 // sections says which parts crm_mon prints.
 type sections map[string]bool
 
-// sectionNames has the parts that each word of --include and --exclude stands for. We have no bans and no tickets, so
-// those are complete without a part.
+// sectionNames has the parts that each word of --include and --exclude stands for. haobox has no bans and no tickets,
+// so those words are accepted, and print nothing.
 var sectionNames = map[string]string{
 	"dc": "dc", "options": "options", "maint-mode": "options", "summary": "dc options", "nodes": "nodes",
 	"resources": "resources", "attributes": "attributes", "bans": "", "tickets": "",
@@ -210,7 +213,8 @@ var sectionNames = map[string]string{
 
 const allSections = "dc options nodes resources attributes"
 
-// choose includes or excludes a list of sections. It fails if one is to be included that we do not have.
+// choose includes or excludes a list of sections. Including "none" excludes all. An unknown section is an error only
+// if it is to be included.
 func (s sections) choose(list string, include bool) error {
 	for word := range strings.SplitSeq(list, ",") {
 		parts, known := sectionNames[word]

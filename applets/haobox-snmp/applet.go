@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Applet is the table's row.
+// Applet is the entry of haobox-snmp in the table of applets.
 var Applet = applet.Applet{
 	Name: "haobox-snmp", Section: 8, Class: applet.Daemon,
 	Summary: summary,
@@ -27,10 +27,11 @@ var Applet = applet.Applet{
 
 const summary = "provide the cluster's status and alerts to snmpd"
 
-// TrapName is the name under which it sends one alert. An alert's program gets no arguments.
+// TrapName is a second name of the applet. Called by that name, it sends one alert as a trap, and exits. An option
+// could not select that, because the program of an alert gets no arguments.
 const TrapName = "haobox-snmptrap"
 
-// maxAlert bounds the input of haobox-snmptrap, in bytes. Ours.
+// maxAlert bounds the input of haobox-snmptrap, in bytes. Our choice.
 const maxAlert = 1 << 20
 
 func run(ctx context.Context, env platform.Env, args []string) error {
@@ -51,6 +52,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 	}, args)
 }
 
+// trap reads one alert as JSON from standard input, and hands it to snmpd.
 func trap(ctx context.Context, env platform.Env, socket string) error {
 	var n alert.Notification
 	if err := json.NewDecoder(io.LimitReader(env.Stdin, maxAlert)).Decode(&n); err != nil {

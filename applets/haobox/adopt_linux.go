@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-// runAdoption is "haobox config import" with --adopt or --undo.
+// runAdoption is "haobox config import" with --adopt or --undo. An adoption takes over a running Pacemaker cluster,
+// and leaves it in maintenance mode.
 func (ic importCommand) runAdoption(c *cli.Context) error {
 	hasConversionOptions := c.IsSet("corosync") || c.IsSet("output") || c.Bool("check")
 	switch {
@@ -35,11 +36,13 @@ func (ic importCommand) runAdoption(c *cli.Context) error {
 	return ic.adopt(c)
 }
 
-// importer converts the running cluster. A difference in the check does not stop the adoption: the person sees it
-// before ending maintenance mode.
+// importer returns the function that converts the CIB of the running cluster. With review, that prints the result,
+// and a report that compares it with the CIB. A difference there does not stop the adoption: the person sees it before
+// ending maintenance mode.
 func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 	return func(source *cib.CIB, review bool) (adopt.Plan, error) {
-		result, err := ic.convert(c.Context, source, corosyncconf.Path, false)
+		const native = false // The resources keep the agents that have started them.
+		result, err := ic.convert(c.Context, source, corosyncconf.Path, native)
 		if err != nil {
 			return adopt.Plan{}, err
 		}
@@ -69,6 +72,7 @@ func (ic importCommand) adopt(c *cli.Context) error {
 	}
 	const next = `Nothing is recovered or fenced until "haobox cluster maintenance off". Until then, ` +
 		`"haobox config import --undo" returns the cluster to Pacemaker.`
+	// plan is what the end of maintenance mode would do, and After has the services that it would change.
 	if len(plan.After) == 0 {
 		return ic.result(c, plan, plan.Text()+"Adopted. "+next+"\n")
 	}

@@ -71,7 +71,9 @@ func (ac alertCommands) add() *cli.Command {
 			if err := ac.askSecrets(c, &in.AlertSpec); err != nil {
 				return err
 			}
-			if ac.server.cluster == nil { // The proxy of another computer is not that of the nodes.
+			// With --server (server.cluster), this command runs on another computer, whose proxy is not that of the
+			// nodes.
+			if ac.server.cluster == nil {
 				in.DefaultProxy = in.ProxyOfEnvironment(ac.env.FS)
 			}
 			out, err := call(c, ac.connection, alerting.AddAlert, in)
@@ -83,7 +85,8 @@ func (ac alertCommands) add() *cli.Command {
 	}
 }
 
-// askSecrets reads the URL, the proxy, the values of the headers and the key, in this order.
+// askSecrets asks for the URL and the proxy if they are "-", and then for the values of the headers and the key. After
+// the first failure it asks nothing more. Secrets that were given as arguments are hidden from ps.
 func (ac alertCommands) askSecrets(c *cli.Context, s *alerting.AlertSpec) (fault error) {
 	ask := func(what string) string {
 		if fault != nil {
@@ -102,7 +105,7 @@ func (ac alertCommands) askSecrets(c *cli.Context, s *alerting.AlertSpec) (fault
 	}
 	if s.Proxy == "-" {
 		s.Proxy = ask("proxy URL")
-	} else if strings.Contains(s.Proxy, "@") {
+	} else if strings.Contains(s.Proxy, "@") { // Only then does it have a login.
 		argv.Hide(s.Proxy)
 	}
 	for i, h := range s.Headers {
@@ -151,14 +154,15 @@ func (ac alertCommands) remove(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, note := range change.Notes {
-		if !in.Check {
+	if !in.Check { // Check is --dry-run.
+		for _, note := range change.Notes {
 			ac.progress(note)
 		}
 	}
 	return ac.result(c, change, reviewedText(c, change))
 }
 
+// test prints the deliveries that have worked even if others have failed. The error lists those, one on each line.
 func (ac alertCommands) test(c *cli.Context) error {
 	in := alerting.AlertTest{Name: c.Args().First(), AllNodes: true}
 	all, err := call(c, ac.connection, alerting.TestAlerts, in)

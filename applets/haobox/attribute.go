@@ -16,9 +16,11 @@ import (
 // attributeCommands are the subcommands of "haobox node attribute".
 type attributeCommands struct{ connection }
 
-// attribute is "haobox node attribute": the node attributes that conditions test and that OCF agents keep.
+// attribute is "haobox node attribute". The placement conditions of services test these attributes, and OCF agents
+// keep their state in them. The two numbers of each action are the least and the most operands.
 func (ac attributeCommands) attribute() *cli.Command {
-	whose := func() []cli.Flag {
+	// ownerFlags returns the flags that say whose attribute is meant, and --json.
+	ownerFlags := func() []cli.Flag {
 		return []cli.Flag{
 			&cli.StringFlag{Name: "node", Usage: "use the attribute of this `NODE` (default: this node)"},
 			&cli.BoolFlag{Name: "cluster-wide", Usage: "use the cluster-wide attribute"},
@@ -35,16 +37,16 @@ func (ac attributeCommands) attribute() *cli.Command {
 			Description: "In order of precedence, that is the node's value set with --until-reboot, " +
 				"its permanent value, its value in cluster.conf, or the cluster-wide value. " +
 				"The exit status is 1 if none is set.",
-			Flags: whose(), Action: action(1, 1, ac.getAttribute),
+			Flags: ownerFlags(), Action: action(1, 1, ac.getAttribute),
 		}, {
 			Name: "set", Usage: "set an attribute", ArgsUsage: "NAME VALUE",
 			Description: "Services that require or prefer the attribute may move or stop.",
-			Flags: append(whose(),
+			Flags: append(ownerFlags(),
 				&cli.BoolFlag{Name: "until-reboot", Usage: "discard the value when the node reboots or is fenced"}),
 			Action: action(2, 2, ac.setAttribute),
 		}, {
 			Name: "delete", Usage: "remove an attribute that was set at run time", ArgsUsage: "NAME",
-			Flags: whose(), Action: action(1, 1, ac.deleteAttribute),
+			Flags: ownerFlags(), Action: action(1, 1, ac.deleteAttribute),
 		}},
 	}
 }
@@ -55,7 +57,7 @@ func (ac attributeCommands) listAttributes(c *cli.Context) error {
 		return err
 	}
 	all, waiting := list.Attributes, ac.waitingAttributes(list.Dampenings)
-	if len(all) == 0 {
+	if len(all) == 0 { // With --json, this prints [] and not null.
 		return ac.result(c, []api.Attribute{}, "No attribute is set.\n"+waiting)
 	}
 	var text strings.Builder
@@ -64,11 +66,12 @@ func (ac attributeCommands) listAttributes(c *cli.Context) error {
 	for _, a := range all {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", cmp.Or(a.Node, "(cluster)"), a.Name, a.Lifetime, a.Value)
 	}
-	_ = table.Flush() // a strings.Builder takes everything
+	_ = table.Flush() // It writes to memory.
 	return ac.result(c, all, text.String()+waiting)
 }
 
-// waitingAttributes returns a line for each change that waits for the delay of its attribute.
+// waitingAttributes returns a line for each change that is not in effect yet. An attribute may be dampened: its
+// changes are then delayed, so that a value that flaps does not move services.
 func (ac attributeCommands) waitingAttributes(all []api.Dampening) string {
 	var text strings.Builder
 	for _, d := range all {
@@ -113,5 +116,6 @@ func (ac attributeCommands) deleteAttribute(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return ac.result(c, append([]api.Attribute{}, out.Deleted...), out.Text+"\n")
+	deleted := append([]api.Attribute{}, out.Deleted...) // With --json, an empty list prints as [] and not null.
+	return ac.result(c, deleted, out.Text+"\n")
 }

@@ -20,7 +20,8 @@ func (bc backupCommands) backup() *cli.Command {
 			"It does not include application data. FILE may be a directory, and defaults to the current one.",
 		Flags: []cli.Flag{jsonFlag()}, HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
-			err := operands(c, 0, 1)
+			const least, most = 0, 1
+			err := operands(c, least, most)
 			if err != nil {
 				return err
 			}

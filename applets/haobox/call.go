@@ -1,4 +1,5 @@
-// This file is how a command calls an operation of the node API, on this node or through luci.
+// This file is how a command calls an operation of the node API, on this node or, with --server, through luci, the
+// management server. cn.server.cluster is nil unless there is such a server.
 
 package haobox
 
@@ -23,7 +24,8 @@ import (
 
 // call carries out an operation. It prints the progress and asks the questions. Its error has an exit status.
 func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out], in In) (out Out, err error) {
-	if cn.server.cluster != nil && op.Permission == access.Root { // An option may choose such an operation.
+	// Operations for root cannot go through luci. A command that accepts --server may still choose one by an option.
+	if cn.server.cluster != nil && op.Permission == access.Root {
 		return out, usage(c, "%w", errNotRemote)
 	}
 	to, err := cn.endpoint(c)
@@ -32,6 +34,7 @@ func call[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out],
 	}
 	began := cn.env.Clock.Now()
 	out, err = op.Run(c.Context, to, in, cn.dialog(c))
+	// The other codes are refusals, for which no application has a message.
 	changeFailed := err != nil && !op.ReadOnly && cmp.Or(rpc.CodeOf(err), rpc.Failed) == rpc.Failed
 	if changeFailed {
 		for _, e := range cn.lastErrors(c.Context, to, began, err.Error()) {
@@ -61,19 +64,21 @@ func (cn connection) lastErrors(ctx context.Context, to rpc.Endpoint, since time
 	for _, word := range strings.Fields(failure) {
 		names = append(names, strings.TrimPrefix(strings.Trim(word, `"():;,.`), "service:"))
 	}
-	// For these two kinds of failure, the message arrives a little after the failure, so it is worth waiting for.
-	late := strings.Contains(failure, "[systemd] ") || strings.Contains(failure, "health check")
+	// If a systemd unit or a health check has failed, the message arrives a little later, so it is worth waiting for.
+	// Only the text tells these failures from others.
+	arrivesLate := strings.Contains(failure, "[systemd] ") || strings.Contains(failure, "health check")
 	for {
 		st, err := clusterops.GetStatus.Run(ctx, to, rpc.None{}, rpc.Dialog{User: cn.requester()})
 		if err != nil || st == nil {
 			return nil // The failure is reported without them.
 		}
 		found := slices.DeleteFunc(st.LastErrors, func(e api.LastError) bool {
-			clone, _, _ := strings.Cut(e.Name(), "@")
+			clone, _, _ := strings.Cut(e.Name(), "@") // An instance of a clone is called CLONE@NODE.
 			named := slices.Contains(names, e.Name()) || slices.Contains(names, clone)
 			return e.Time.Before(since) || !named
 		})
-		mayStillCome := len(found) == 0 && late
+		// An entry without a text also ends the wait: the application has said nothing that reads like an error.
+		mayStillCome := len(found) == 0 && arrivesLate
 		if !mayStillCome || cn.env.Clock.Sleep(ctx, lastErrorPause) != nil {
 			return slices.DeleteFunc(found, func(e api.LastError) bool { return e.Text == "" })
 		}

@@ -38,42 +38,45 @@ func (t tool) complete(app *cli.App, words []string) error {
 	return cmdline.Print(t.env.Stdout, b.String())
 }
 
-// choices returns what may follow the words before. current only tells whether an option is wanted.
+// choices returns what may follow the words before: the value of an option, an option, an operand or a subcommand.
+// current is the word that is being typed. The caller drops the choices that do not begin with it.
 func (t tool) choices(app *cli.App, before []string, current string) (out []string) {
 	root := &cli.Command{Flags: app.Flags, Subcommands: app.Commands}
 	command := root
-	var given []string
-	open := "" // the placeholder of the option whose value comes next
+	var args []string  // the operands of command so far
+	pendingValue := "" // the placeholder of the option whose value comes next
 	for _, word := range before {
 		switch sub := findCommand(command.Subcommands, word); {
-		case open != "":
-			open = ""
+		case pendingValue != "": // word is that value.
+			pendingValue = ""
 		case strings.HasPrefix(word, "-"):
-			open = placeholderOf(command.Flags, word)
-		case command == root && word == "help":
+			pendingValue = placeholderOf(command.Flags, word)
+		case command == root && word == "help": // It is followed by the same names as haobox itself.
 			continue
-		case sub != nil && given == nil:
+		case sub != nil && args == nil:
 			command = sub
 		default:
-			given = append(given, word)
+			args = append(args, word)
 		}
 	}
 	switch {
-	case open != "":
-		return t.names(open)
+	case pendingValue != "":
+		return t.names(pendingValue)
 	case strings.HasPrefix(current, "-"):
 		return optionsOf(command)
 	case len(command.Subcommands) == 0:
-		return t.operandChoices(command, given)
-	case given != nil:
+		return t.operandChoices(command, args)
+	case args != nil: // An unknown subcommand was typed.
 		return nil
 	}
 	for _, c := range command.VisibleCommands() {
 		out = append(out, c.Name+"\t"+c.Usage)
 	}
-	for _, e := range t.all {
-		if command == root && current != "" { // they would bury the commands
-			out = append(out, e.Name+"\t"+e.Summary)
+	// The other programs in the binary, such as clustat, are subcommands too. They are offered only once a letter has
+	// been typed, because they would bury the commands.
+	if command == root && current != "" {
+		for _, program := range t.all {
+			out = append(out, program.Name+"\t"+program.Summary)
 		}
 	}
 	return out
@@ -98,9 +101,10 @@ func optionsOf(command *cli.Command) (out []string) {
 	return out
 }
 
-// operandChoices returns the next operand's choices. The command's ArgsUsage says which kind it is.
+// operandChoices returns the choices for the operand that follows the given ones. The placeholders in the command's
+// ArgsUsage say which kind it is. For "haobox plan", the first operand is an event, and planEvents has the rest.
 func (t tool) operandChoices(command *cli.Command, given []string) (out []string) {
-	kinds := strings.ReplaceAll(command.ArgsUsage, " | ", "|")
+	kinds := strings.ReplaceAll(command.ArgsUsage, " | ", "|") // Alternatives count as one placeholder.
 	if command.Name == "plan" && given == nil {
 		for event := range planEvents {
 			out = append(out, event)
@@ -116,11 +120,11 @@ func (t tool) operandChoices(command *cli.Command, given []string) (out []string
 	}
 	places := strings.Fields(kinds)
 	switch {
-	case command.Name == "add": // the name is a new one
+	case command.Name == "add": // It takes a name that is not in cluster.conf yet.
 		return nil
 	case len(given) < len(places):
 		return t.names(places[len(given)])
-	case strings.Contains(kinds, "..."):
+	case strings.Contains(kinds, "..."): // The last operand may be repeated.
 		return t.names(places[len(places)-1])
 	}
 	return nil
@@ -137,15 +141,16 @@ func (t tool) names(placeholder string) (out []string) {
 			out = append(out, n.Resource.Name())
 		}
 	}
-	for _, d := range conf.FenceDevices {
-		if placeholder == "DEVICE" {
+	if placeholder == "DEVICE" {
+		for _, d := range conf.FenceDevices {
 			out = append(out, d.Name)
 		}
 	}
-	for _, n := range conf.Nodes {
-		if strings.Contains(placeholder, "NODE") {
+	if strings.Contains(placeholder, "NODE") {
+		for _, n := range conf.Nodes {
 			out = append(out, n.Name)
 		}
 	}
+	// A tab or a newline in a name would break the format of the output.
 	return slices.DeleteFunc(out, func(name string) bool { return strings.ContainsFunc(name, unicode.IsControl) })
 }

@@ -1,4 +1,5 @@
-// This file has "haobox config apply" and "haobox config".
+// This file has "haobox config". Its commands send requests to a node with call, either directly or, with --server,
+// through luci, the web console. A request with Check set is a dry run: the members judge it, and nothing changes.
 
 package haobox
 
@@ -57,7 +58,8 @@ func (cc configCommands) apply() *cli.Command {
 	}
 }
 
-// config is "haobox config".
+// config is "haobox config". The numbers in action are the least and the most operands of a command. The ArgsUsage " "
+// is for one without operands.
 func (cc configCommands) config() *cli.Command {
 	sub := func(name, args, usage string, action cli.ActionFunc, flags ...cli.Flag) *cli.Command {
 		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Action: action,
@@ -125,7 +127,8 @@ func (cc configCommands) applyFile(c *cli.Context) error {
 	// applied the change anyway.
 	unanswered := err != nil && rpc.CodeOf(err) == "" && !errors.Is(err, rpc.ErrUnreachable)
 	mayBeApplied := unanswered && !in.Check
-	if mayBeApplied && cc.server.cluster == nil {
+	throughLuci := cc.server.cluster != nil // Its client says by itself when the result is unknown.
+	if mayBeApplied && !throughLuci {
 		return cmdline.Fail(`%w; "haobox config history" shows whether the change was applied`, err)
 	}
 	return cc.changeResult(c, change, changeText(change)+outcomeText(change, in.Check), err)
@@ -139,10 +142,11 @@ func application(c *cli.Context, doc *xmldoc.Document) clusterops.Application {
 	}
 }
 
-// accepted reports whether the cluster has taken a change, even if a new service does not start.
+// accepted reports whether the cluster has taken a change. A new service that does not start causes an error, but the
+// change stays in force.
 func accepted(change api.Change, err error) bool { return err == nil || len(change.NotStarted) > 0 }
 
-// changeResult prints the result of a change that was accepted, and returns its error.
+// changeResult prints text if the cluster has accepted the change, and returns err in any case.
 func (cc configCommands) changeResult(c *cli.Context, change api.Change, text string, err error) error {
 	if !accepted(change, err) {
 		return err
@@ -159,7 +163,7 @@ func changeText(change api.Change) string {
 	if len(lines) == 0 {
 		lines = append(lines, "Only comments or the version differ.")
 	}
-	lines = append(append(append(lines, ""), change.Notes...), change.Interruptions...)
+	lines = slices.Concat(lines, []string{""}, change.Notes, change.Interruptions)
 	if len(change.Interruptions) == 0 {
 		lines = append(lines, "no service is interrupted")
 	}
@@ -206,7 +210,7 @@ func (cc configCommands) reviewAndApply(
 	return call(c, cc.connection, clusterops.ApplyConfig, in)
 }
 
-// reviewedText is the result of reviewAndApply for people.
+// reviewedText is the result of reviewAndApply for people. Except in a dry run, that has already shown the difference.
 func reviewedText(c *cli.Context, change api.Change) string {
 	if c.Bool("dry-run") {
 		return changeText(change) + outcomeText(change, true)
@@ -223,7 +227,8 @@ func (cn connection) fetchConfig(c *cli.Context, q clusterops.ConfigQuery) (*xml
 	return config.Parse(config.Path, []byte(out.XML))
 }
 
-// configAt returns the configuration whose version is an operand. Without that operand, q says which is meant.
+// configAt returns the configuration whose version is the operand with that index. If the command line has no such
+// operand, it returns the one that q asks for. The zero query means the active configuration.
 func (cc configCommands) configAt(c *cli.Context, operand int, q clusterops.ConfigQuery) (*xmldoc.Document, error) {
 	if operand < c.NArg() {
 		version, err := strconv.Atoi(c.Args().Get(operand))
@@ -252,7 +257,7 @@ func (cc configCommands) showConfig(c *cli.Context) error {
 }
 
 func (cc configCommands) diffConfig(c *cli.Context) error {
-	now, err := cc.fetchConfig(c, clusterops.ConfigQuery{})
+	active, err := cc.fetchConfig(c, clusterops.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -263,13 +268,13 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 		Diff []string `json:"diff"`
 		confchange.Forecast
 	}
-	from, to := now, now
+	from, to := active, active
 	_, numberErr := strconv.Atoi(c.Args().First())
 	switch {
 	case c.NArg() == 1 && numberErr != nil: // The operand is a file: what would it change?
 		result.To = c.Args().First()
 		to, err = cc.readFile(result.To)
-		if err == nil && confchange.Differs(now, to) {
+		if err == nil && confchange.Differs(active, to) {
 			result.Forecast = cc.forecast(c, to)
 		}
 	case c.NArg() == 2: // Compare two versions.
@@ -284,11 +289,11 @@ func (cc configCommands) diffConfig(c *cli.Context) error {
 		return err
 	}
 	result.From, result.To = name(from), cmp.Or(result.To, name(to))
-	result.Diff = append([]string{}, clusterops.Diff(from, to)...)
+	result.Diff = append([]string{}, clusterops.Diff(from, to)...) // JSON shows [] instead of null.
 	text := fmt.Sprintf("--- %s\n+++ %s\n%s\n", result.From, result.To, strings.Join(result.Diff, "\n"))
 	if len(result.Diff) == 0 {
 		text = fmt.Sprintf("%s and %s are identical\n", result.From, result.To)
-	} else if lines := result.Lines(); len(lines) > 0 {
+	} else if lines := result.Forecast.Lines(); len(lines) > 0 {
 		text += "\n" + strings.Join(lines, "\n") + "\n"
 	}
 	return cc.result(c, result, text)
@@ -325,6 +330,7 @@ func (cc configCommands) configHistory(c *cli.Context) error {
 			strings.TrimSuffix(command+"; "+result, "; "))
 	}
 	for _, r := range all {
+		// Changes of secrets have no version of their own.
 		for _, secret := range slices.Backward(r.Secrets) {
 			row("-", secret, "")
 		}
@@ -335,7 +341,7 @@ func (cc configCommands) configHistory(c *cli.Context) error {
 }
 
 func (cc configCommands) undoConfig(c *cli.Context) error {
-	now, err := cc.fetchConfig(c, clusterops.ConfigQuery{})
+	active, err := cc.fetchConfig(c, clusterops.ConfigQuery{})
 	if err != nil {
 		return err
 	}
@@ -344,7 +350,8 @@ func (cc configCommands) undoConfig(c *cli.Context) error {
 		return err
 	}
 	in, version := application(c, doc), strconv.Itoa(config.VersionOf(doc))
-	in.Base, in.Reason = config.Decode(now).Version, c.Command.HelpName+" "+version
+	// The old file has an old version, so Base names the one that it is to replace.
+	in.Base, in.Reason = config.Decode(active).Version, c.Command.HelpName+" "+version
 	change, err := cc.reviewAndApply(c, in, "Roll back to version "+version+"?")
 	if errors.Is(err, clusterops.ErrOutdated) {
 		return cmdline.Fail(`%w, so nothing was undone: see "haobox config history"`, err)

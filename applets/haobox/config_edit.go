@@ -54,6 +54,7 @@ func (cc configCommands) editConfig(c *cli.Context) error {
 	change, err := e.run()
 	text, readErr := cc.env.FS.ReadFile(e.file)
 	edited := readErr == nil && string(text) != string(e.base.Bytes())
+	// A change is accepted if the cluster has taken it. err may still say that a new service does not start.
 	if !accepted(change, err) && edited {
 		cc.progress(fmt.Sprintf(`your edits were saved; apply them with "haobox config apply %s"`, e.file))
 		return err
@@ -89,14 +90,15 @@ func (e *editing) run() (change api.Change, err error) {
 		if final || !mayAsk {
 			return change, err
 		}
-		e.progress(err.Error())
-		answer, noAnswer := e.prompter.Line(e.c.Context, e.env, "Edit again? [y/N] ")
-		if noAnswer != nil || !strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y") {
+		e.progress(err.Error()) // A change without an error is accepted, so err is not nil.
+		answer, promptErr := e.prompter.Line(e.c.Context, e.env, "Edit again? [y/N] ")
+		if promptErr != nil || !strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y") {
 			return change, err
 		}
 	}
 }
 
+// openEditor runs the editor through a shell, because the variables may have options in them.
 func (e *editing) openEditor() error {
 	editor := cmp.Or(e.env.Getenv("VISUAL"), e.env.Getenv("EDITOR"), "$(command -v editor || echo vi)")
 	err := proc.Interact(e.env.Environ(), editor+` "$1"`, e.env.FS.Path(e.file))

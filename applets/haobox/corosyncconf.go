@@ -37,9 +37,13 @@ func (fc fileCommands) corosyncConf() *cli.Command {
 	}
 }
 
+// runCorosyncConf prints the generated corosync.conf, or with check compares it with this machine's. file is the
+// cluster.conf to read, or "" for this machine's.
 func (fc fileCommands) runCorosyncConf(ctx context.Context, check bool, file string) error {
 	var o corosyncconf.Options
-	if check || file == "" { // else it is for another machine
+	// A file that is only printed may be for another cluster, so it does not inherit this machine's encryption.
+	forThisMachine := check || file == ""
+	if forThisMachine {
 		o.Crypto = localnode.Crypto(fc.env)
 	}
 	file = cmp.Or(file, config.File(fc.env.Getenv))
@@ -48,6 +52,8 @@ func (fc fileCommands) runCorosyncConf(ctx context.Context, check bool, file str
 		return err
 	}
 	cfg := config.Decode(doc)
+	// ForCorosync completes o from this machine's key and corosync. Its error is reported together with those of the
+	// translation. FailAll ignores a nil.
 	faults := []error{localnode.ForCorosync(ctx, fc.env, cfg, &o)}
 	conf, notes := corosyncconf.Translate(cfg, o)
 	for _, n := range notes {

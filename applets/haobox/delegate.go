@@ -1,4 +1,5 @@
-// This file has the verbs whose work an applet does, so that nobody needs to know that applet.
+// This file has the verbs whose work an applet does, so that nobody needs to know that applet. An applet is another
+// command in the same binary, such as fence_node.
 
 package haobox
 
@@ -19,19 +20,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// runApplet runs a command line of an applet. A failure gets the name and the exit status of the command in c.
+// runApplet runs the applet args[0] in this process. A failure gets the name and the exit status of the command in c.
+// An applet that t.all lacks is one that is built only for Linux.
 func (t tool) runApplet(c *cli.Context, env platform.Env, args ...string) error {
 	for _, e := range t.all {
 		if e.Name != args[0] {
 			continue
 		}
 		err := e.Run(c.Context, env, args)
-		switch result := outcomeOf(err); {
+		result := outcomeOf(err) // It has the exit status, and the message that the applet would print at its end.
+		switch {
 		case result.Status == 0:
 			return nil
-		case result.Error == "":
+		case result.Error == "": // The applet has printed what is wrong.
 			return exit.With(cmdline.ExitFailed)
-		case errors.Is(err, fs.ErrPermission):
+		case errors.Is(err, fs.ErrPermission): // Keep the cause, so that the user is advised to run it as root.
 			return cmdline.Fail("%s: %w", c.Command.HelpName, err)
 		default:
 			return failed(c, errors.New(strings.TrimPrefix(result.Error, e.Name+": ")))
@@ -73,6 +76,7 @@ func (t tool) fenceHistory() *cli.Command {
 			if !c.Bool("json") {
 				return t.runApplet(c, t.env, args...)
 			}
+			// The applet prints one JSON object on each line. This command prints them as one array.
 			var lines bytes.Buffer
 			env, entries := t.env, []json.RawMessage{}
 			env.Stdout = &lines
@@ -114,6 +118,7 @@ func (t tool) unfence() *cli.Command {
 // unfence itself: the others may have taken its storage away, and be running its services. Quorum alone does not rule
 // that out, because in a two-node cluster both nodes keep quorum when the network between them fails.
 func membershipDoubt(quorate bool, d api.FenceDomain) string {
+	// A full member has completed its join, knows the domain's present state, and was not cut off from it.
 	fullMember := d.Established && d.Current && !d.Stale
 	switch {
 	case !quorate:

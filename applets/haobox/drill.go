@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/config/whatif"
 )
 
-// drillCommand is "haobox drill".
+// drillCommand makes "haobox drill", which tests a failover on the real cluster.
 type drillCommand struct{ connection }
 
 // drill is "haobox drill".
@@ -49,7 +49,7 @@ func (dc drillCommand) drillRequest(c *cli.Context) (drill.Request, error) {
 		Service: c.Args().First(), Node: c.String("node"), URL: c.String("url"),
 		TimeoutSeconds: int(c.Duration("timeout") / time.Second),
 	}
-	if c.IsSet("site") {
+	if c.IsSet("site") { // The request names a site in the place of the service.
 		r.Service = whatif.SitePrefix + c.String("site")
 	}
 	if c.IsSet("steps") {
@@ -94,10 +94,11 @@ func (dc drillCommand) runDrill(c *cli.Context) error {
 	if !result.Done {
 		return err
 	}
+	// A drill that is over has a result to print, even if it has failed.
 	return cmp.Or(dc.result(c, result, drillText(result)), err)
 }
 
-// drillText is the table of what the client saw.
+// drillText returns the table of the steps, with the outage that a test client has measured during each.
 func drillText(d api.Drill) string {
 	if len(d.Steps) == 0 {
 		return ""

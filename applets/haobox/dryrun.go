@@ -35,7 +35,8 @@ func withDryRun(dry cli.ActionFunc, command *cli.Command) *cli.Command {
 	return command
 }
 
-// forecast returns a dry run that is "haobox plan EVENT OPERANDS", for between least and most operands.
+// forecast returns a dry run that prints what the cluster would do, as "haobox plan EVENT OPERANDS" does. It accepts
+// between least and most operands.
 func (cn connection) forecast(event string, least, most int) cli.ActionFunc {
 	return action(least, most, func(c *cli.Context) error {
 		return cn.printForecast(c, append([]string{event}, c.Args().Slice()...)...)
@@ -56,7 +57,8 @@ func (cn connection) forecastAction(event string, most int) cli.ActionFunc {
 	})
 }
 
-// printForecast fails if the cluster would refuse the request.
+// printForecast prints what the cluster would do after an event. event has the name of the event, followed by its
+// operands. It fails if the cluster would refuse the request.
 func (cn connection) printForecast(c *cli.Context, event ...string) error {
 	for _, option := range []string{"force", "off"} { // The forecast would ignore these options.
 		if c.Bool(option) {
@@ -73,6 +75,7 @@ func (cn connection) printForecast(c *cli.Context, event ...string) error {
 	if plan.Failure() != "" {
 		return fmt.Errorf("the request would fail: %s", plan.Failure())
 	}
+	// The promise says whether the cluster would survive the event, and a gap is a reason why it would not.
 	losesQuorum := plan.Promise != nil && plan.Promise.Gap(whatif.OfQuorum) != nil
 	if event[0] == "leave" && losesQuorum {
 		return errors.New("the other nodes would have no quorum")
@@ -84,7 +87,7 @@ func (cn connection) printForecast(c *cli.Context, event ...string) error {
 func (cn connection) forecastNodeStop(c *cli.Context) error {
 	node := c.Args().First()
 	if c.NArg() == 0 {
-		if cn.server.cluster != nil {
+		if cn.server.cluster != nil { // With --server, this machine need not be a node of the cluster.
 			return usage(c, "the node name is missing")
 		}
 		node = localnode.DisplayName(c.Context, cn.env, status.Conf(cn.env))
@@ -105,7 +108,8 @@ func (cn connection) forecastClusterStop(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if st, err := call(c, cn, clusterops.GetStatus, rpc.None{}); err == nil { // A cluster may stop without rgmanager.
+	// Make the check of the real command. Without a status it is skipped, as a cluster may stop without rgmanager.
+	if st, err := call(c, cn, clusterops.GetStatus, rpc.None{}); err == nil {
 		if _, err := lifecycle.ServicesToStop(st); err != nil {
 			return err
 		}
@@ -115,7 +119,7 @@ func (cn connection) forecastClusterStop(c *cli.Context) error {
 		switch {
 		case n.State != "online":
 			plan = append(plan, fmt.Sprintf("%s is not known to be online.", n.Name))
-		case n.Services == nil:
+		case n.Services == nil: // Its services are unknown, which differs from an empty list.
 			plan = append(plan, n.Name+" would stop, with any services that are running there.")
 		case len(n.Services) == 0:
 			plan = append(plan, n.Name+" would stop.")

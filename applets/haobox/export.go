@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// export writes a cluster.conf for others.
+// export is "haobox config export". It prints a cluster.conf in the format of Pacemaker or of dlm_controld.
 func (fc fileCommands) export() *cli.Command {
 	return &cli.Command{
 		Name:      "export",
@@ -27,7 +27,7 @@ func (fc fileCommands) export() *cli.Command {
 			&cli.BoolFlag{Name: "only-fencing", Usage: "export only the fencing, without the services"},
 		},
 		Action: func(c *cli.Context) error {
-			if c.String("to") == "" {
+			if c.String("to") == "" { // The text of ErrFormat lists the formats.
 				return exit.Errorf(cmdline.ExitUsage, "haobox config export: --to is missing: %w", pacemaker.ErrFormat)
 			}
 			if c.NArg() > 1 {
@@ -40,7 +40,11 @@ func (fc fileCommands) export() *cli.Command {
 				return cmdline.Fail("haobox config export: %v", err)
 			}
 			text, err := pacemaker.Export(conf, c.String("to"), pacemaker.Options{
-				Secrets: c.Bool("secrets"), OnlyFencing: c.Bool("only-fencing"), OCF: localnode.OCF(c.Context, fc.env),
+				Secrets:     c.Bool("secrets"),
+				OnlyFencing: c.Bool("only-fencing"),
+				// These two read the metadata of the agents that are installed here. A switch is an option that a
+				// fence agent must not get with a false value.
+				OCF: localnode.OCF(c.Context, fc.env),
 				Switches: func(agent string) config.FenceSwitches {
 					return fenceexec.Switches(c.Context, fc.env, agent, fenceexec.MetadataLimit)
 				},

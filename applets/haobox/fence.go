@@ -20,25 +20,30 @@ type fenceCommands struct{ connection }
 
 // fence is "haobox fence": how nodes are switched off, and whether that works.
 func (fc fenceCommands) fence() *cli.Command {
+	// The numbers that action takes are the least and the most operands of a command.
+	list := &cli.Command{
+		Name: "list", Usage: "list each node's fence methods and devices, and when they were last checked",
+		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, fc.listFences),
+	}
+	check := &cli.Command{
+		Name: "check", Usage: "check that the nodes can be fenced, without powering any off",
+		ArgsUsage: "[NODE]",
+		Flags: []cli.Flag{jsonFlag(), &cli.BoolFlag{
+			Name: "retry-password", Usage: "try a password again even if the device has rejected it twice",
+		}},
+		Action: action(0, 1, fc.checkFences),
+	}
+	confirm := &cli.Command{
+		Name: "confirm", Usage: "confirm that you have powered off a node that cannot be fenced",
+		ArgsUsage: "NODE",
+		Description: "The cluster takes your word for it, and starts the node's services elsewhere. " +
+			"If the node is still running, they will run twice and corrupt their data.",
+		Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: action(1, 1, fc.confirmFence),
+	}
+	devices := &deviceCommands{connection: fc.connection}
 	return &cli.Command{
 		Name: "fence", Usage: "add, change and test fence devices, or confirm that a node is off",
-		Subcommands: slices.Insert([]*cli.Command{{
-			Name: "list", Usage: "list each node's fence methods and devices, and when they were last checked",
-			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, fc.listFences),
-		}, {
-			Name: "check", Usage: "check that the nodes can be fenced, without powering any off",
-			ArgsUsage: "[NODE]",
-			Flags: []cli.Flag{jsonFlag(), &cli.BoolFlag{
-				Name: "retry-password", Usage: "try a password again even if the device has rejected it twice",
-			}},
-			Action: action(0, 1, fc.checkFences),
-		}, {
-			Name: "confirm", Usage: "confirm that you have powered off a node that cannot be fenced",
-			ArgsUsage: "NODE",
-			Description: "The cluster takes your word for it, and starts the node's services elsewhere. " +
-				"If the node is still running, they will run twice and corrupt their data.",
-			Flags: []cli.Flag{jsonFlag(), yesFlag()}, Action: action(1, 1, fc.confirmFence),
-		}}, 1, (&deviceCommands{connection: fc.connection}).commands()...),
+		Subcommands: slices.Concat([]*cli.Command{list}, devices.commands(), []*cli.Command{check, confirm}),
 	}
 }
 
@@ -51,11 +56,12 @@ func (fc fenceCommands) listFences(c *cli.Context) error {
 }
 
 func (fc fenceCommands) checkFences(c *cli.Context) error {
-	if c.Args().Present() && c.Args().First() == "" {
+	if c.Args().Present() && c.Args().First() == "" { // It would otherwise mean all nodes.
 		return usage(c, "the node name is empty")
 	}
 	in := clusterops.FenceCheck{Node: c.Args().First(), Insist: c.Bool("retry-password")}
 	list, err := call(c, fc.connection, clusterops.CheckFencing, in)
+	// A check that finds a fault returns both the table and an error. The table is missing if it could not be run.
 	if len(list.Devices) == 0 {
 		return err
 	}
@@ -78,7 +84,7 @@ func (fc fenceCommands) printFences(c *cli.Context, list clusterops.FenceList) e
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", r.Node, cmp.Or(r.Method, "-"), cmp.Or(r.Device, "-"),
 			cmp.Or(r.Agent, "-"), cmp.Or(r.Port, "-"), checked, result)
 	}
-	_ = w.Flush()
+	_ = w.Flush() // A Builder cannot fail.
 	return fc.result(c, list, b.String())
 }
 

@@ -83,7 +83,7 @@ func (d *deviceCommands) input(c *cli.Context, add bool) (in fencedevice.DeviceE
 	in.Spec = fencedevice.Spec{Name: c.Args().First(), Method: c.String("method"), First: c.Bool("first")}
 	in.Unset, in.ChangeOptions = d.unset, changeOptions(c)
 	words := c.Args().Tail()
-	if add {
+	if add { // change has required two operands, so the agent's name is there.
 		words = append([]string{"agent=" + words[0]}, words[1:]...)
 	}
 	lacksAgent := add && strings.Contains(c.Args().Get(1), "=")
@@ -123,30 +123,40 @@ func (d *deviceCommands) change(add bool) cli.ActionFunc {
 		if err != nil {
 			return usage(c, "%w", err)
 		}
-		// If passwords are missing, the result of this call is replaced by that of a second one.
 		out, err := call(c, d.connection, op, in)
-		for _, p := range out.Missing {
-			value, err := d.askSecret(c)(p.Prompt)
-			_, named := secrets.Named(value)
-			unusable := named || value == ""
-			if err == nil && unusable {
-				err = errors.New("it is empty, or refers to a secret")
+		if len(out.Missing) > 0 { // The node has refused the request for that reason, so complete and repeat it.
+			if err := d.supplyPasswords(c, &in, out.Missing); err != nil {
+				return err
 			}
-			if err != nil {
-				return fmt.Errorf("read the %s: %w", p.Prompt, err)
-			}
-			in.Supply(p, value)
-		}
-		if len(out.Missing) > 0 {
 			out, err = call(c, d.connection, op, in)
 		}
 		return d.report(c, out, err)
 	})
 }
 
-// report prints the result of add, set or trust, and returns its error.
+// supplyPasswords prompts for the missing passwords, and puts them into the request.
+func (d *deviceCommands) supplyPasswords(
+	c *cli.Context, in *fencedevice.DeviceEdit, missing []fencedevice.MissingPassword,
+) error {
+	for _, p := range missing {
+		value, err := d.askSecret(c)(p.Prompt)
+		_, named := secrets.Named(value) // A value of the form secret:NAME would be taken for a reference.
+		unusable := named || value == ""
+		if err == nil && unusable {
+			err = errors.New("it is empty, or refers to a secret")
+		}
+		if err != nil {
+			return fmt.Errorf("read the %s: %w", p.Prompt, err)
+		}
+		in.Supply(p, value)
+	}
+	return nil
+}
+
+// report prints the result of add, set or trust, and returns its error. out.Active says that all members have the
+// changed device. The result is then printed even with an error, which only says that the device's test has failed.
 func (d *deviceCommands) report(c *cli.Context, out fencedevice.DeviceResult, err error) error {
-	text := strings.TrimPrefix(out.Note+"\n", "\n")
+	text := strings.TrimPrefix(out.Note+"\n", "\n") // It is "" without a note.
 	switch {
 	case !out.Active && err != nil:
 		return err
@@ -196,7 +206,7 @@ func (d *deviceCommands) show(c *cli.Context) error {
 	label := "nodes"
 	for _, n := range info.Nodes {
 		line := fmt.Sprintf("%-9s%s  method %d (%s)  %s", label, n.Node, n.Level, n.Method, pairs(n.Options))
-		text, label = text+strings.TrimRight(line, " ")+"\n", ""
+		text, label = text+strings.TrimRight(line, " ")+"\n", "" // Only the first node's line has the label.
 	}
 	return d.result(c, info, text)
 }

@@ -60,7 +60,8 @@ func (d *deviceCommands) trust(c *cli.Context) (err error) {
 	}
 }
 
-// trustCredential has the person confirm a certificate or a host key that nothing on this machine vouches for.
+// trustCredential has the person confirm a certificate or a host key that nothing on this machine vouches for. With
+// --fingerprint it compares instead of asking. It returns nil if x is trusted. No answer counts as "no".
 func (t terminal) trustCredential(c *cli.Context, x driver.Credential) error {
 	if c.IsSet("fingerprint") {
 		if slices.ContainsFunc(c.StringSlice("fingerprint"), x.Has) {

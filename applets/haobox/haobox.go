@@ -27,8 +27,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Name and Summary are its row in the table; the table itself is handed to
-// Run, because it holds this applet too.
+// Name and Summary describe this command in the table of applets, which are the commands that the binary can act as.
 const (
 	Name    = "haobox"
 	Summary = "build, run and change a cluster"
@@ -37,6 +36,7 @@ const (
 // tool is the command as a whole. It assembles the groups of commands, and has the help and the completion.
 type tool struct {
 	connection
+	// all is the table of applets.
 	all []applet.Entry
 	// args is the command line as it was typed.
 	args []string
@@ -45,10 +45,11 @@ type tool struct {
 // setupCommands create a cluster on this machine, or add the machine to one.
 type setupCommands struct{ connection }
 
-// Run runs "haobox ARGS" over the table all.
+// Run runs "haobox ARGS". all is the table of applets. The caller passes it in, because it includes this applet too.
 func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []string) error {
 	out := &jsonOutput{to: env.Stdout}
-	if wantsJSON(args) { // else commands must see whether the output is a terminal
+	// Standard output is wrapped only for --json, because the wrapper hides whether it is a terminal.
+	if wantsJSON(args) {
 		env.Stdout = out
 	}
 	term := terminal{env: env, prompter: new(prompt.Prompter)}
@@ -57,10 +58,10 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
 	}
-	args = slices.Concat(args[:1], respell(args[1:]))
+	args = slices.Concat(args[:1], respell(args[1:])) // A few old spellings of commands are still accepted.
 	err := cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 	if wantsJSON(args) {
-		return out.end(err)
+		return out.end(err) // It prints an error as JSON, unless the command has printed something.
 	}
 	return err
 }
@@ -73,6 +74,7 @@ func App(all []applet.Entry) *cli.App { return tool{all: all}.app() }
 
 // app returns the command line with all commands.
 func (t tool) app() *cli.App {
+	// t is a copy, so each App gets its own place for the values of --server and the related options.
 	t.server = &server{given: map[string]string{}}
 	app := &cli.App{Name: Name, Usage: Summary, Commands: t.commands(), Action: t.root,
 		OnUsageError: cmdline.UsageError}
@@ -83,12 +85,12 @@ func (t tool) app() *cli.App {
 		&cli.BoolFlag{Name: "list-full", Usage: "list the applets with class, section, aliases, links and summary"},
 		&cli.BoolFlag{Name: "version", Usage: "print the version"},
 		helpFlag(t.showOverview))
-	t.makeAlike(app.Commands)
+	t.addCommonOptions(app.Commands)
 	return app
 }
 
-// makeAlike gives the commands what all have in common.
-func (t tool) makeAlike(commands []*cli.Command) {
+// addCommonOptions gives --help to the commands and all below them, and --json and --yes to those without subcommands.
+func (t tool) addCommonOptions(commands []*cli.Command) {
 	for _, c := range commands {
 		c.HideHelpCommand = true // a service may be called "help"
 		if len(c.Subcommands) == 0 {
@@ -96,7 +98,7 @@ func (t tool) makeAlike(commands []*cli.Command) {
 			addYes(c)
 		} else {
 			refuseUnknownSubcommands(c)
-			t.makeAlike(c.Subcommands)
+			t.addCommonOptions(c.Subcommands)
 		}
 		c.Flags = append(slices.Clip(c.Flags), helpFlag(showHelp))
 	}

@@ -27,12 +27,13 @@ func (mc maintenanceCommands) assumeIdle(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return usage(c, "specify exactly one node")
 	}
+	// Unless Checked is set, the operation asks the person to type the name of the node.
 	in := maintenance.IdleRequest{Node: c.Args().First(), Checked: c.Bool("yes")}
 	out, err := call(c, mc.connection, maintenance.Idle, in)
 	switch {
 	case err != nil:
 		return err
-	case !out.Changed:
+	case !out.Changed: // The cluster did not need the confirmation.
 		return cmdline.Print(mc.env.Stdout, "No service is waiting for "+out.Node+".\n")
 	}
 	return cmdline.Print(mc.env.Stdout,

@@ -50,6 +50,8 @@ type imported struct {
 	Check *compare.Report `json:"check,omitempty"`
 }
 
+// runImport prints the result even if the conversion is incomplete, and fails only afterwards. A cluster that is busy
+// or lacks a node (Unsettled), and agents that are missing here, are only warnings.
 func (ic importCommand) runImport(c *cli.Context) error {
 	if c.Bool("adopt") || c.Bool("undo") {
 		return ic.runAdoption(c)
@@ -94,7 +96,9 @@ func (ic importCommand) runImport(c *cli.Context) error {
 	return nil
 }
 
-// printImport writes the file, the lists and the table. Standard output gets what was asked for.
+// printImport writes the cluster.conf to the file of --output, if there is one. Standard output gets the first of
+// these that applies: the JSON, the table of --check, or a cluster.conf that has no file. Without --json, standard
+// error lists what was converted as it is, what differs, and what was refused.
 func (ic importCommand) printImport(c *cli.Context, out imported, result *convert.Result) error {
 	if name := c.String("output"); name != "" {
 		if _, err := ic.env.FS.Lstat(name); err == nil {
@@ -124,6 +128,7 @@ func (ic importCommand) readCIB(name string) (*cib.CIB, error) {
 	var err error
 	if name == "" || name == "-" {
 		name = "standard input"
+		// One byte more than the limit lets the parser see that the input is too large.
 		text, err = io.ReadAll(io.LimitReader(ic.env.Stdin, xmldoc.MaxSize+1))
 	} else {
 		text, err = config.Read(ic.env.FS, name)

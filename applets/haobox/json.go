@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// jsonOutput is standard output while --json is on the command line.
+// jsonOutput replaces standard output if wantsJSON is true. It notes whether the command has printed anything.
 type jsonOutput struct {
 	to      io.Writer
 	written bool
@@ -26,6 +26,7 @@ func (o *jsonOutput) Write(p []byte) (int, error) {
 	return o.to.Write(p)
 }
 
+// wantsJSON looks for --json before the command line is parsed, so that a usage error is printed as JSON too.
 func wantsJSON(args []string) bool {
 	end := slices.Index(args, "--")
 	if end >= 0 {
@@ -73,7 +74,8 @@ func (t terminal) addJSON(command *cli.Command) {
 		var text bytes.Buffer
 		stdout := out.to
 		out.to = &text
-		if strings.HasPrefix(c.Command.HelpName, Name+" demo") { // it takes its time, and may wait for a key
+		// A demo runs for long and may wait for a key, so the user must also see its output as it comes.
+		if strings.HasPrefix(c.Command.HelpName, Name+" demo") {
 			out.to = io.MultiWriter(&text, t.env.Stderr)
 		}
 		err := action(c)

@@ -15,9 +15,11 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// lifecycleCommands makes those commands.
+// lifecycleCommands makes those commands. Each calls an operation of package lifecycle through the connection. The
+// method remote marks a command as one that also works on another machine, with --server.
 type lifecycleCommands struct{ connection }
 
+// flags returns more, followed by the flags that all these commands have.
 func (lifecycleCommands) flags(more ...cli.Flag) []cli.Flag {
 	return append(more, jsonFlag(), yesFlag(), &cli.DurationFlag{
 		Name: "wait", Value: service.DefaultWait, Usage: "how long to wait for nodes and services",
@@ -66,8 +68,12 @@ func (l lifecycleCommands) stop() *cli.Command {
 
 // ofNode returns the subcommands of "haobox node".
 func (l lifecycleCommands) ofNode() []*cli.Command {
-	force := func(usage string) cli.Flag { return &cli.BoolFlag{Name: "force", Usage: usage} }
-	return []*cli.Command{{
+	return []*cli.Command{l.nodeStart(), l.nodeStop(), l.nodeFence()}
+}
+
+// nodeStart is "haobox node start".
+func (l lifecycleCommands) nodeStart() *cli.Command {
+	return &cli.Command{
 		Name: "start", Usage: "start the cluster on a node, and enable it at boot", ArgsUsage: "[NODE]",
 		Description: "NODE defaults to this node. Any other node must be listening on TCP port 11111 (ricci), " +
 			`as it is after "haobox node stop".`,
@@ -79,22 +85,37 @@ func (l lifecycleCommands) ofNode() []*cli.Command {
 			return carryOut(c, l, lifecycle.StartNode,
 				lifecycle.NodeStart{Node: in.Node, ConfigFrom: c.String("config-from"), Waiting: in.Waiting})
 		}),
-	}, withDryRun(action(0, 1, l.forecastNodeStop), &cli.Command{
+	}
+}
+
+// nodeStop is "haobox node stop".
+func (l lifecycleCommands) nodeStop() *cli.Command {
+	return withDryRun(action(0, 1, l.forecastNodeStop), &cli.Command{
 		Name: "stop", Usage: "move a node's services away, and stop the cluster on it", ArgsUsage: "[NODE]",
 		Description: "NODE defaults to this node. It stays out of the cluster, even after a reboot, " +
 			`until you run "haobox node start". It keeps listening for that on TCP port 11111 (ricci).`,
-		Flags: l.flags(force("stop the node even if the others would lose quorum, or a service fails on them")),
+		Flags: l.flags(&cli.BoolFlag{
+			Name: "force", Usage: "stop the node even if the others would lose quorum, or a service fails on them",
+		}),
 		Action: onOneNode(0, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.StopNode, in)
 		}),
-	}), l.withDeclinedRun(&cli.Command{
+	})
+}
+
+// nodeFence is "haobox node fence". Its --dry-run runs the real operation, and declines when that asks for
+// confirmation.
+func (l lifecycleCommands) nodeFence() *cli.Command {
+	return l.withDeclinedRun(&cli.Command{
 		Name: "fence", Usage: "fence a node now (STONITH), and recover its services elsewhere", ArgsUsage: "NODE",
 		Description: "Run this on a different node. Most fence devices power NODE on again afterwards.",
-		Flags:       l.flags(force("fence the node even during a drill, a rolling update or the removal of a node")),
+		Flags: l.flags(&cli.BoolFlag{
+			Name: "force", Usage: "fence the node even during a drill, a rolling update or the removal of a node",
+		}),
 		Action: onOneNode(1, func(c *cli.Context, in lifecycle.NodeRequest) error {
 			return carryOut(c, l, lifecycle.FenceNode, in)
 		}),
-	})}
+	})
 }
 
 // onAllNodes returns the action of a command for the whole cluster.
@@ -131,7 +152,7 @@ func carryOut[In any](c *cli.Context, l lifecycleCommands, op rpc.Operation[In, 
 	return l.result(c, r, strings.Join(append([]string{r.Text}, r.Notes...), "\n")+"\n")
 }
 
-// applyStopped is "haobox config apply --stopped".
+// applyStopped is "haobox config apply --stopped", which changes cluster.conf on all nodes of a stopped cluster.
 func (l lifecycleCommands) applyStopped(c *cli.Context, doc *xmldoc.Document) error {
 	if l.server.cluster != nil {
 		return usage(c, "--stopped does not work through luci; run it on a node")
@@ -141,12 +162,12 @@ func (l lifecycleCommands) applyStopped(c *cli.Context, doc *xmldoc.Document) er
 	if err != nil {
 		return err
 	}
-	last := fmt.Sprintf(`changed: all nodes have version %d; "haobox cluster start" activates it`, change.Version)
+	verdict := fmt.Sprintf(`changed: all nodes have version %d; "haobox cluster start" activates it`, change.Version)
 	switch {
 	case !change.Changed:
 		return l.result(c, change, outcomeText(change, false))
 	case in.Check:
-		last = "would change: all nodes are stopped; nothing was done"
+		verdict = "would change: all nodes are stopped; nothing was done"
 	}
-	return l.result(c, change, strings.Join(append(change.Diff, last), "\n")+"\n")
+	return l.result(c, change, strings.Join(append(change.Diff, verdict), "\n")+"\n")
 }

@@ -101,6 +101,7 @@ func parseLogTime(word string, now time.Time) (time.Time, error) {
 		if err == nil {
 			return at, nil
 		}
+		// word may be only a time of day, so try it after today's date.
 		at, err = time.ParseInLocation(layout, now.Format(time.DateOnly)+" "+word, now.Location())
 		if err == nil && at.After(now) {
 			return at.AddDate(0, 0, -1), nil
@@ -121,7 +122,8 @@ func (l logsCommand) show(c *cli.Context, q logs.Query) error {
 	if err != nil {
 		return err
 	}
-	if name := c.String("service"); name != "" { // One that was removed has lines, too.
+	name := c.String("service")
+	if name != "" { // The service need not be in cluster.conf, because a removed one has left lines too.
 		q.Service = config.FullName(name, func(id string) bool { return conf.Outline().ByID(id) != nil })
 	}
 	to, err := l.endpoint(c)
@@ -144,6 +146,7 @@ func (l logsCommand) show(c *cli.Context, q logs.Query) error {
 	if err != nil {
 		return err
 	}
+	// Whoever has asked for a number of lines, and got them, need not be told that there are older ones.
 	cutOnRequest := c.IsSet("lines") && len(r.Lines) >= c.Int("lines")
 	for _, note := range l.notes(r, !cutOnRequest) {
 		l.progress(note)
@@ -213,6 +216,8 @@ func jsonLines(lines []logs.Line) string {
 	return b.String()
 }
 
+// text formats the lines. fold.Short replaces their unprintable characters. Its limit is generous, because the nodes
+// have already cut each text to logs.MaxLine.
 func (l logsCommand) text(lines []logs.Line, nodes []string) string {
 	var b strings.Builder
 	width, zone := 0, cmdline.Zone(l.env)
@@ -229,6 +234,7 @@ func (l logsCommand) text(lines []logs.Line, nodes []string) string {
 // notes returns what a reader has to know about the lines. withCut also says where they were cut off.
 func (l logsCommand) notes(r logs.Report, withCut bool) (notes []string) {
 	if withCut && !r.CutAt.IsZero() {
+		// logTime drops what is less than a millisecond. Round up, so that --until misses no line.
 		notes = append(notes, fmt.Sprintf("older lines were omitted; --until '%s' shows them",
 			r.CutAt.In(cmdline.Zone(l.env)).Add(time.Millisecond).Format(logTime)))
 	}

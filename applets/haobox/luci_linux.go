@@ -9,7 +9,8 @@ import (
 	"github.com/haobox/haobox/internal/console/luci/lucihost"
 )
 
-// luciCommands is "haobox cluster luci enable" and "haobox cluster luci disable".
+// luciCommands is "haobox cluster luci enable" and "haobox cluster luci disable". luci is the web console, and ricci
+// is its agent on each node.
 type luciCommands struct{ terminal }
 
 func (l luciCommands) command() *cli.Command {
@@ -40,17 +41,18 @@ func (l luciCommands) enable(c *cli.Context) error {
 		return failed(c, err)
 	}
 	login := "Log in as before. \"luci --set-password USER --admin\" sets a new password.\n"
-	if r.Password != "" {
+	if r.Password != "" { // There is one only if this call has made the account.
 		login = fmt.Sprintf("Log in as %s with the password %s\nIt will not be shown again; "+
 			"change it under Preferences.\n", r.User, r.Password)
 	}
 	err = l.result(c, r, fmt.Sprintf("luci serves cluster %s (%s) at %s\n"+
 		"Its certificate has the SHA-256 fingerprint %s\n%s",
 		r.Cluster, strings.Join(r.Nodes, ", "), r.URL, r.Fingerprint, login))
+	// r.Left says which steps have failed. luci works without them, so its address was printed first.
 	if err == nil && r.Left != nil {
 		err = fmt.Errorf("%s; fix that, and run this command again", strings.Join(r.Left, "; "))
 	}
-	return failed(c, err)
+	return failed(c, err) // failed passes nil on.
 }
 
 func (l luciCommands) disable(c *cli.Context) error {
@@ -61,7 +63,7 @@ func (l luciCommands) disable(c *cli.Context) error {
 	if err != nil {
 		return failed(c, err)
 	}
-	if len(r.Missed) > 0 {
+	if len(r.Missed) > 0 { // These nodes could not be told. The error names only the first.
 		return failed(c, fmt.Errorf("luci is stopped, but node %s may trust it until that node joins again: %s",
 			r.Missed[0].Node, r.Missed[0].Why))
 	}

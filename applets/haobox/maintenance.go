@@ -13,11 +13,16 @@ import (
 )
 
 // maintenanceCommands put a node on standby, and the cluster into maintenance mode and out of it.
+//
+// These operations can take effect and still return an error, for example if the decision could not be saved. So each
+// command prints what was achieved before it returns the error. An error may list several failures, and eachLineFailed
+// puts the name of the command in front of each.
 type maintenanceCommands struct{ connection }
 
 // standby is "haobox node standby NODE": a node is to run no services.
 func (mc maintenanceCommands) standby() *cli.Command {
-	return withDryRun(mc.forecast("standby", 1, 1), &cli.Command{
+	const minArgs, maxArgs = 1, 1
+	return withDryRun(mc.forecast("standby", minArgs, maxArgs), &cli.Command{
 		Name:      "standby",
 		Usage:     "move all services off a node, and keep them off",
 		ArgsUsage: "NODE",
@@ -28,18 +33,18 @@ func (mc maintenanceCommands) standby() *cli.Command {
 			&cli.BoolFlag{Name: "off", Usage: "take the node off standby, so that it can run services again"},
 			moveLimitFlag("how long to wait for the services to move"), yesFlag(), jsonFlag(),
 		},
-		Action: action(1, 1, mc.putOnStandby),
+		Action: action(minArgs, maxArgs, mc.putOnStandby),
 	})
 }
 
 func (mc maintenanceCommands) putOnStandby(c *cli.Context) error {
 	in := maintenance.StandbyRequest{Node: c.Args().First(), Off: c.Bool("off"), Waiting: waiting(c)}
 	out, err := call(c, mc.connection, maintenance.Standby, in)
-	var printErr error // What was achieved is printed even after a failure.
+	var printErr error
 	switch {
 	case out.Standby:
 		printErr = mc.result(c, out, out.Node+" is on standby and runs no services.\n")
-	case out.Node != "":
+	case out.Node != "": // out is zero if the request has had no effect.
 		printErr = mc.result(c, out, out.Node+" may run services again.\n")
 	}
 	return eachLineFailed(c, cmp.Or(err, printErr))
@@ -92,7 +97,8 @@ func (mc maintenanceCommands) turnOn() *cli.Command {
 
 // turnOff is "haobox cluster maintenance off".
 func (mc maintenanceCommands) turnOff() *cli.Command {
-	return withDryRun(mc.forecast("maintenance off", 0, 0), &cli.Command{
+	const minArgs, maxArgs = 0, 0
+	return withDryRun(mc.forecast("maintenance off", minArgs, maxArgs), &cli.Command{
 		Name:  "off",
 		Usage: "leave maintenance mode: resume fencing and recovery",
 		Description: "All nodes first check what is running. Anything that you moved or promoted by hand stays " +

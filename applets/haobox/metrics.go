@@ -41,7 +41,8 @@ func (mc metricsCommands) enable() *cli.Command {
 			dryRunFlag(), jsonFlag(),
 		},
 		Action: action(0, 0, func(c *cli.Context) error {
-			in.ChangeOptions = changeOptions(c)
+			in.ChangeOptions = changeOptions(c) // It reads --force, and sets in.Check for --dry-run.
+			// Without the flag, Firewall stays nil, which keeps the current setting.
 			if c.IsSet("no-firewall") {
 				in.Firewall = new(!c.Bool("no-firewall"))
 			}

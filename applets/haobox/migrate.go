@@ -16,10 +16,10 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// exitManualWork is the status of "migrate" when something is left for you to fix.
+// exitManualWork is the status of "migrate" when something is left for the administrator to fix.
 const exitManualWork = 3
 
-// migrate is "haobox config migrate FILE": what becomes of a cluster.conf of RHEL 6.
+// migrate is "haobox config migrate FILE", which checks and converts a cluster.conf of RHEL 6.
 func (fc fileCommands) migrate() *cli.Command {
 	return &cli.Command{
 		Name:      "migrate",
@@ -35,60 +35,63 @@ func (fc fileCommands) migrate() *cli.Command {
 			},
 			&cli.BoolFlag{Name: "json", Usage: "print JSON"},
 		},
-		Action: func(c *cli.Context) error {
-			if c.NArg() != 1 {
-				return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: specify one file, not %d", c.NArg())
-			}
-			file, to := c.Args().First(), c.String("o")
-			if c.IsSet("o") && to == "" {
-				return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: -o needs the name of a file")
-			}
-			doc, err := fc.readConf("haobox config migrate", file)
-			if err != nil {
-				return err
-			}
-			r := rhel6.New(doc, rhel6.Machine{
-				Rules:       localnode.Rules(c.Context, fc.env, doc, nil),
-				HasAgent:    func(agent string) bool { return fenceexec.Installed(fc.env, agent) },
-				WithoutGFS2: c.Bool("without-gfs2"),
-				HasFile:     fc.exists,
-				HasUnit: func(unit string) bool {
-					return slices.ContainsFunc(
-						[]string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"},
-						func(dir string) bool { return fc.exists(path.Join(dir, unit)) })
-				},
-			})
-			if to != "" {
-				switch _, err := fc.env.FS.Lstat(to); {
-				case err == nil:
-					return cmdline.Fail("haobox config migrate: %s already exists: "+
-						"give the corrected file another name", to)
-				case !errors.Is(err, fs.ErrNotExist):
-					return cmdline.Fail("haobox config migrate: write the corrected file: %v", err)
-				}
-				// It has passwords, as the old one.
-				if err := fc.env.FS.WriteFile(to, r.Doc.Bytes(), 0o640); err != nil {
-					return cmdline.Fail("haobox config migrate: write the corrected file: %v", err)
-				}
-			}
-			if c.Bool("json") {
-				err = cmdline.PrintJSON(fc.env.Stdout, r.Rows)
-			} else {
-				err = cmdline.Print(fc.env.Stdout, rhel6.Text(r.Rows))
-			}
-			switch {
-			case err != nil:
-				return err
-			case to != "":
-				fmt.Fprintf(fc.env.Stderr,
-					"the corrected file is %s; review it with \"haobox config explain %s\"\n", to, to)
-			}
-			if !r.Done() {
-				return exit.With(exitManualWork)
-			}
-			return nil
-		},
+		Action: fc.runMigrate,
 	}
+}
+
+// runMigrate converts the file, writes the result if -o asks for that, and prints the report.
+func (fc fileCommands) runMigrate(c *cli.Context) error {
+	if c.NArg() != 1 {
+		return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: specify one file, not %d", c.NArg())
+	}
+	file, to := c.Args().First(), c.String("o")
+	if c.IsSet("o") && to == "" {
+		return exit.Errorf(cmdline.ExitUsage, "haobox config migrate: -o needs the name of a file")
+	}
+	doc, err := fc.readConf("haobox config migrate", file)
+	if err != nil {
+		return err
+	}
+	report := rhel6.New(doc, rhel6.Machine{
+		Rules:       localnode.Rules(c.Context, fc.env, doc, nil),
+		HasAgent:    func(agent string) bool { return fenceexec.Installed(fc.env, agent) },
+		WithoutGFS2: c.Bool("without-gfs2"),
+		HasFile:     fc.exists,
+		HasUnit:     fc.hasUnit,
+	})
+	if to != "" {
+		switch _, err := fc.env.FS.Lstat(to); {
+		case err == nil:
+			return cmdline.Fail("haobox config migrate: %s already exists: give the corrected file another name", to)
+		case !errors.Is(err, fs.ErrNotExist):
+			return cmdline.Fail("haobox config migrate: write the corrected file: %v", err)
+		}
+		// The file has the passwords of the old one, so other users must not read it.
+		if err := fc.env.FS.WriteFile(to, report.Doc.Bytes(), 0o640); err != nil {
+			return cmdline.Fail("haobox config migrate: write the corrected file: %v", err)
+		}
+	}
+	if c.Bool("json") {
+		err = cmdline.PrintJSON(fc.env.Stdout, report.Rows)
+	} else {
+		err = cmdline.Print(fc.env.Stdout, rhel6.Text(report.Rows))
+	}
+	if err != nil {
+		return err
+	}
+	if to != "" {
+		fmt.Fprintf(fc.env.Stderr, "the corrected file is %s; review it with \"haobox config explain %s\"\n", to, to)
+	}
+	if !report.Done() {
+		return exit.With(exitManualWork)
+	}
+	return nil
+}
+
+// hasUnit reports whether a systemd unit is installed on this machine.
+func (fc fileCommands) hasUnit(unit string) bool {
+	dirs := []string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
+	return slices.ContainsFunc(dirs, func(dir string) bool { return fc.exists(path.Join(dir, unit)) })
 }
 
 func (fc fileCommands) exists(file string) bool {

@@ -1,5 +1,7 @@
 //go:build !linux
 
+// This file has stubs for the commands that exist only on Linux, so that the rest of haobox builds on other systems.
+
 package haobox
 
 import (
@@ -15,6 +17,7 @@ func (hostCommands) storage() *cli.Command { return linuxOnly("storage") }
 
 func (backupCommands) restore() *cli.Command { return linuxOnly("restore") }
 
+// rollCommand has the fields that the portable code sets.
 type rollCommand struct {
 	connection
 	args []string
@@ -35,6 +38,7 @@ type luciCommands struct{ terminal }
 
 func (luciCommands) command() *cli.Command { return linuxOnly("luci") }
 
+// linuxOnly returns a hidden command that only says that it needs Linux.
 func linuxOnly(name string) *cli.Command {
 	return &cli.Command{Name: name, Hidden: true, Action: func(c *cli.Context) error {
 		return cmdline.Fail("%s runs on Linux only", c.Command.HelpName)

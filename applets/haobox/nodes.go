@@ -15,8 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// nodeCommands are "haobox node", which also offers commands of the groups for lifecycle, maintenance and
-// retirement.
+// nodeCommands builds "haobox node". Most of its subcommands are implemented by lifecycleCommands, maintenanceCommands
+// and retireCommands.
 type nodeCommands struct{ connection }
 
 func moveLimitFlag(usage string) cli.Flag {
@@ -29,28 +29,32 @@ func (nc nodeCommands) node() *cli.Command {
 	flags := func() []cli.Flag {
 		return []cli.Flag{jsonFlag(), yesFlag(), moveLimitFlag("how long to wait for the services to move")}
 	}
+	list := &cli.Command{
+		Name: "list", Usage: "list the nodes with their state, fencing and services",
+		Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, nc.listNodes),
+	}
+	// withDeclinedRun adds a --dry-run that makes all checks, and then declines the confirmation.
+	remove := nc.withDeclinedRun(&cli.Command{
+		Name: "remove", Usage: "remove a node from the cluster permanently", ArgsUsage: "NODE",
+		Description: "Run this on one of the remaining nodes. If NODE is running, it hands over its " +
+			"services, leaves the cluster, and deletes its configuration, key and secrets. " +
+			"The votes are adjusted, and the cluster key is rotated.",
+		Flags: flags(), Action: action(1, 1, retireCommands{conn}.removeNode),
+	})
+	replace := nc.withDeclinedRun(&cli.Command{
+		Name: "replace", Usage: "replace a node with a new machine", ArgsUsage: "NODE",
+		Description: `Works like "haobox node remove", but keeps the name, ID, ` +
+			"fence settings and failover domains for the new machine. Prints the command to run there.",
+		Flags: flags(), Action: action(1, 1, retireCommands{conn}.replaceNode),
+	})
 	return conn.remote(&cli.Command{
 		Name: "node", Usage: "invite, start, stop, fence and remove nodes, or put one on standby",
 		HideHelpCommand: true,
-		Subcommands: slices.Concat([]*cli.Command{{
-			Name: "list", Usage: "list the nodes with their state, fencing and services",
-			Flags: []cli.Flag{jsonFlag()}, Action: action(0, 0, nc.listNodes),
-		}}, lifecycleCommands{conn}.ofNode(), []*cli.Command{
-			maintenanceCommands{conn}.standby(), nc.nodeSet(),
-			nc.withDeclinedRun(&cli.Command{
-				Name: "remove", Usage: "remove a node from the cluster permanently", ArgsUsage: "NODE",
-				Description: "Run this on one of the remaining nodes. If NODE is running, it hands over its " +
-					"services, leaves the cluster, and deletes its configuration, key and secrets. " +
-					"The votes are adjusted, and the cluster key is rotated.",
-				Flags: flags(), Action: action(1, 1, retireCommands{conn}.removeNode),
-			}),
-			nc.withDeclinedRun(&cli.Command{
-				Name: "replace", Usage: "replace a node with a new machine", ArgsUsage: "NODE",
-				Description: `Works like "haobox node remove", but keeps the name, ID, ` +
-					"fence settings and failover domains for the new machine. Prints the command to run there.",
-				Flags: flags(), Action: action(1, 1, retireCommands{conn}.replaceNode),
-			}),
-		}),
+		Subcommands: slices.Concat(
+			[]*cli.Command{list},
+			lifecycleCommands{conn}.ofNode(),
+			[]*cli.Command{maintenanceCommands{conn}.standby(), nc.nodeSet(), remove, replace},
+		),
 	})
 }
 
@@ -90,7 +94,7 @@ func (nc nodeCommands) listNodes(c *cli.Context) error {
 	fmt.Fprintln(w, "NODE\tID\tVOTES\tSTATE\tFENCING\tSERVICES")
 	for _, n := range list.Nodes {
 		state, fencing, services := n.State, "not proven", cmp.Or(strings.Join(n.Services, ", "), "-")
-		switch n.Fencing {
+		switch n.Fencing { // This is the node's state in the fence domain.
 		case "victim":
 			state += ", to be fenced"
 		case "off":
@@ -99,10 +103,10 @@ func (nc nodeCommands) listNodes(c *cli.Context) error {
 		if n.Standby {
 			state += ", standby"
 		}
-		if n.FencingProven {
+		if n.FencingProven { // A test has shown that the node can be fenced.
 			fencing = "proven"
 		}
-		if n.Services == nil {
+		if n.Services == nil { // rgmanager has not said which services the node owns.
 			services = "unknown"
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", n.Name, n.ID, n.Votes, state, fencing, services)

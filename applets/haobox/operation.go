@@ -99,7 +99,7 @@ func (x operationCommands) cancel(c *cli.Context, in longop.Selection) (api.Oper
 func callLong[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, Out], in In) (Out, error) {
 	return attend(c, cn, func(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (Out, error) {
 		out, err := op.Run(ctx, to, in, d)
-		unanswered := err != nil && rpc.CodeOf(err) == ""
+		unanswered := err != nil && rpc.CodeOf(err) == "" // An error that the node has sent would have a code.
 		if unanswered && ctx.Err() != nil {
 			err = errDetached
 		}
@@ -107,6 +107,7 @@ func callLong[In, Out any](c *cli.Context, cn connection, op rpc.Operation[In, O
 	})
 }
 
+// errDetached says that a signal has ended the command before the result of the operation has come.
 var errDetached = errors.New("interrupted; if the operation has started, it continues: " +
 	`see "haobox cluster operation list"`)
 
@@ -127,14 +128,14 @@ func attend[Out any](
 	d.Call = rand.Text() // By this ID, the node finds the operation that this command has started.
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
-	ended := c.Context.Done()
+	signaled := c.Context.Done()
 	ctx, detach := context.WithCancel(context.WithoutCancel(c.Context))
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		defer detach()
 		select {
-		case <-ctx.Done():
-		case <-ended:
+		case <-ctx.Done(): // run has returned.
+		case <-signaled:
 		}
 		// Stop waits for signals that are being delivered. So if Ctrl-C has ended c.Context, it is in the channel now.
 		signal.Stop(interrupts)

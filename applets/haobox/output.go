@@ -53,6 +53,7 @@ func addYes(command *cli.Command) {
 	}
 }
 
+// hasFlag reports whether a command has an option with that main name. Aliases do not count.
 func hasFlag(command *cli.Command, name string) bool {
 	return slices.ContainsFunc(command.Flags, func(f cli.Flag) bool { return f.Names()[0] == name })
 }
@@ -133,7 +134,8 @@ func (t terminal) readConf(who, file string) (*xmldoc.Document, error) {
 // daemons returns a client of this node's daemons.
 func (t terminal) daemons() api.Client { return api.NewClient(t.env.FS) }
 
-// serviceResult returns the function that prints what a command has done with a service.
+// serviceResult returns the function that prints what a command has done with a service. It takes both results of a
+// call, so that a command can end with "return t.serviceResult(c)(call(...))".
 func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) error {
 	return func(r service.Result, err error) error {
 		if err != nil {
@@ -150,7 +152,7 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 			text = fmt.Sprintf(`%s is stopped, and stays stopped until "haobox service start %[1]s"`, r.Name)
 		}
 		switch {
-		case c.Bool("dry-run") && r.Changed:
+		case c.Bool("dry-run") && r.Changed: // Only add, set and remove get here, and they always set r.Change.
 			text = changeText(*r.Change) + "All nodes accept the change; nothing was done"
 		case c.Bool("dry-run"):
 			text = r.Name + " is already configured that way; nothing would change"
@@ -161,10 +163,11 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 	}
 }
 
+// askSecret returns the function that prompts for a secret. A terminal does not show what is typed.
 func (t terminal) askSecret(c *cli.Context) func(string) (string, error) {
 	return func(what string) (string, error) {
 		if !proc.IsTerminal(t.env.Stdin) {
-			defer t.progress("") // Nobody presses Enter.
+			defer t.progress("") // Piped input is not echoed, so the line of the prompt must be ended here.
 		}
 		return t.prompter.Secret(c.Context, t.env, what)
 	}

@@ -17,10 +17,12 @@ func (pc postgresCommands) postgresRebuild() *cli.Command {
 			&cli.BoolFlag{Name: "delete-old", Usage: "delete the old data first, if the disk has no room for both"},
 			yesFlag(), jsonFlag(),
 		},
-		Action: action(2, 2, func(c *cli.Context) error {
-			return pc.serviceResult(c)(call(c, pc.connection, service.PostgresRebuild,
-				service.RebuildRequest{Name: serviceName(c), Node: c.Args().Get(1), Waiting: waiting(c),
-					DeleteOld: c.Bool("delete-old")}))
+		Action: action(2, 2, func(c *cli.Context) error { // It takes exactly two operands.
+			printResult := pc.serviceResult(c)
+			request := service.RebuildRequest{
+				Name: serviceName(c), Node: c.Args().Get(1), Waiting: waiting(c), DeleteOld: c.Bool("delete-old"),
+			}
+			return printResult(call(c, pc.connection, service.PostgresRebuild, request))
 		}),
 	}
 }
@@ -32,10 +34,12 @@ func (pc postgresCommands) postgresUpgrade() *cli.Command {
 		Description: "Run this on the primary. After you confirm, it stops the database, runs pg_upgrade, " +
 			"starts the new version, and rebuilds the standbys. The old data is kept, " +
 			"and the old version is restarted if the upgrade fails.",
-		Flags: serviceFlags(""),
-		Action: action(2, 2, func(c *cli.Context) error {
-			return pc.serviceResult(c)(callLong(c, pc.connection, service.PostgresUpgrade,
-				service.UpgradeRequest{Name: serviceName(c), Version: c.Args().Get(1), Waiting: waiting(c)}))
+		Flags: serviceFlags(""), // The empty text leaves out --force.
+		Action: action(2, 2, func(c *cli.Context) error { // It takes exactly two operands.
+			printResult := pc.serviceResult(c)
+			request := service.UpgradeRequest{Name: serviceName(c), Version: c.Args().Get(1), Waiting: waiting(c)}
+			// Unlike call, callLong passes the first Ctrl-C on to the operation, and waits for its end.
+			return printResult(callLong(c, pc.connection, service.PostgresUpgrade, request))
 		}),
 	}
 }

@@ -21,12 +21,14 @@ func (pc postgresCommands) postgresRestore() *cli.Command {
 			&cli.StringFlag{Name: "from", Usage: "a `DIR` into which you have already restored the backup"},
 			&cli.Uint64Flag{Name: "timeline", DefaultText: "the current timeline",
 				Usage: "the `NUMBER` of the timeline that contains the target"},
-		}, serviceFlags("")...),
+		}, serviceFlags("")...), // "" leaves out --force.
 		Action: action(1, 1, func(c *cli.Context) error {
+			// The operation checks the path, but it would take an empty one for an absent --from.
 			if c.IsSet("from") && c.String("from") == "" {
 				return usage(c, "--from needs an absolute path")
 			}
-			return pc.serviceResult(c)(callLong(c, pc.connection, service.PostgresRestore, service.RestoreRequest{
+			printResult := pc.serviceResult(c)
+			return printResult(callLong(c, pc.connection, service.PostgresRestore, service.RestoreRequest{
 				Name: serviceName(c), To: c.String("to"), Timeline: c.Uint64("timeline"), Folder: c.String("from"),
 				Command: c.String("command"), Waiting: waiting(c),
 			}))

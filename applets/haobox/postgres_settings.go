@@ -11,7 +11,8 @@ import (
 	"github.com/haobox/haobox/internal/admin/service"
 )
 
-// sharedFlags returns the options of a command that changes what the instances of a database share.
+// sharedFlags returns more, and the options of all commands that change the shared configuration of a database. That
+// is the settings and the pg_hba.conf rules which cluster.conf holds for the primary and all standbys.
 func sharedFlags(more ...cli.Flag) []cli.Flag {
 	return append(more, dryRunFlag(), jsonFlag(),
 		serviceWait(service.DefaultWait, "the instances"),
@@ -29,10 +30,14 @@ func (pc postgresCommands) postgresSet() *cli.Command {
 		Flags: sharedFlags(),
 		Action: action(1, anyNumber, func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				return pc.sharedResult(c)(call(c, pc.connection, service.PostgresSet, service.SettingsChange{
+				r, err := call(c, pc.connection, service.PostgresSet, service.SettingsChange{
 					Name: serviceName(c), Settings: c.Args().Tail(),
 					ChangeOptions: changeOptions(c), Waiting: waiting(c),
-				}))
+				})
+				if err != nil {
+					return err
+				}
+				return pc.printShared(c, r)
 			}
 			list, err := call(c, pc.connection, service.PostgresShow, serviceName(c))
 			if err != nil {
@@ -62,10 +67,14 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 		Flags: sharedFlags(collect("add", "append this line", &add), collect("remove", "remove this line", &remove)),
 		Action: action(1, 1, func(c *cli.Context) error {
 			if len(add) > 0 || len(remove) > 0 {
-				return pc.sharedResult(c)(call(c, pc.connection, service.PostgresHBA, service.RulesChange{
+				r, err := call(c, pc.connection, service.PostgresHBA, service.RulesChange{
 					Name: serviceName(c), Add: add, Remove: remove,
 					ChangeOptions: changeOptions(c), Waiting: waiting(c),
-				}))
+				})
+				if err != nil {
+					return err
+				}
+				return pc.printShared(c, r)
 			}
 			list, err := call(c, pc.connection, service.PostgresShow, serviceName(c))
 			if err != nil {
@@ -77,28 +86,24 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 	}
 }
 
-// sharedResult returns the function that prints how far each instance has applied a change.
-func (pc postgresCommands) sharedResult(c *cli.Context) func(service.SharedResult, error) error {
-	return func(r service.SharedResult, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case c.Bool("dry-run") && r.Change.Changed:
-			return pc.result(c, r, changeText(r.Change)+"All nodes accept the change; nothing was done.\n")
-		case c.Bool("dry-run"):
-			return pc.result(c, r, r.Name+" is already configured that way; nothing would change.\n")
-		}
-		text, advice := "", ""
-		for _, on := range r.Instances {
-			state := "has applied it"
-			if !on.Running {
-				state = "will apply it when its server starts"
-			} else if on.Pending != "" {
-				state = on.Pending
-				advice = fmt.Sprintf("Run \"haobox service restart %s\" at a convenient time.\n", r.Name)
-			}
-			text += fmt.Sprintf("%s@%s %s.\n", r.Name, on.Node, state)
-		}
-		return pc.result(c, r, text+advice)
+// printShared prints how far each instance has applied a change of the shared configuration.
+func (pc postgresCommands) printShared(c *cli.Context, r service.SharedResult) error {
+	switch {
+	case c.Bool("dry-run") && r.Change.Changed:
+		return pc.result(c, r, changeText(r.Change)+"All nodes accept the change; nothing was done.\n")
+	case c.Bool("dry-run"):
+		return pc.result(c, r, r.Name+" is already configured that way; nothing would change.\n")
 	}
+	text, advice := "", ""
+	for _, instance := range r.Instances {
+		state := "has applied it"
+		if !instance.Running {
+			state = "will apply it when its server starts"
+		} else if instance.Pending != "" {
+			state = instance.Pending
+			advice = fmt.Sprintf("Run \"haobox service restart %s\" at a convenient time.\n", r.Name)
+		}
+		text += fmt.Sprintf("%s@%s %s.\n", r.Name, instance.Node, state)
+	}
+	return pc.result(c, r, text+advice)
 }

@@ -8,6 +8,10 @@ import (
 
 // promote is "haobox service promote".
 func (sc serviceCommands) promote() *cli.Command {
+	const (
+		noForceFlag              = ""
+		minOperands, maxOperands = 2, 2
+	)
 	return &cli.Command{
 		Name: "promote", Usage: "choose the primary when no instance is known to have all the data",
 		ArgsUsage: "SERVICE NODE",
@@ -15,13 +19,15 @@ func (sc serviceCommands) promote() *cli.Command {
 			"primary, when the node with the newest data is permanently lost, or when the data and the cluster's " +
 			"records disagree. It shows what data each instance has, and asks before any can be lost. " +
 			`For a normal switchover, use "haobox service move".`,
-		Flags: append(serviceFlags(""),
+		Flags: append(serviceFlags(noForceFlag),
 			&cli.BoolFlag{Name: "accept-loss",
 				Usage: "promote the instance even if it may be missing acknowledged writes"}),
-		Action: action(2, 2, func(c *cli.Context) error {
-			return sc.serviceResult(c)(call(c, sc.connection, service.Promote, service.Promotion{
+		Action: action(minOperands, maxOperands, func(c *cli.Context) error {
+			printResult := sc.serviceResult(c)
+			promotion := service.Promotion{
 				Request: serviceRequest(c), Node: c.Args().Get(1), AcceptLoss: c.Bool("accept-loss"),
-			}))
+			}
+			return printResult(call(c, sc.connection, service.Promote, promotion))
 		}),
 	}
 }

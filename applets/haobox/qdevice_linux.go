@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// qdeviceCommands is "haobox quorum device".
+// qdeviceCommands is "haobox quorum device". The quorum device is corosync-qnetd on a machine outside the cluster. Its
+// votes decide which side of a split keeps quorum.
 type qdeviceCommands struct {
 	connection
 	settings qdevice.Settings
@@ -25,6 +26,8 @@ type qdeviceCommands struct {
 	manual bool
 }
 
+// qdeviceCommand returns the command. conn.remote marks the subcommands that accept --server. "add" does not, because
+// it runs in this process, where it can use the person's terminal and ssh.
 func qdeviceCommand(conn connection) *cli.Command {
 	q := &qdeviceCommands{connection: conn}
 	s := &q.settings
@@ -84,12 +87,14 @@ func (q *qdeviceCommands) remove(c *cli.Context) error {
 	return q.printChange(c, change, err)
 }
 
-// signOverSSH lets ssh have the terminal, for its questions about the host key and the password.
+// signOverSSH runs the command that signs the certificate on the host of corosync-qnetd, and returns its output. ssh
+// gets the terminal, for its questions about the host key and the password. proc.Interact captures no output, so that
+// goes through a temporary file.
 func (q *qdeviceCommands) signOverSSH(_ context.Context, command string) (string, error) {
 	// connectLimit is in seconds. Our choice: a firewall that drops the packets would cost minutes.
 	const connectLimit = "ConnectTimeout=20"
 	login := cmp.Or(q.login, "root@"+q.settings.Host)
-	if !strings.HasPrefix(login, "root@") {
+	if !strings.HasPrefix(login, "root@") { // The login may still be root's, so the remote shell decides about sudo.
 		command = `$([ "$(id -u)" = 0 ] || echo sudo -n) ` + command
 	}
 	answer, err := os.CreateTemp("", "haobox-qnetd-")
@@ -109,6 +114,7 @@ func (q *qdeviceCommands) signOverSSH(_ context.Context, command string) (string
 	return string(text), err
 }
 
+// signByHand has the person run that command, and returns the output that they paste.
 func (q *qdeviceCommands) signByHand(ctx context.Context, command string) (string, error) {
 	q.progress("Run this as root on " + q.settings.Host + ":\n\n" + command + "\n")
 	answer, err := q.prompter.Line(ctx, q.env, "Paste the line that it prints: ")

@@ -88,7 +88,8 @@ func dumpText(d quorumdisk.DiskDump) string {
 	fmt.Fprintf(&b, "%s: label '%s', version %d, made on %s at %s",
 		d.Device, d.Header.Label, d.Header.Version, d.Header.Host, d.Header.Created.Format(time.DateTime))
 	fmt.Fprintf(&b, ", sectors of %d bytes", d.Sector)
-	if d.Header.Version == 2 && d.Header.SectorSize != d.Sector {
+	recordsSectorSize := d.Header.Version == 2
+	if recordsSectorSize && d.Header.SectorSize != d.Sector {
 		fmt.Fprintf(&b, " (made for %d: qdiskd refuses it)", d.Header.SectorSize)
 	}
 	b.WriteByte('\n')
@@ -103,6 +104,7 @@ func dumpText(d quorumdisk.DiskDump) string {
 			fmt.Fprintf(&b, "%4d %s\n", n.Node, n.Error)
 			continue
 		}
+		// Each node lists the nodes that it sees. The master also lists those that may use the disk's votes.
 		masks := fmt.Sprint(n.Online)
 		if n.State == quorumdisk.StateMaster.String() {
 			masks += fmt.Sprint(" / ", n.MasterMask)

@@ -15,6 +15,8 @@ import (
 // qdiskCommands are those subcommands of "haobox quorum disk" that need a running cluster.
 type qdiskCommands struct{ connection }
 
+// commands returns the subcommands. Those that are wrapped in q.remote also accept --server. The numbers given to
+// action are the least and the most operands.
 func (q qdiskCommands) commands() []*cli.Command {
 	return []*cli.Command{{
 		Name: "add", ArgsUsage: "DEVICE",
@@ -43,7 +45,9 @@ func (q qdiskCommands) add(c *cli.Context) error {
 	}
 	change, err := callLong(c, q.connection, qdisk.Add, in)
 	wouldChange := in.Check && change.Changed
-	if err == nil && wouldChange { // The members can try the file only when the disk has its label.
+	if err == nil && wouldChange {
+		// printChange would say that all members accept the new cluster.conf. But this dry run has not asked them,
+		// because they can try the file only when the disk has its label.
 		return q.result(c, change, changeText(change)+"would change: nothing was done\n")
 	}
 	return q.printChange(c, change, eachLineFailed(c, err))
@@ -85,5 +89,5 @@ func (q qdiskCommands) status(c *cli.Context) error {
 	if err := q.result(c, s, text.String()); err != nil {
 		return err
 	}
-	return s.Err()
+	return s.Err() // The table is printed even if the status makes the command fail.
 }

@@ -1,3 +1,8 @@
+// This file has the command that restores a backup. backup.Prepare chooses one of three modes:
+//   - Apply: the cluster is running on this node, and gets the saved configuration.
+//   - Rejoin: this node is stopped or new, and joins other nodes that have quorum.
+//   - Rebuild: this node is stopped or new, and starts the cluster because no node is known to have quorum.
+
 package haobox
 
 import (
@@ -35,6 +40,7 @@ func (bc backupCommands) restore() *cli.Command {
 	}
 }
 
+// restoreFile shows what the restore would do, asks for confirmation, and does it.
 func (bc backupCommands) restoreFile(c *cli.Context) error {
 	err := operands(c, 1, 1)
 	if err != nil {
@@ -54,8 +60,9 @@ func (bc backupCommands) restoreFile(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.Bool("dry-run") {
-		return bc.result(c, r, restorePlan(r)+restoreOutcome(r, true))
+	dryRun := c.Bool("dry-run")
+	if dryRun {
+		return bc.result(c, r, restorePlan(r)+restoreOutcome(r, dryRun))
 	}
 	fmt.Fprint(bc.env.Stderr, restorePlan(r))
 	switch {
@@ -70,7 +77,7 @@ func (bc backupCommands) restoreFile(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	return bc.result(c, r, restoreOutcome(r, false)+asLines(r.Next))
+	return bc.result(c, r, restoreOutcome(r, dryRun)+asLines(r.Next))
 }
 
 func restorePlan(r *backup.Restore) string {
@@ -80,14 +87,15 @@ func restorePlan(r *backup.Restore) string {
 	return asLines(slices.Concat(r.Diff, r.Notes))
 }
 
-func restoreOutcome(r *backup.Restore, check bool) string {
+// restoreOutcome returns the line that says what the restore has done, or would do.
+func restoreOutcome(r *backup.Restore, dryRun bool) string {
 	switch {
 	case r.Mode == backup.Apply:
-		return outcomeText(r.Change, check)
-	case check && r.Mode == backup.Rebuild:
+		return outcomeText(r.Change, dryRun)
+	case dryRun && r.Mode == backup.Rebuild:
 		return fmt.Sprintf("would change: this node would start with version %d, if you confirm that %s are off\n",
 			r.Version, otherNodes(r))
-	case check:
+	case dryRun:
 		return fmt.Sprintf("would change: this node would join the others with version %d\n", r.Version)
 	case r.Quorate:
 		return fmt.Sprintf("changed: this node is running with version %d, and has quorum\n", r.Version)
@@ -95,6 +103,8 @@ func restoreOutcome(r *backup.Restore, check bool) string {
 	return fmt.Sprintf("changed: this node is running with version %d, and is waiting for quorum\n", r.Version)
 }
 
+// otherNodes describes the nodes that must be off for a rebuild: those that have not answered, and those that the
+// backup cannot know of.
 func otherNodes(r *backup.Restore) string {
 	if len(r.Silent) == 0 {
 		return "all nodes that were added after the backup"

@@ -14,10 +14,11 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// retireCommands makes those commands.
+// retireCommands has the actions of those commands. nodes.go declares "node remove" and "node replace".
 type retireCommands struct{ connection }
 
-// destroy is "haobox cluster destroy": the end of a cluster.
+// destroy returns the command "haobox cluster destroy". It also works through --server, and has a --dry-run that
+// declines the confirmation.
 func (rc retireCommands) destroy() *cli.Command {
 	return rc.remote(rc.withDeclinedRun(&cli.Command{
 		Name: "destroy", Usage: "stop all services and remove the cluster from all nodes",
@@ -32,12 +33,14 @@ func (rc retireCommands) destroy() *cli.Command {
 	}))
 }
 
-// printRetirement prints a result, even one that has left something to do. done is its first line.
+// printRetirement prints the result of an operation under the headline done, and returns failure, the operation's
+// error. An operation that was carried out only in part lists the remaining work in r.Left, and also fails. Its result
+// is printed too. After any other failure nothing is printed, so done may be meaningless then.
 func (rc retireCommands) printRetirement(c *cli.Context, r lifecycle.Retirement, failure error, done string) error {
 	if failure != nil && r.Left == nil {
 		return failure
 	}
-	r.Node, r.Done = "", nil // These are for luci.
+	r.Node, r.Done = "", nil // Only the web console shows these, so they stay out of the JSON.
 	lines := append([]string{done}, r.Notes...)
 	if r.Passwords != nil {
 		lines = append(lines,

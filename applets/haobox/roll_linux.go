@@ -100,6 +100,7 @@ func (x rollCommand) run() error {
 	// The working directory may be on a disk that has to move, and this process would keep it busy. If the call fails,
 	// the update can still work, and it stops by itself at a service that does not move.
 	_ = os.Chdir("/")
+	// attend runs start so that Ctrl-C asks the update to stop, while any other signal only ends this command.
 	return x.finish(attend(c, x.connection, x.start))
 }
 
@@ -151,17 +152,17 @@ func (x rollCommand) request() roll.StartRequest {
 	return roll.StartRequest{Request: q, Resume: c.Bool("resume"), KeepTimeout: !c.IsSet("timeout")}
 }
 
-// start starts the rolling update and follows it. The update may restart ricci's worker on this node, for example when
-// it upgrades haobox. The call then ends without a final result, and start follows the stored record of the operation
-// instead.
-func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, d rpc.Dialog) (roll.Result, error) {
-	r, err := roll.Start.Run(ctx, to, x.request(), d)
+// start starts the rolling update and follows it. The update may restart the process that serves this call (ricci's
+// worker), for example when it upgrades haobox. The call then ends without a final result, and start follows the
+// stored record of the operation instead.
+func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, dialog rpc.Dialog) (roll.Result, error) {
+	r, err := roll.Start.Run(ctx, to, x.request(), dialog)
 	// The record belongs to this command only if it has the ID of this call. If none does, r and err are the result.
-	// That includes a record that cannot be found or read: o then has no such ID.
-	o, _, _ := roll.Kind.Last(x.env)
+	// That includes a record that cannot be found or read: stored then has no such ID.
+	stored, _, _ := roll.Kind.Last(x.env)
 	noFinalResult := r.ID == "" || r.State == api.OperationRunning
-	if o.Call == d.Call && noFinalResult {
-		return roll.Await(ctx, x.env, o, x.progress)
+	if stored.Call == dialog.Call && noFinalResult {
+		return roll.Await(ctx, x.env, stored, x.progress)
 	}
 	return r, err
 }
@@ -197,15 +198,17 @@ func rollText(r roll.Result) string {
 	if len(r.Services) > 0 {
 		fmt.Fprintln(w, "\nSERVICE\tMOVES\tNOW ON\tOUTAGE\tLOST REQUESTS\tCLIENT")
 	}
-	for _, g := range r.Services {
-		moves, seen := fmt.Sprint(g.Moves), "-\t-\tnone"
-		if g.Name == "" { // This row is for --url, and not for a service.
+	for _, service := range r.Services {
+		moves, seen := fmt.Sprint(service.Moves), "-\t-\tnone"
+		if service.Name == "" { // This row is for --url, and not for a service.
 			moves = "-"
 		}
-		if g.Client != nil {
-			seen = fmt.Sprintf("%s\t%d of %d\t%s", g.Client.Outage(), g.Client.Lost, g.Client.Requests, g.Client.URL)
+		if service.Client != nil {
+			client := service.Client
+			seen = fmt.Sprintf("%s\t%d of %d\t%s", client.Outage(), client.Lost, client.Requests, client.URL)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cmp.Or(status.Short(g.Name), "-"), moves, cmp.Or(g.Owner, "-"), seen)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n",
+			cmp.Or(status.Short(service.Name), "-"), moves, cmp.Or(service.Owner, "-"), seen)
 	}
 	_ = w.Flush() // A Builder cannot fail.
 	return b.String()

@@ -38,12 +38,14 @@ func (sc securityCommands) secret() *cli.Command {
 // returns the error.
 func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	verb := c.Command.Name
-	if c.NArg() != 1 { // a value here would be in the list of processes
+	if c.NArg() != 1 { // A value on the command line would show in the list of processes.
 		return cmdline.Misuse(c, errors.New(verb+" takes one name, and never a value"))
 	}
 	name, done := clusterops.SecretName{Name: c.Args().First()}, "removed"
+	// The ID says whether the name is that of a password or of a file. It is checked before the prompt, so that nobody
+	// types a value in vain.
 	id := secrets.Change{Name: name.Name}.ID()
-	if !id.Valid() { // Nobody should type a value in vain.
+	if !id.Valid() {
 		return cmdline.Misuse(c, secrets.ErrName)
 	}
 	var s clusterops.Secrets
@@ -60,8 +62,9 @@ func (sc securityCommands) changeSecret(c *cli.Context) (err error) {
 	if s.Holders == nil { // No node has reported, so there is nothing to print.
 		return err
 	}
-	if err := sc.result(c, s.Inventory, secretChangeText(s, id, done)); err != nil {
-		return err
+	printErr := sc.result(c, s.Inventory, secretChangeText(s, id, done))
+	if printErr != nil {
+		return printErr
 	}
 	return err
 }
@@ -102,7 +105,9 @@ func (sc securityCommands) listSecrets(c *cli.Context) error {
 		return cmdline.Misuse(c, errors.New("list takes no arguments"))
 	}
 	s, err := call(c, sc.connection, clusterops.ListSecrets, rpc.None{})
-	if s.Holders == nil { // Otherwise an error only says that a member has not answered, and it is returned last.
+	// Holders has an entry for each node. If there are any, err only says that a member has not answered. Then the
+	// table is printed first.
+	if s.Holders == nil {
 		return err
 	}
 	text, agreed := s.Table()
@@ -112,8 +117,9 @@ func (sc securityCommands) listSecrets(c *cli.Context) error {
 	if s.Alone {
 		text += "fenced is not running here, so the other nodes were not asked\n"
 	}
-	if err := sc.result(c, s.Inventory, text); err != nil {
-		return err
+	printErr := sc.result(c, s.Inventory, text)
+	if printErr != nil {
+		return printErr
 	}
 	if !agreed {
 		return cmdline.Fail("haobox security secret list: a secret is missing or differs; %s", secrets.Remedy("NAME"))

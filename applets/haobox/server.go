@@ -1,5 +1,5 @@
-// This file has the connection to the cluster. With --server, the commands act on a cluster behind luci, and never on
-// this machine.
+// This file has the connection to the cluster. With --server, the commands act on a cluster behind luci (the web
+// console), and never on this machine.
 
 package haobox
 
@@ -53,8 +53,8 @@ type server struct {
 	opened  bool
 }
 
-// serverOptions are name, variable of the environment, and usage.
-var serverOptions = [][3]string{
+// serverOptions are the options for luci. An environment variable stands in for an option that is not given.
+var serverOptions = []struct{ name, variable, usage string }{
 	{"server", "HAOBOX_SERVER", "run the command through luci at this `URL`, with the token in HAOBOX_TOKEN"},
 	{"cluster", "HAOBOX_CLUSTER", "with --server: the `NAME` of the cluster, if luci manages several"},
 	{"token-file", "HAOBOX_TOKEN_FILE", "with --server: read the token from this `FILE`"},
@@ -64,8 +64,8 @@ var serverOptions = [][3]string{
 
 var errNotRemote = errors.New("this does not work through luci; run it on a node, without --server and HAOBOX_SERVER")
 
-// remote declares that a command and its subcommands reach the cluster only through call, and returns the command.
-// Any other command may act on this machine, so it refuses --server before it runs.
+// remote declares that a command and its subcommands reach the cluster only through the function call, and returns the
+// command. Any other command may act on this machine, so it refuses --server before it runs.
 func (cn connection) remote(command *cli.Command) *cli.Command {
 	cn.server.remote = append(cn.server.remote, command)
 	for _, sub := range command.Subcommands {
@@ -78,43 +78,52 @@ func (cn connection) remote(command *cli.Command) *cli.Command {
 // acts on this node, and so refuses a user who is not root.
 func (cn connection) offerServer(app *cli.App) {
 	for _, o := range serverOptions {
-		app.Flags = append(app.Flags, &cli.StringFlag{Name: o[0], Usage: o[2],
-			Action: func(_ *cli.Context, value string) error { cn.server.given[o[0]] = value; return nil }})
+		remember := func(_ *cli.Context, value string) error {
+			cn.server.given[o.name] = value
+			return nil
+		}
+		app.Flags = append(app.Flags, &cli.StringFlag{Name: o.name, Usage: o.usage, Action: remember})
 	}
-	var guard func(above string, commands []*cli.Command)
-	guard = func(above string, commands []*cli.Command) {
-		for _, command := range commands {
-			name, action := above+command.Name, command.Action
+	cn.guardCommands("", app.Commands)
+}
+
+// guardCommands applies guardAction to commands and to all their subcommands. prefix has the names of the commands
+// above them, each followed by a space.
+func (cn connection) guardCommands(prefix string, commands []*cli.Command) {
+	for _, command := range commands {
+		name := prefix + command.Name
+		cn.guardCommands(name+" ", command.Subcommands)
+		if command.Action != nil {
 			isRemote := slices.Contains(cn.server.remote, command)
-			guard(name+" ", command.Subcommands)
-			if action == nil {
-				continue
-			}
-			command.Action = func(c *cli.Context) error {
-				if err := cn.chooseServer(name, isRemote); err != nil {
-					return usage(c, "%w", err)
-				}
-				if cn.server.cluster != nil {
-					defer cn.server.cluster.Close()
-				} else if err := localnode.CheckRoot(cn.env); err != nil && !isAmong(name, unprivilegedCommands) {
-					return failed(c, err)
-				}
-				return action(c)
-			}
+			command.Action = cn.guardAction(name, isRemote, command.Action)
 		}
 	}
-	guard("", app.Commands)
+}
+
+// guardAction returns an action that first chooses the server, or checks the user if there is none.
+func (cn connection) guardAction(command string, isRemote bool, action cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if err := cn.chooseServer(command, isRemote); err != nil {
+			return usage(c, "%w", err)
+		}
+		if cn.server.cluster != nil {
+			defer cn.server.cluster.Close()
+		} else if err := localnode.CheckRoot(cn.env); err != nil && !isAmong(command, unprivilegedCommands) {
+			return failed(c, err)
+		}
+		return action(c)
+	}
 }
 
 // chooseServer sets cn.server.cluster if the options or the environment name a server.
 func (cn connection) chooseServer(command string, isRemote bool) error {
 	values := map[string]string{}
 	for _, o := range serverOptions {
-		value, given := cn.server.given[o[0]]
+		value, given := cn.server.given[o.name]
 		if given && value == "" { // A script with an empty variable must not act on its own machine.
-			return fmt.Errorf("--%s is empty", o[0])
+			return fmt.Errorf("--%s is empty", o.name)
 		}
-		values[o[0]] = cmp.Or(value, cn.env.Getenv(o[1]))
+		values[o.name] = cmp.Or(value, cn.env.Getenv(o.variable))
 	}
 	switch {
 	case values["server"] == "" && len(cn.server.given) > 0:
@@ -153,10 +162,10 @@ func (cn connection) readOption(file string) ([]byte, error) {
 		return nil, err
 	}
 	text, err := cn.env.FS.ReadFile(file)
-	return append([]byte{}, text...), err
+	return append([]byte{}, text...), err // An empty file must not give nil, which means that there is no file.
 }
 
-// applyOptions say who changes the configuration with this command.
+// applyOptions say who changes the configuration, for the history. The reason is the command with its first argument.
 func (cn connection) applyOptions(c *cli.Context) api.ApplyOptions {
 	words := append([]string{c.Command.HelpName}, c.Args().First())
 	return api.ApplyOptions{

@@ -1,3 +1,12 @@
+// This file has "haobox service". Each command sends an operation of package service to a node, and prints the result.
+// It relies on these helpers:
+//
+//   - action(least, most, f) checks the number of operands, and runs f.
+//   - call runs an operation, and asks the user its questions. callLong also passes Ctrl-C on to the operation.
+//   - sc.serviceResult(c) returns a function that takes the two results of call, and prints them.
+//   - withDryRun adds --dry-run. With it, the command only prints the forecast for the event of forecastAction, whose
+//     number is the most operands.
+
 package haobox
 
 import (
@@ -134,6 +143,7 @@ func (o *specOptions) flag(name, arg, text string) cli.Flag {
 		Set: cmdline.NeverFails(func(value string) { o.add(name, value) })}
 }
 
+// flags returns the options that "service add" and "service set" share.
 func (o *specOptions) flags() (all []cli.Flag) {
 	for _, option := range service.Options() {
 		if option.Arg == "" {
@@ -145,7 +155,8 @@ func (o *specOptions) flags() (all []cli.Flag) {
 	return append(all, dataFromFlag(), noFirewallFlag(), dryRunFlag())
 }
 
-// input adds the switches and the attributes among the operands, and returns all that the command line says.
+// input returns the request that the command line describes. The repeatable options were collected during parsing. It
+// adds the boolean options and the KEY=VALUE operands, which have no option name, so it must be called only once.
 func (o *specOptions) input(c *cli.Context) service.Edit {
 	for _, option := range service.Options() {
 		if option.Arg == "" && c.IsSet(option.Name) {
@@ -189,6 +200,7 @@ func (sc serviceCommands) edit(
 		return first, err
 	}
 	result, err := sc.takeOffer(c, in, first.Offer)
+	// The first request has stayed in force, so its change is the one to report.
 	if !first.Offer.Repeat {
 		result.Change, result.Trials = first.Change, first.Trials
 	}
@@ -198,17 +210,19 @@ func (sc serviceCommands) edit(
 // add adds a service, and proposes a health check unless the person has decided on one.
 func (sc serviceCommands) add(c *cli.Context, in service.Edit) (service.Result, error) {
 	result, err := sc.edit(c, service.Add, in)
-	decided := slices.ContainsFunc(in.Settings, func(s service.Setting) bool { return s.Option == "health" })
 	if err != nil {
 		return result, err
 	}
-	if in.Check || decided {
+	decided := slices.ContainsFunc(in.Settings, func(s service.Setting) bool { return s.Option == "health" })
+	dryRun := in.Check
+	if dryRun || decided {
 		return result, nil
 	}
 	check, err := call(c, sc.connection, service.ProposeCheck, in.Name)
 	if err != nil || check.Offer == nil {
 		return result, err
 	}
+	// --yes does not accept this offer. A health check is added only if a person agrees to it.
 	interactive := proc.IsTerminal(sc.env.Stdin) && !c.Bool("yes") && !c.Bool("json")
 	if !interactive || !sc.accepts(c, check.Offer) {
 		result.ProposedCheck = check.Command
@@ -222,7 +236,8 @@ func (sc serviceCommands) add(c *cli.Context, in service.Edit) (service.Result, 
 	return result, nil
 }
 
-// addPostgres is "haobox service add --postgres". After the port has been opened, the same request goes on.
+// addPostgres is "haobox service add --postgres". If the node offers to open a port and the person agrees, the request
+// is sent a second time, and continues the work.
 func (sc serviceCommands) addPostgres(c *cli.Context, in service.PostgresAddition) (service.Result, error) {
 	first, err := call(c, sc.connection, service.AddPostgres, in)
 	if !sc.accepts(c, first.Offer) {
@@ -322,9 +337,15 @@ func healthText(h api.ServiceHealth) string {
 	if h.Check != "" {
 		return strings.TrimPrefix(string(verdict)+", "+h.Check, ", ")
 	}
-	return map[api.HealthState]string{
-		api.HealthPassing: "listening, ", api.HealthPending: "not serving yet, ", api.HealthFailing: "not serving, ",
-	}[verdict] + "no check"
+	switch verdict {
+	case api.HealthPassing:
+		return "listening, no check"
+	case api.HealthPending:
+		return "not serving yet, no check"
+	case api.HealthFailing:
+		return "not serving, no check"
+	}
+	return "no check"
 }
 
 func serviceState(s service.Info) string {
@@ -370,9 +391,9 @@ func (sc serviceCommands) showService(c *cli.Context) error {
 	row("health", strings.TrimSuffix(string(verdict)+": "+why, ": "))
 	row("answer", s.Health.Output)
 	row("ports", strings.Trim(fmt.Sprint(s.Health.Ports), "[]"))
-	label := "instances"
-	for _, c := range s.Instances {
-		row(label, strings.TrimSuffix(c.String()+": "+c.Why, ": "))
+	label := "instances" // Only the first row of a list has a label.
+	for _, instance := range s.Instances {
+		row(label, strings.TrimSuffix(instance.String()+": "+instance.Why, ": "))
 		label = ""
 	}
 	if s.Failover != nil {
@@ -419,7 +440,7 @@ func availabilityText(r *availability.Report, zone *time.Location) string {
 	return text.String()
 }
 
-// pairs returns "KEY=VALUE ..." for all attributes but some.
+// pairs returns "KEY=VALUE ..." for the attributes, sorted by key. It leaves out the keys in except.
 func pairs(attributes map[string]string, except ...string) string {
 	var words []string
 	for _, key := range slices.Sorted(maps.Keys(attributes)) {

@@ -38,14 +38,27 @@ func (sc serviceCommands) serviceRefresh() *cli.Command {
 		Flags: serviceFlags(""),
 		Action: action(0, 1, func(c *cli.Context) error {
 			if c.Args().Present() {
-				return sc.serviceResult(c)(call(c, sc.connection, service.Refresh, serviceRequest(c)))
+				printResult := sc.serviceResult(c)
+				return printResult(call(c, sc.connection, service.Refresh, serviceRequest(c)))
 			}
-			all, err := call(c, sc.connection, service.RefreshAll, waiting(c))
-			var text strings.Builder
-			for _, r := range all {
-				fmt.Fprintln(&text, strings.TrimSuffix(r.Name+" is "+r.State+" on "+r.Node, " on ")+".")
-			}
-			return cmp.Or(sc.result(c, append([]service.Result{}, all...), text.String()), err)
+			return sc.refreshAll(c)
 		}),
 	}
+}
+
+// refreshAll refreshes all services, and prints a line for each. If some fail, it still prints the others.
+func (sc serviceCommands) refreshAll(c *cli.Context) error {
+	refreshed, err := call(c, sc.connection, service.RefreshAll, waiting(c))
+	var text strings.Builder
+	for _, r := range refreshed {
+		where := ""
+		if r.Node != "" {
+			where = " on " + r.Node
+		}
+		fmt.Fprintf(&text, "%s is %s%s.\n", r.Name, r.State, where)
+	}
+	if refreshed == nil {
+		refreshed = []service.Result{} // With --json, that prints [] instead of null.
+	}
+	return cmp.Or(sc.result(c, refreshed, text.String()), err)
 }

@@ -23,8 +23,10 @@ import (
 	"github.com/haobox/haobox/platform/argv"
 )
 
+// notStarted is the result of init and join with --no-start.
 const notStarted = "the files are written; start the node with \"haobox node start\"\n"
 
+// noFencing follows the result for a cluster without fence devices.
 const noFencing = "It has no fencing, so \"haobox status\" shows a problem until you add a fence device.\n" +
 	"If a node fails, make sure that it is off, and run \"haobox fence confirm NODE\": " +
 	"only then do its services move.\n"
@@ -52,7 +54,7 @@ func (sc setupCommands) machine(c *cli.Context, words []string) (setup.Machine, 
 	}
 	for _, a := range args {
 		if config.Password("device", a.Name) && a.Value != "" {
-			argv.Hide(a.Value)
+			argv.Hide(a.Value) // From now on, ps does not show it.
 			sc.progress(fmt.Sprintf("warning: other users can see the command line; "+
 				"use %s= without a value to be prompted for it", a.Name))
 		}
@@ -70,6 +72,7 @@ func (t terminal) mayOpen(c *cli.Context) func(string) bool {
 	agreed := !c.Bool("no-firewall")
 	return func(ports string) bool {
 		if !answered {
+			// After an error, the answer is empty, which means yes. An interrupt is caught by c.Err below.
 			answer, _ := t.prompter.Line(c.Context, t.env,
 				"firewalld blocks the cluster's ports "+ports+". Open them? [Y/n] ")
 			answered = true
@@ -130,6 +133,7 @@ func isGiven(c *cli.Context, flag string) bool {
 // chooseFencing puts the fence agent of the command line into p, and the options that its flags set.
 func chooseFencing(c *cli.Context, p *setup.Plan) error {
 	p.Agent = c.String("fence")
+	// Exactly one of these flags must be given. The first flag of a guided agent, such as --zvm, chooses that agent.
 	choices := []string{"fence", "no-fencing"}
 	for _, a := range guidedAgents() {
 		choices = append(choices, a.Setup.Flags[0].Name)
@@ -137,7 +141,8 @@ func chooseFencing(c *cli.Context, p *setup.Plan) error {
 			p.Agent, p.Setup = a.Name, a.Setup
 		}
 	}
-	if len(slices.DeleteFunc(choices, func(flag string) bool { return !isGiven(c, flag) })) != 1 {
+	given := slices.DeleteFunc(choices, func(flag string) bool { return !isGiven(c, flag) })
+	if len(given) != 1 {
 		return usage(c, "specify how nodes are fenced, in one of these ways: %s", strings.Join(fencingWays(), " | "))
 	}
 	var options []config.Arg
@@ -198,9 +203,11 @@ func (sc setupCommands) runInit(c *cli.Context) error {
 	if err := chooseFencing(c, &p); err != nil {
 		return err
 	}
+	// Starting the cluster needs root and systemd, but writing the files does not.
 	if err := setup.CheckCaller(); err != nil && !p.NoStart {
 		return failed(c, err)
 	}
+	// The JSON has the fields of both in one object.
 	var out struct {
 		setup.Result
 		*invitation.Ticket
@@ -239,34 +246,36 @@ func (sc setupCommands) invite() *cli.Command {
 			&cli.StringFlag{Name: "from", Usage: "the `ADDRESS` that the node will connect from, or any"},
 			&cli.BoolFlag{Name: "secret", Usage: `print only a token, to enter at the prompt of "haobox join"`},
 			jsonFlag()},
-		Action: func(c *cli.Context) error {
-			if err := operands(c, 0, 1); err != nil {
-				return err
-			}
-			if c.Duration("valid") <= 0 {
-				return usage(c, "--valid must be a time such as 30m")
-			}
-			ticket, err := call(c, sc.connection, invitation.Invite, invitation.Terms{Node: c.Args().First(),
-				From: c.String("from"), ValidSeconds: c.Duration("valid").Seconds(), Secret: c.Bool("secret")})
-			if err != nil {
-				return err
-			}
-			if !ticket.Served {
-				sc.progress(`This node has no systemd: run "haobox invitations" here until the new node has joined.`)
-			}
-			if ticket.Blocked != "" {
-				sc.progress(fmt.Sprintf(`Warning: the firewall blocks %s; run "firewall-cmd --add-port=%d/tcp".`,
-					ticket.Blocked, peer.Port))
-			}
-			until := "It can be used once, until " + ticket.Until.Format(time.DateTime) + ".\n"
-			if c.Bool("secret") {
-				sc.progress(fmt.Sprintf("Run %q on the new node, and enter this token. %s", ticket.Join, until))
-				return sc.result(c, ticket, ticket.Token+"\n")
-			}
-			sc.progress("Run this as root on the new node. " + until)
-			return sc.result(c, ticket, ticket.Join+"\n")
-		},
+		Action: sc.runInvite,
 	}
+}
+
+func (sc setupCommands) runInvite(c *cli.Context) error {
+	if err := operands(c, 0, 1); err != nil {
+		return err
+	}
+	if c.Duration("valid") <= 0 {
+		return usage(c, "--valid must be a time such as 30m")
+	}
+	ticket, err := call(c, sc.connection, invitation.Invite, invitation.Terms{Node: c.Args().First(),
+		From: c.String("from"), ValidSeconds: c.Duration("valid").Seconds(), Secret: c.Bool("secret")})
+	if err != nil {
+		return err
+	}
+	if !ticket.Served {
+		sc.progress(`This node has no systemd: run "haobox invitations" here until the new node has joined.`)
+	}
+	if ticket.Blocked != "" {
+		sc.progress(fmt.Sprintf(`Warning: the firewall blocks %s; run "firewall-cmd --add-port=%d/tcp".`,
+			ticket.Blocked, peer.Port))
+	}
+	until := "It can be used once, until " + ticket.Until.Format(time.DateTime) + ".\n"
+	if c.Bool("secret") {
+		sc.progress(fmt.Sprintf("Run %q on the new node, and enter this token. %s", ticket.Join, until))
+		return sc.result(c, ticket, ticket.Token+"\n")
+	}
+	sc.progress("Run this as root on the new node. " + until)
+	return sc.result(c, ticket, ticket.Join+"\n")
 }
 
 // invitations is "haobox invitations".
@@ -328,12 +337,14 @@ func (sc setupCommands) runJoin(c *cli.Context) (err error) {
 	if err != nil {
 		return usage(c, "%v", err)
 	}
-	// Claim the invitation before anything can fail or wait, so that nobody who has seen the token can use it.
+	// Claim the invitation before anything can fail or wait, so that nobody who has seen the token can use it. If the
+	// claim fails, Join reports why.
 	j.Claim(c.Context, sc.env)
 	j.Machine, j.Options, err = sc.machine(c, words)
 	if err != nil {
 		return err
 	}
+	// Starting the cluster needs root and systemd, but writing the files does not.
 	if err := setup.CheckCaller(); err != nil && !j.NoStart {
 		return failed(c, err)
 	}

@@ -16,10 +16,11 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// Times of "haobox status", all ours.
 const (
+	// statusPause is the time between two pages of --watch. Our choice.
 	statusPause = time.Second
-	waitLimit   = 5 * time.Minute
+	// waitLimit is the default of --timeout. Our choice.
+	waitLimit = 5 * time.Minute
 )
 
 // statusCommands are "haobox status", "haobox why" and "haobox plan". They change nothing.
@@ -66,7 +67,7 @@ func (sc statusCommands) showStatus(c *cli.Context) error {
 
 // printStatus prints the page once, or keeps it up to date with --watch.
 func (sc statusCommands) printStatus(c *cli.Context) error {
-	columns, _ := proc.ScreenSize(sc.env.Stdout)
+	columns, _ := proc.ScreenSize(sc.env.Stdout) // It is 0 if the output is not a terminal.
 	view := statuspage.View{Colour: columns > 0 && sc.env.Getenv("NO_COLOR") == ""}
 	page := func() (*statuspage.Page, error) {
 		p, err := call(c, sc.connection, clusterops.GetHealth, clusterops.HealthQuery{})
@@ -77,19 +78,7 @@ func (sc statusCommands) printStatus(c *cli.Context) error {
 		return &p, err
 	}
 	if c.Bool("watch") {
-		var fault error
-		err := cmdline.Redraw(c.Context, sc.env, statusPause, func() func() string {
-			p, err := page()
-			fault = err
-			if err != nil {
-				return nil
-			}
-			return func() string { return p.Text(view) }
-		})
-		if err != nil {
-			return cmdline.Fail("haobox status: %v", err)
-		}
-		return fault
+		return sc.watchPages(c.Context, page, &view)
 	}
 	p, err := page()
 	if err != nil {
@@ -106,10 +95,31 @@ func (sc statusCommands) printStatus(c *cli.Context) error {
 	return err
 }
 
+// watchPages redraws the page until ctx ends or fetch fails. fetch also updates the time in view.
+func (sc statusCommands) watchPages(
+	ctx context.Context, fetch func() (*statuspage.Page, error), view *statuspage.View,
+) error {
+	var fetchErr error
+	// Redraw calls render again when the terminal is resized. A nil render ends it.
+	next := func() (render func() string) {
+		p, err := fetch()
+		fetchErr = err
+		if err != nil {
+			return nil
+		}
+		return func() string { return p.Text(*view) }
+	}
+	if err := cmdline.Redraw(ctx, sc.env, statusPause, next); err != nil {
+		return cmdline.Fail("haobox status: %v", err)
+	}
+	return fetchErr
+}
+
 // waitFor is --wait-for.
 func (sc statusCommands) waitFor(c *cli.Context) error {
 	want := c.String("wait-for")
 	look := func(context.Context) (*statuspage.Page, error) {
+		// Quick leaves out the slow checks that ask all nodes. Only the state "good" depends on those.
 		p, err := call(c, sc.connection, clusterops.GetHealth, clusterops.HealthQuery{Quick: want != "good"})
 		return &p, err
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/haobox/haobox/internal/util/suggest"
 )
 
-// otherWords maps what users of pcs, crmsh and other tools type to our words for it.
+// otherWords maps what users of pcs, crmsh and other tools type to our words for it. Where a value has several
+// words, the first that is a command at that level is suggested.
 var otherWords = map[string]string{
 	"resource": "service", "stonith": "fence", "setup": "init", "configure": "config", "create": "add",
 	"add": "invite", "delete": "remove", "rm": "remove", "ls": "list", "status": "list", "relocate": "move",
@@ -22,9 +23,11 @@ var otherWords = map[string]string{
 	"rollback": "undo", "unfreeze": "thaw", "manage": "thaw", "unmanage": "freeze", "upgrade": "roll",
 }
 
-// similar returns the listed commands that word may stand for, at any depth. others maps further words to commands.
+// similar returns the commands that word may stand for. It tries, in this order: our word for another tool's, a
+// command of exactly that name at any depth or in others, and the name that is spelled most alike. Hidden commands are
+// never suggested. others maps further words to their suggestions.
 func similar(word string, commands []*cli.Command, others map[string][]string) []string {
-	if word == "unstandby" { // The closest name means the opposite.
+	if word == "unstandby" { // The closest name, "standby", means the opposite.
 		return []string{Name + " node standby NODE --off"}
 	}
 	names := visibleNames(commands)
@@ -51,7 +54,7 @@ func similar(word string, commands []*cli.Command, others map[string][]string) [
 	return paths[best]
 }
 
-// collectPaths records the path of each listed command under its last word.
+// collectPaths records the path of each visible command under its last word, such as "service move" under "move".
 func collectPaths(paths map[string][]string, above string, commands []*cli.Command) {
 	for _, c := range commands {
 		if !c.Hidden {
@@ -72,8 +75,8 @@ func didYouMean(choices []string) string {
 // unknownCommand is the error for "haobox WORD".
 func (t tool) unknownCommand(c *cli.Context, word string) error {
 	others := map[string][]string{"version": {"--version"}}
-	for _, e := range t.all {
-		others[e.Name] = []string{e.Name}
+	for _, program := range t.all { // These are the applets: the other programs in this binary.
+		others[program.Name] = []string{program.Name}
 	}
 	return usage(c, "unknown command or applet '%s'%s", word,
 		cmp.Or(didYouMean(similar(word, c.App.Commands, others)), "; 'haobox help' lists them"))
@@ -91,13 +94,13 @@ func unknownSubcommand(c *cli.Context, group *cli.Command, word string) error {
 
 // refuseUnknownSubcommands makes a command with subcommands answer any other word with a suggestion.
 func refuseUnknownSubcommands(group *cli.Command) {
-	alone := group.Action
-	if alone == nil {
-		alone = showHelp
+	withoutArgs := group.Action
+	if withoutArgs == nil {
+		withoutArgs = showHelp
 	}
 	group.Action = func(c *cli.Context) error {
 		if !c.Args().Present() {
-			return alone(c)
+			return withoutArgs(c)
 		}
 		return unknownSubcommand(c, group, c.Args().First())
 	}

@@ -1,4 +1,8 @@
 // This file has the tree of commands. The help, the completion and the manual page all come from it.
+//
+// A "noun" is a command such as "node", and its "verbs" are its subcommands. A group of commands gets the connection
+// if it talks to the cluster, or only the terminal if it works on this machine. remote marks a command and its
+// subcommands as usable with --server, on a cluster behind the web console luci. All others refuse that option.
 
 package haobox
 
@@ -14,7 +18,8 @@ import (
 	"github.com/haobox/haobox/applets/haobox/simulate"
 )
 
-// commands returns the top level, in the order of the help. It is full: put a new command under one of the nouns.
+// commands returns the top level, in the order of the help. To keep the help short, put a new command under one of the
+// nouns.
 func (t tool) commands() []*cli.Command {
 	conn := t.connection
 	return slices.Concat(

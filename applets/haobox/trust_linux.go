@@ -38,6 +38,7 @@ func (sc securityCommands) trust() *cli.Command {
 		Name: "sync", Usage: "exchange revocations with the other members, as fenced does when one joins",
 		Flags: []cli.Flag{jsonFlag()}, Action: sc.trustAction(0, 0, sc.syncTrust),
 	}}
+	// The commands so far accept --server, and so can act on another cluster. wipe acts on this machine, and does not.
 	for _, command := range all {
 		sc.remote(command)
 	}
@@ -72,6 +73,7 @@ func (sc securityCommands) trustAction(least, most int, do func(*cli.Context) (t
 		for _, line := range r.Left {
 			fmt.Fprintf(sc.env.Stderr, "%s: left to do: %s\n", name, line)
 		}
+		// A list is useful even without some nodes, but a revocation that has missed one is not complete.
 		switch {
 		case len(r.Missed) > 0 && !listing:
 			return cmdline.Fail("%s: a node learns of revocations when it joins the cluster; "+
@@ -83,28 +85,32 @@ func (sc securityCommands) trustAction(least, most int, do func(*cli.Context) (t
 	}
 }
 
+// trustText formats a report. For a listing, r.Trusts are those in force, and become a table. Otherwise they are those
+// that the command has revoked: at once if Until is zero, and else with a delay.
 func trustText(r trust.Report, listing bool) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	if listing {
 		fmt.Fprintln(w, "ID\tKIND\tFROM\tSINCE\tBY\tUNTIL\tNODES\tWHO")
 	}
-	for _, x := range r.Trusts {
-		since := "-"
+	for _, entry := range r.Trusts {
 		switch {
 		case listing:
-			if !x.Since.IsZero() {
-				since = x.Since.Local().Format(trust.Stamp)
+			since := "-"
+			if !entry.Since.IsZero() {
+				since = entry.Since.Local().Format(trust.Stamp)
 			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%q\n",
-				trust.Short(x.ID), x.Kind, commas(x.From), since, x.By, x.Term(), commas(x.Nodes), x.Who())
-		case x.Until.IsZero():
-			fmt.Fprintf(w, "revoked %s %s %q\n", x.Kind, trust.Short(x.ID), x.Who())
+				trust.Short(entry.ID), entry.Kind, commas(entry.From), since, entry.By, entry.Term(),
+				commas(entry.Nodes), entry.Who())
+		case entry.Until.IsZero():
+			fmt.Fprintf(w, "revoked %s %s %q\n", entry.Kind, trust.Short(entry.ID), entry.Who())
 		default:
-			fmt.Fprintf(w, "%s %s %q is trusted until %s\n", x.Kind, trust.Short(x.ID), x.Who(), x.Term())
+			fmt.Fprintf(w, "%s %s %q is trusted until %s\n",
+				entry.Kind, trust.Short(entry.ID), entry.Who(), entry.Term())
 		}
 	}
-	_ = w.Flush()
+	_ = w.Flush() // A Builder cannot fail.
 	for _, line := range r.Done {
 		b.WriteString(line + "\n")
 	}
@@ -122,7 +128,7 @@ func commas(list []string) string {
 	return strings.Join(list, ",")
 }
 
-// clusterTrust returns the trust of this node's cluster.
+// clusterTrust returns what lists and revokes trust on all nodes of this node's cluster.
 func clusterTrust(env platform.Env) clustertrust.Cluster {
 	return clustertrust.Cluster{Env: env, ConfigApply: assemble.ConfigApply(env)}
 }

@@ -14,7 +14,8 @@ import (
 // quorumCommands are "haobox vote" and "haobox quorum disk".
 type quorumCommands struct{ terminal }
 
-// vote is "haobox vote": it passes on what a hypervisor or a monitor knows about nodes.
+// vote is "haobox vote": it passes on what a hypervisor or a monitor knows about nodes. Such a report to
+// fenced is called a vote, but has nothing to do with the votes of quorum.
 func (qc quorumCommands) vote() *cli.Command {
 	return &cli.Command{
 		Name:      "vote",
@@ -32,15 +33,16 @@ func (qc quorumCommands) vote() *cli.Command {
 
 func (qc quorumCommands) castVote(c *cli.Context) error {
 	q := api.VoteRequest{Verb: api.VoteVerb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
-	if c.NArg() > 2 || c.Bool("virsh") == c.Args().Present() {
+	// The reports come either from virsh or from the arguments, which are a verb and perhaps a node.
+	oneSource := c.Bool("virsh") != c.Args().Present()
+	if c.NArg() > 2 || !oneSource {
 		return exit.Errorf(cmdline.ExitUsage,
 			"haobox vote: use one of: watch, failed NODE, off NODE, moving NODE, arrived NODE, --virsh")
 	}
 	if c.Bool("virsh") {
-		err := libvirt.Follow(c.Context, qc.env, func(err error) {
-			fmt.Fprintf(qc.env.Stderr, "haobox vote: tell fenced: %v\n", err)
-		})
-		if err != nil {
+		// Follow goes on after a report that fenced has not taken, so that it outlives a restart of fenced.
+		undelivered := func(err error) { fmt.Fprintf(qc.env.Stderr, "haobox vote: tell fenced: %v\n", err) }
+		if err := libvirt.Follow(c.Context, qc.env, undelivered); err != nil {
 			return cmdline.Fail("haobox vote: %v", err)
 		}
 		return nil

@@ -30,6 +30,7 @@ func (sc statusCommands) why() *cli.Command {
 			}
 			in := clusterops.WhyQuery{Subject: c.Args().First()}
 			explanation, err := call(c, sc.connection, clusterops.GetWhy, in)
+			// The hint says that both a service and a node have this name. It is shown even after an error.
 			if explanation.Hint != "" {
 				sc.progress(explanation.Hint)
 			}
@@ -37,7 +38,7 @@ func (sc statusCommands) why() *cli.Command {
 				return err
 			}
 			if c.Bool("no-output") {
-				explanation.Withhold(api.Stranger) // This removes the application's output.
+				explanation.Withhold(api.Stranger) // Stranger is the reader who may see no output.
 			}
 			answer := explanation.Answer()
 			if c.Bool("json") {

@@ -57,7 +57,8 @@ func (fc fileCommands) zvmSetup() *cli.Command {
 	}
 }
 
-// setupFiles returns the files for the guests of the command line, or else for a configuration.
+// setupFiles returns the files for the guests of the command line, or else for a configuration. Its errors are ready
+// to be shown, except zvmsetup.ErrManager: the caller reports that as a wrong value of --for.
 func (fc fileCommands) setupFiles(c *cli.Context) ([]zvmsetup.File, error) {
 	switch {
 	case c.IsSet("guests") && c.IsSet("conf"):
@@ -89,7 +90,7 @@ func (fc fileCommands) setupFiles(c *cli.Context) ([]zvmsetup.File, error) {
 	return files, err
 }
 
-// writeSetup makes a folder for root alone: somebody writes passwords into the files.
+// writeSetup writes the files to a new directory. Only their owner may read them, because the user will add passwords.
 func (fc fileCommands) writeSetup(dir string, files []zvmsetup.File) error {
 	if dir == "" {
 		return exit.Errorf(cmdline.ExitUsage, "haobox fence zvm-setup: -o needs the name of a directory")

@@ -18,7 +18,7 @@ import (
 
 const statusName = "ksysstatus"
 
-// StatusSummary is its line in the table.
+// StatusSummary describes ksysstatus in the list of applets.
 const StatusSummary = "show whether KSYS and its PowerHA cluster are healthy"
 
 // RunStatus runs the command on a machine.

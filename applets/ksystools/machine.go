@@ -13,9 +13,8 @@ import (
 	"github.com/haobox/haobox/platform/statedir"
 )
 
-// Program is a program for KSYS nodes. The table has each one twice: as an
-// applet, where it runs on this machine, and for phasim, which runs it on
-// simulated nodes. The program itself does not know the difference.
+// Program is a program for the nodes of KSYS, the controller of IBM's VM Recovery Manager. It reaches its machine only
+// through env and m. So the same program runs on this machine as an applet, and on the simulated nodes of phasim.
 type Program func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error
 
 // Run runs the program on this machine.
@@ -31,18 +30,18 @@ func requireNode(env platform.Env, command string, status int) error {
 	return nil
 }
 
-// usageError reports a mistake on the command line of a KSYS command.
+// usageError reports a mistake on the command line of a KSYS command. It is a cli.OnUsageErrorFunc.
 func usageError(c *cli.Context, err error, _ bool) error {
 	return exit.Errorf(ksys.ExitUsage, "%s: %v; see '%[1]s --help'", c.App.Name, err)
 }
 
-// Machine is this machine.
+// Machine returns the real implementation of what a Program needs of this machine.
 func Machine() ksys.Machine {
 	return ksys.Machine{
 		OpenStore: func(path string) (ksys.Store, error) {
 			d, err := statedir.Open(path)
 			if err != nil {
-				return nil, err // not a typed nil inside the interface
+				return nil, err // Returning d would put a nil pointer inside an interface that is not nil.
 			}
 			return d, nil
 		},

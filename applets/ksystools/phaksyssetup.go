@@ -1,5 +1,6 @@
-// This file is phaksyssetup, the command that builds, checks and removes the PowerHA cluster of the KSYS nodes. "The
-// paper" in its help is IBM's description of that setup, which the documentation of package ksys names.
+// This file is phaksyssetup, the command that builds, checks and removes the PowerHA cluster of the KSYS nodes. KSYS
+// is the controller of IBM VM Recovery Manager, and PowerHA is IBM's cluster software for AIX. "The paper" in the help
+// is IBM's "Achieving KSYS high availability through IBM PowerHA". The work is done by package ksyssetup.
 
 package ksystools
 
@@ -25,7 +26,7 @@ import (
 
 const (
 	setupName = "phaksyssetup"
-	// SetupSummary is its line in the table.
+	// SetupSummary is the command's line in the table of applets.
 	SetupSummary = "build, check and remove the PowerHA cluster of the KSYS nodes"
 	// lockFile keeps two runs apart.
 	lockFile = "phaksyssetup.lock"
@@ -35,7 +36,6 @@ const (
 
 // RunSetup runs the command on a machine.
 func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
-	d := ksyssetup.DefaultOptions()
 	do := func(kind string) cli.ActionFunc {
 		return func(c *cli.Context) error {
 			if c.NArg() > 0 {
@@ -48,7 +48,26 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 			return perform(c, env, m, kind)
 		}
 	}
-	flags := []cli.Flag{
+	flags := setupFlags(ksyssetup.DefaultOptions())
+	sub := func(word, what string) *cli.Command {
+		return &cli.Command{Name: word, Usage: what, Flags: flags, Action: do(word), HideHelpCommand: true}
+	}
+	app := &cli.App{
+		Name: setupName, Usage: SetupSummary, UsageText: setupName + " [options] [plan | remove | fix-type | verify]",
+		Flags: flags, Action: do(createKind), OnUsageError: usageError,
+		Commands: []*cli.Command{
+			sub("plan", "print the commands as JSON without running them"),
+			sub("remove", "delete the KSYS host groups and the PowerHA cluster"),
+			sub("fix-type", "set the management scope and the cluster type HA"),
+			sub("verify", "run PowerHA's verification"),
+		},
+	}
+	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
+}
+
+// setupFlags returns the flags, which the command shares with all its subcommands. d has their defaults.
+func setupFlags(d ksyssetup.Options) []cli.Flag {
+	return []cli.Flag{
 		&cli.StringFlag{Name: "type", Usage: "the `TYPE` of the cluster: ha (standard) or dr (linked)"},
 		&cli.StringFlag{Name: "nodes", Usage: "the `NODES` of a standard cluster, separated by commas"},
 		&cli.StringFlag{Name: "disk", Usage: "the shared repository `DISK` of a standard cluster"},
@@ -97,20 +116,6 @@ func RunSetup(ctx context.Context, env platform.Env, m ksys.Machine, args []stri
 		&cli.BoolFlag{Name: "yes", Usage: "do not ask any questions"},
 		&cli.BoolFlag{Name: "json", Usage: "print the progress and the plan as JSON"},
 	}
-	sub := func(word, what string) *cli.Command {
-		return &cli.Command{Name: word, Usage: what, Flags: flags, Action: do(word), HideHelpCommand: true}
-	}
-	app := &cli.App{
-		Name: setupName, Usage: SetupSummary, UsageText: setupName + " [options] [plan | remove | fix-type | verify]",
-		Flags: flags, Action: do(createKind), OnUsageError: usageError,
-		Commands: []*cli.Command{
-			sub("plan", "print the commands as JSON without running them"),
-			sub("remove", "delete the KSYS host groups and the PowerHA cluster"),
-			sub("fix-type", "set the management scope and the cluster type HA"),
-			sub("verify", "run PowerHA's verification"),
-		},
-	}
-	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
 // contextOf returns the context in which a flag was set, because a flag may stand before or after the subcommand.
@@ -180,26 +185,14 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	o.LocalNode, o.StateDir, o.Root = cmp.Or(cfg.Node, host), cfg.StateDir, m.Root
 	o.HavePHA, o.HaveLspv, o.HaveLslpp, o.HaveRemote = have("clmgr"), have("lspv"), have("lslpp"), have("cl_rsh")
 	o.DryRun = o.DryRun || kind == "plan"
+	// A dry run changes nothing, so it also works on a machine that is not a KSYS node.
 	if err := requireNode(env, setupName, ksys.ExitNoCluster); err != nil && !o.DryRun {
 		return err
 	}
 	h := &ksyssetup.Host{
 		Env: env, Progress: contextOf(c, "progress").String("progress"),
 		Commands: commands, Resolve: m.Resolve,
-		Link: func(to string) error {
-			self, err := os.Executable()
-			if err != nil {
-				return err
-			}
-			return os.Link(self, to)
-		},
-		Self: func() ([]byte, error) {
-			self, err := os.Executable()
-			if err != nil {
-				return nil, err
-			}
-			return os.ReadFile(filepath.Clean(self))
-		},
+		Link: linkOwnExecutable, Self: readOwnExecutable,
 	}
 	if wantsJSON(c) {
 		h.Progress = "json"
@@ -218,6 +211,24 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	return sequence(c, env, h, o, kind)
 }
 
+// linkOwnExecutable installs this program under another name, as a hard link (--layout hardlink).
+func linkOwnExecutable(to string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return os.Link(self, to)
+}
+
+// readOwnExecutable returns the content of this program, so that it can be copied (--layout copy).
+func readOwnExecutable() ([]byte, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	return os.ReadFile(filepath.Clean(self))
+}
+
 // sequence runs the steps of a subcommand. They print their own errors, and return an exit status.
 func sequence(c *cli.Context, env platform.Env, h *ksyssetup.Host, o ksyssetup.Options, kind string) error {
 	var plan []ksyssetup.PlanStep
@@ -231,7 +242,7 @@ func sequence(c *cli.Context, env platform.Env, h *ksyssetup.Host, o ksyssetup.O
 		code = h.FixType(c.Context, o)
 	case "verify":
 		code = h.Verify(c.Context, o)
-	default:
+	default: // This is createKind, or "plan", which is a dry run of it.
 		if asJSON {
 			// The plan alone goes to standard output.
 			h.Env.Stdout = env.Stderr

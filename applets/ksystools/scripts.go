@@ -22,12 +22,14 @@ usage: {{.Name}} [--explain | --version | --help]
 
 {{options .Flags 2 11}}`
 
-// Script returns one of the four scripts: Startup, Start, Longrun or Stop. PowerHA calls
-// them without arguments, so an unknown one comes from a person, who expects it to have an effect.
+// Script returns the program for one of the four scripts. run is the method Startup, Start, Longrun or Stop, and
+// returns the exit status. PowerHA calls the scripts without arguments. An unknown argument therefore comes from a
+// person who expects it to have an effect, so it is refused and not ignored.
 func Script(name, summary string, run func(*ksys.Script, context.Context) int) Program {
 	return func(ctx context.Context, env platform.Env, m ksys.Machine, args []string) error {
 		help := cmdline.HelpFlag("--help", "show this help")
 		help.Aliases = []string{"h"}
+		// With FaultsAreOperands, an unknown option reaches the action as an argument.
 		return cmdline.Dialect{Syntax: getopt.POSIX, FaultsAreOperands: true}.Run(ctx, env, &cli.App{
 			Name: name, Usage: summary, CustomAppHelpTemplate: scriptHelp,
 			Flags: []cli.Flag{
@@ -37,7 +39,9 @@ func Script(name, summary string, run func(*ksys.Script, context.Context) int) P
 			},
 			Action: func(c *cli.Context) error {
 				if c.Args().Present() {
-					return usageError(c, fmt.Errorf("unknown argument %q; nothing was done", c.Args().First()), false)
+					const isSubcommand = false
+					err := fmt.Errorf("unknown argument %q; nothing was done", c.Args().First())
+					return usageError(c, err, isSubcommand)
 				}
 				if err := requireNode(env, name, ksys.ExitMissing); err != nil {
 					return err

@@ -52,7 +52,7 @@ On a node, "haobox cluster luci enable" sets up luci for that cluster.
 
 {{options .Flags 2 21}}`
 
-// options are the command line, by name.
+// options maps the name of each option that was given, or that has a default, to its value.
 type options map[string]string
 
 func (o options) has(name string) bool { _, ok := o[name]; return ok }
@@ -103,6 +103,7 @@ func (o options) flags() []cli.Flag {
 		option("oidc-redirect-url", "URL", "https://HOST[:PORT]/login/oidc/callback"),
 		option("oidc-ca", "FILE", "trust only these CAs for the provider"),
 		option("oidc-scopes", "LIST", "request these scopes in addition to openid (default: profile)"),
+		// The leading blanks align this description with the next one, whose option is longer.
 		option("oidc-name-claim", "NAME", "  the claim with a user's name (default: preferred_username)"),
 		option("oidc-groups-claim", "NAME", "the claim with a user's groups (default: groups)"),
 		option("add-cluster", "", "add the cluster of these nodes; prompts for ricci's password"),
@@ -113,7 +114,8 @@ func (o options) flags() []cli.Flag {
 	}
 }
 
-// dispatch does what the command line asks for. given are the names of its options, words its operands.
+// dispatch refuses options that do not fit together, and runs the command that they ask for. given are the names of
+// the options on the command line, and words are its operands. Only --grant, --revoke and --add-cluster take operands.
 func dispatch(ctx context.Context, env platform.Env, o options, given, words []string) (err error) {
 	tokenErr := checkTokenOptions(o, given)
 	mayAddCluster := len(words) > 0 && !o.has("set-password")
@@ -121,7 +123,7 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 	case tokenErr != nil:
 		err = tokenErr
 	case o.has("backup") || o.has("restore"):
-		err = moveState(env, o, given, words)
+		err = backUpOrRestore(env, o, given, words)
 	case o.has("admin") && !o.has("set-password"):
 		err = errors.New("--admin needs --set-password")
 	case o.has("fingerprint") && !o.has("add-cluster"):
@@ -137,7 +139,7 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 	case o.has("check-password"):
 		err = sysaccount.AnswerQuestion(ctx, env)
 	default:
-		err = runOnServer(ctx, env, o, words)
+		err = openAndRun(ctx, env, o, words)
 	}
 	if err != nil {
 		return exit.Errorf(1, "luci: %w", err)
@@ -151,11 +153,11 @@ func changeRights(ctx context.Context, env platform.Env, o options, words []stri
 	if len(words) == 0 || !onlyCommand {
 		return errors.New("--grant and --revoke need permissions, and no other command")
 	}
-	return runOnServer(ctx, env, o, words)
+	return openAndRun(ctx, env, o, words)
 }
 
-// runOnServer opens the state directory, and then runs a command on it or serves.
-func runOnServer(ctx context.Context, env platform.Env, o options, words []string) error {
+// openAndRun opens the state directory, and runs a command on it. Without a command, it serves the web console.
+func openAndRun(ctx context.Context, env platform.Env, o options, words []string) error {
 	idle, err := time.ParseDuration(o["idle"])
 	if err != nil || idle <= 0 {
 		return fmt.Errorf("--idle is %q; use a time such as 15m or 8h", o["idle"])
@@ -201,17 +203,18 @@ func unlock(env platform.Env, server *luci.Server, user string) error {
 	return err
 }
 
+// addCluster is --add-cluster. Each word has the form [NODE=]HOST[:PORT].
 func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o options, words []string) error {
 	var nodes []luci.Node
 	for _, word := range words {
-		name, at, named := strings.Cut(word, "=")
+		name, address, named := strings.Cut(word, "=")
 		if !named {
-			name, at = "", word
+			name, address = "", word
 		}
-		n := luci.Node{Host: at, Port: ricci.Port}
-		if host, port, err := net.SplitHostPort(at); err == nil {
+		n := luci.Node{Host: address, Port: ricci.Port}
+		if host, port, err := net.SplitHostPort(address); err == nil {
 			n.Host = host
-			n.Port, _ = strconv.Atoi(port) // Import refuses 0
+			n.Port, _ = strconv.Atoi(port) // A port that is not a number becomes 0, which server.Import refuses.
 		}
 		n.Name = cmp.Or(name, n.Host)
 		nodes = append(nodes, n)
@@ -223,6 +226,7 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 			return fmt.Errorf("add the cluster: %w", err)
 		}
 	}
+	// Pin fills in the Fingerprint of each node first, so that the password goes only to confirmed certificates.
 	if err := lucihost.Pin(ctx, server, given, questions, nodes); err != nil {
 		return fmt.Errorf("add the cluster: %w", err)
 	}
@@ -241,15 +245,15 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 	return nil
 }
 
-// moveState is --backup and --restore.
-func moveState(env platform.Env, o options, given, words []string) error {
-	name, do, attempt := "backup", lucistate.Backup, "back up %s to %s: %w"
+// backUpOrRestore copies the state directory to a file, or back. given and words are as for dispatch.
+func backUpOrRestore(env platform.Env, o options, given, words []string) error {
+	name, do, errFormat := "backup", lucistate.Backup, "back up %s to %s: %w"
 	if !o.has(name) {
-		name, do, attempt = "restore", lucistate.Restore, "restore %s from %s: %w"
+		name, do, errFormat = "restore", lucistate.Restore, "restore %s from %s: %w"
 	}
-	others := slices.ContainsFunc(given, func(option string) bool { return option != name && option != "state" })
+	otherOptions := slices.ContainsFunc(given, func(option string) bool { return option != name && option != "state" })
 	oneFile := o[name] != "" && len(words) == 0
-	if !oneFile || others {
+	if !oneFile || otherOptions {
 		return fmt.Errorf("--%s takes one file, and no option except --state", name)
 	}
 	dir, err := filepath.Abs(o["state"])
@@ -262,7 +266,7 @@ func moveState(env platform.Env, o options, given, words []string) error {
 		err = do(env, dir, file)
 	}
 	if err != nil {
-		return fmt.Errorf(attempt, dir, file, err)
+		return fmt.Errorf(errFormat, dir, file, err)
 	}
 	return nil
 }

@@ -19,7 +19,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// provider reads the options of OpenID Connect. It returns nil if there are none, and does not contact the provider.
+// provider returns the settings for logins through OpenID Connect. o maps the names of luci's command-line options to
+// their values. The result is nil, without an error, if no --oidc option is given. The provider is not contacted.
 func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	isOIDC := func(name string) bool { return strings.HasPrefix(name, "oidc-") }
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(o)), isOIDC) {
@@ -32,11 +33,11 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	if httpsHost(o["oidc-issuer"]) == "" {
 		return nil, fmt.Errorf("--oidc-issuer is %q; use the provider's URL, with https://", o["oidc-issuer"])
 	}
-	back := o["oidc-redirect-url"]
-	host := httpsHost(back)
-	if host == "" || back != "https://"+host+luci.CallbackPath {
+	redirectURL := o["oidc-redirect-url"]
+	host := httpsHost(redirectURL)
+	if host == "" || redirectURL != "https://"+host+luci.CallbackPath {
 		return nil, fmt.Errorf("--oidc-redirect-url is %q; use https://HOST[:PORT]%s, "+
-			"with the address that browsers use for luci", back, luci.CallbackPath)
+			"with the address that browsers use for luci", redirectURL, luci.CallbackPath)
 	}
 	secret, err := o.file(env, "oidc-secret-file")
 	if err != nil {
@@ -46,18 +47,18 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	if err != nil {
 		return nil, err
 	}
-	way := webproxy.Transport()
+	transport := webproxy.Transport()
 	if o.has("oidc-ca") {
-		way.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !way.TLSClientConfig.RootCAs.AppendCertsFromPEM(authorities) {
+		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(authorities) {
 			return nil, fmt.Errorf("--oidc-ca: %s has no certificate in PEM format", o["oidc-ca"])
 		}
 	}
 	scopes := strings.Fields(strings.ReplaceAll(cmp.Or(o["oidc-scopes"], "profile"), ",", " "))
+	scopes = slices.DeleteFunc(scopes, func(s string) bool { return s == "openid" }) // luci always asks for that one.
 	return &luci.OIDC{
 		Issuer: o["oidc-issuer"], ClientID: o["oidc-client-id"], Secret: strings.TrimSpace(string(secret)),
-		RedirectURL: back, Scopes: slices.DeleteFunc(scopes, func(s string) bool { return s == "openid" }),
-		Transport:   way,
+		RedirectURL: redirectURL, Scopes: scopes, Transport: transport,
 		NameClaim:   cmp.Or(o["oidc-name-claim"], "preferred_username"),
 		GroupsClaim: cmp.Or(o["oidc-groups-claim"], "groups"),
 	}, nil

@@ -18,25 +18,29 @@ import (
 )
 
 var (
+	// tokenCommands are the options that manage the tokens of luci's API.
 	tokenCommands = []string{"add-token", "list-tokens", "revoke-token"}
-	tokenDetails  = []string{"token-name", "token-days", "token-limit"}
+	// tokenDetails are the options that describe the token of --add-token.
+	tokenDetails = []string{"token-name", "token-days", "token-limit"}
 )
 
-// checkTokenOptions refuses options for tokens that would be ignored. given are the names of all options.
+// checkTokenOptions refuses combinations of options in which one would be ignored. given has the names of the options
+// on the command line.
 func checkTokenOptions(o options, given []string) error {
 	if slices.ContainsFunc(tokenDetails, o.has) && !o.has("add-token") {
 		return errors.New("--token-name, --token-days and --token-limit need --add-token")
 	}
-	others := slices.DeleteFunc(slices.Clone(given), func(name string) bool {
+	// A token command must stand alone, except for its details and for --state, which names luci's data directory.
+	commands := slices.DeleteFunc(slices.Clone(given), func(name string) bool {
 		return name == "state" || slices.Contains(tokenDetails, name)
 	})
-	if slices.ContainsFunc(tokenCommands, o.has) && len(others) > 1 {
+	if slices.ContainsFunc(tokenCommands, o.has) && len(commands) > 1 {
 		return errors.New("--add-token, --list-tokens and --revoke-token take no other command")
 	}
 	return nil
 }
 
-// manageTokens is --add-token, --list-tokens and --revoke-token.
+// manageTokens carries out --revoke-token, --list-tokens, or else --add-token. The caller has seen one of them.
 func manageTokens(ctx context.Context, env platform.Env, server *luci.Server, o options) error {
 	switch {
 	case o.has("revoke-token"):

@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package mkqdisk is mkqdisk: it makes quorum disks and lists them.
+// Package mkqdisk is the command that creates quorum disks and lists them. Its output and exit statuses are those of
+// cman's mkqdisk, which the comments call "the original".
 package mkqdisk
 
 import (
@@ -36,7 +37,7 @@ const (
 	exitFailed = 255
 )
 
-// command is one run.
+// command is one run. Its request has the parsed options.
 type command struct {
 	env platform.Env
 	request
@@ -67,15 +68,16 @@ func (c command) logf(level slog.Level, format string, args ...any) {
 	}
 }
 
-// failed is a failure with its reason, which the original does not give.
+// failed returns the error for a failure. Unlike the original, it gives the reason.
 func failed(format string, args ...any) error {
 	return exit.Errorf(exitFailed, name+": "+format, args...)
 }
 
-// show lists disks.
+// show lists all quorum disks (-L), or with c.find those that have the label (-f).
 func (c command) show() error {
 	roots := blockdev.SystemRoots(c.env.FS.Path)
 	var denied error
+	// trouble is called for each device that cannot be read or is no quorum disk. The scan goes on after it.
 	trouble := func(path string, err error) {
 		if errors.Is(err, syscall.EACCES) {
 			denied = err
@@ -106,7 +108,7 @@ func (c command) show() error {
 	switch {
 	case matches > 0:
 		return nil
-	case denied != nil: // it may be one of these
+	case denied != nil: // The disk may be among the devices that could not be opened.
 		return failed("%v: run as root to scan all devices", denied)
 	case c.find:
 		return failed("no quorum disk has the label %q; mkqdisk -L lists all", c.label)
@@ -143,7 +145,7 @@ func (c command) blocks(f device.FoundDisk) {
 		return
 	}
 	defer d.Close()
-	all := quorumdisk.ReadAll(blockdev.Limit(d, device.ProbeLimit), nil)
+	all := quorumdisk.ReadAll(blockdev.Limit(d, device.ProbeLimit), nil) // With nil, it allocates its buffer.
 	for id := 1; id <= quorumdisk.MaxNodes; id++ {
 		switch b := all.Node(id); {
 		case b.Err != nil:

@@ -28,7 +28,8 @@ const (
 	maxProbeOutput = 4 << 10
 )
 
-// create formats a quorum disk. Unlike the original, it makes all its checks before it asks for confirmation.
+// create formats a quorum disk. Unlike cman's mkqdisk ("the original"), it makes all its checks before it asks for
+// confirmation. --force skips the checks that the device is not in use.
 func (c command) create(ctx context.Context) error {
 	if len(c.label) > quorumdisk.MaxLabel {
 		return failed("the label has %d characters: use at most %d (the original truncated it, "+
@@ -64,8 +65,9 @@ func (c command) create(ctx context.Context) error {
 		return failed("%s is too small: it has %d bytes and a quorum disk needs %d", c.device, dev.Size(), need)
 	}
 	d := &progressDisk{blockdev.Limit(dev, writeLimit), c}
-	_, probeErr := quorumdisk.Probe(d) // It is nil if the device is a quorum disk already.
-	if probeErr == nil && !c.force {
+	_, probeErr := quorumdisk.Probe(d)
+	isQuorumDisk := probeErr == nil
+	if isQuorumDisk && !c.force {
 		var ids []string
 		for _, id := range device.ActiveWriters(ctx, c.env.Clock, d) {
 			ids = append(ids, strconv.Itoa(id))
@@ -75,20 +77,21 @@ func (c command) create(ctx context.Context) error {
 				"stop qdiskd there, or use --force", c.device, strings.Join(ids, ", "))
 		}
 	}
-	if probeErr != nil {
+	if !isQuorumDisk {
 		c.warnOfContent(ctx)
 	}
 	return c.format(d, probeErr)
 }
 
-// warnOfContent names what blkid(8) finds on the disk. It uses standard error, because scripts know the question.
+// warnOfContent names what blkid(8) finds on the disk. It writes to standard error, because scripts expect the
+// original's text on standard output.
 func (c command) warnOfContent(ctx context.Context) {
 	out := &platform.Head{Limit: maxProbeOutput}
 	args := []string{"blkid", "-p", "-o", "export", "--", c.device}
 	if _, err := c.env.Runner.Run(ctx, platform.Cmd{
 		Path: args[0], Args: args, Stdout: out, Limit: device.ProbeLimit,
 	}); err != nil {
-		return // The question warns of the loss anyway.
+		return // The prompt for confirmation warns of the loss anyway.
 	}
 	if what := contentOf(out.String()); what != "" {
 		fmt.Fprintf(c.env.Stderr, "mkqdisk: warning: %s contains %s, which will be destroyed\n", c.device, what)
@@ -134,7 +137,7 @@ func (c command) format(d *progressDisk, probeErr error) error {
 	case errors.Is(probeErr, quorumdisk.ErrOldDisk):
 		fmt.Fprintln(c.env.Stdout, "Warning: Red Hat Cluster Manager 1.2.x header found")
 	}
-	now := max(c.env.Clock.Now().Unix(), 0)
+	now := max(c.env.Clock.Now().Unix(), 0) // The time on the disk is unsigned.
 	err = quorumdisk.Format(d, quorumdisk.Header{Host: host, Label: c.label}, uint64(now), func(id int) {
 		fmt.Fprintf(c.env.Stdout, "Initializing status block for node %d...\n", id)
 	})
@@ -155,7 +158,8 @@ type progressDisk struct {
 	c command
 }
 
-// WriteAt writes one block.
+// WriteAt writes one block, and prints a line every slowAfter while it waits. The loop ends because Limited gives up
+// after writeLimit.
 func (p *progressDisk) WriteAt(b []byte, offset int64) error {
 	done := make(chan error)
 	go func() { done <- p.Limited.WriteAt(b, offset) }()

@@ -29,42 +29,54 @@ type request struct {
 	yes, force          bool
 }
 
-// parse reads a command line as the original did, and then calls action. It warns about
-// unknown letters, and ignores them and all operands. The long options and -y are ours.
+// parse reads a command line as the mkqdisk of RHEL 6 did, and then calls action. It warns about unknown letters, and
+// ignores them and all operands. The long options and -y are our additions.
 func parse(ctx context.Context, env platform.Env, args []string, action func(request) error) error {
 	r := request{verbosity: 1}
-	var complaints string
-	var hasUnknownLong bool
+	p := &preamble{env: env}
 	dialect := cmdline.Dialect{Syntax: getopt.POSIX, SkipFault: func(fault *getopt.SyntaxError) {
-		complaints += args[0] + ": " + cmdline.GlibcWording(fault) + "\n"
-		hasUnknownLong = hasUnknownLong || fault.Spelling == "--"
+		p.warnings += args[0] + ": " + cmdline.GlibcWording(fault) + "\n"
+		p.hasUnknownLong = p.hasUnknownLong || fault.Spelling == "--"
 	}}
-	afterBanner := func(next cli.ActionFunc) cli.ActionFunc {
-		return func(c *cli.Context) error {
-			if hasUnknownLong { // It was read letter by letter, so --dry-run would mean -y.
-				return exit.Errorf(exitUsage, "mkqdisk: unknown long option; see 'mkqdisk --help'")
-			}
-			io.WriteString(env.Stderr, complaints+complaints) // the original read its command line twice
-			_, err := fmt.Fprintf(env.Stdout, "mkqdisk v%s\n\n", strings.TrimPrefix(version.String(), "v"))
-			if err != nil {
-				return failed("write the output: %v", err)
-			}
-			return next(c)
-		}
-	}
 	shortHelp := func(*cli.Context) error { return cmdline.Print(env.Stdout, usage+" [-d]\n") }
 	return dialect.Run(ctx, env, &cli.App{
 		CustomAppHelpTemplate: usage + " [-d]\n\n{{options .Flags 3 13}}",
 		Flags: append(r.flags(),
-			&cmdline.FuncFlag{Name: "h", Usage: "print the usage", Instead: afterBanner(shortHelp)},
-			&cmdline.FuncFlag{Name: "help", Usage: "show help", Instead: afterBanner(cmdline.ShowHelp)}),
-		Action: afterBanner(func(*cli.Context) error { return action(r) }),
+			&cmdline.FuncFlag{Name: "h", Usage: "print the usage", Instead: p.before(shortHelp)},
+			&cmdline.FuncFlag{Name: "help", Usage: "show help", Instead: p.before(cmdline.ShowHelp)}),
+		Action: p.before(func(*cli.Context) error { return action(r) }),
 	}, args)
 }
 
+// preamble is what mkqdisk prints first: the warnings about unknown options, and then its version.
+type preamble struct {
+	env      platform.Env
+	warnings string
+	// hasUnknownLong says that an unknown long option was given. The parser reads that letter by letter, beginning
+	// with the unknown option "-". It must be refused, because --dry-run would otherwise mean -y.
+	hasUnknownLong bool
+}
+
+// before returns an action that prints the preamble, and then runs next.
+func (p *preamble) before(next cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		if p.hasUnknownLong {
+			return exit.Errorf(exitUsage, "mkqdisk: unknown long option; see 'mkqdisk --help'")
+		}
+		// The original read its command line twice, and so printed the warnings twice.
+		io.WriteString(p.env.Stderr, p.warnings+p.warnings)
+		_, err := fmt.Fprintf(p.env.Stdout, "mkqdisk v%s\n\n", strings.TrimPrefix(version.String(), "v"))
+		if err != nil {
+			return failed("write the output: %v", err)
+		}
+		return next(c)
+	}
+}
+
+// flags returns the options, which store their values in r.
 func (r *request) flags() []cli.Flag {
-	option := func(name, arg, usage string, set func(value string)) cli.Flag {
-		return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: usage, Set: cmdline.NeverFails(set)}
+	option := func(name, arg, help string, set func(value string)) cli.Flag {
+		return &cmdline.FuncFlag{Name: name, Arg: arg, Usage: help, Set: cmdline.NeverFails(set)}
 	}
 	return []cli.Flag{
 		option("c", "DEVICE", "format DEVICE as a quorum disk; needs -l", func(v string) {

@@ -1,9 +1,8 @@
 //go:build linux
 
-// Package modclusterd is modclusterd(8): it knows the state of the whole cluster,
-// also on a node that does not take part at the moment, because these daemons tell
-// each other what each node sees. The daemon is in internal/console/modclusterd;
-// here is the command line.
+// Package modclusterd is the command line of modclusterd(8). The daemon itself is in internal/console/modclusterd. The
+// daemons tell each other what their nodes see, so each knows the state of the whole cluster, even on a node that is
+// not a member at the moment.
 package modclusterd
 
 import (
@@ -17,7 +16,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Applet is the table's row.
+// Applet is the entry of modclusterd in the table of the programs that the haobox binary contains.
 var Applet = applet.Applet{
 	Name: "modclusterd", Section: 8, Class: applet.Daemon,
 	Summary: "collect the state of all nodes for luci and ricci",

@@ -1,6 +1,9 @@
 // Package phasim is the command line of the simulated AIX, RSCT and PowerHA environment. When it is called by the name
 // of a simulated command, it acts as that command. It does so only inside a simulation, so that it never replaces the
 // real command.
+//
+// It exists to test the KSYS scripts, with which PowerHA, the cluster manager of AIX, keeps IBM's KSYS daemon running.
+// A simulation is a directory (phasim.Dir) that holds the state of all nodes (phasim.World).
 package phasim
 
 import (
@@ -32,7 +35,7 @@ const name = "phasim"
 
 const speedUsage = "simulate `SECONDS` in each real second; with 0, time passes only while a script waits"
 
-// Summary is its line in the table.
+// Summary describes this command in the list of applets.
 const Summary = "simulate AIX, RSCT and PowerHA for the KSYS scripts"
 
 // Names are the simulated commands.
@@ -54,8 +57,8 @@ const (
 	maxStep = 1e7
 )
 
-// Run runs the command. program returns the program for KSYS nodes of that
-// name, nil if there is none: exec runs it on a simulated node.
+// Run runs "phasim", or the simulated command that args[0] names. program returns one of our own programs for KSYS
+// nodes by its name, or nil. "phasim exec" runs such a program in this process.
 func Run(
 	ctx context.Context, env platform.Env, machine ksys.Machine, program func(name string) Program, args []string,
 ) error {
@@ -141,6 +144,7 @@ func (t *tool) with(c *cli.Context, f func(*phasim.Dir, *phasim.World) error) er
 	return d.With(func(w *phasim.World) error { return f(d, w) })
 }
 
+// init creates a simulation. With --defined, it also sets up the cluster and gives each node its KSYS configuration.
 func (t *tool) init(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return exit.Errorf(exitUsage, "%s init: give one directory for the new simulation", name)
@@ -183,11 +187,11 @@ func (t *tool) init(c *cli.Context) error {
 // run lets the simulation run. A scenario has its own duration and its own final check. Without one, --until is a
 // number of seconds, or an expression: the run then ends when that holds, or after a simulated day.
 func (t *tool) run(c *cli.Context) error {
-	var sc phasim.Scenario
+	var sc phasim.Scenario // It stays zero without --scenario.
 	scenario := c.String("scenario")
 	if scenario == "list" {
-		for _, sc := range phasim.Scenarios() {
-			fmt.Fprintf(t.env.Stdout, "%-24s %s\n", sc.Name, sc.About)
+		for _, listed := range phasim.Scenarios() {
+			fmt.Fprintf(t.env.Stdout, "%-24s %s\n", listed.Name, listed.About)
 		}
 		return nil
 	}
@@ -202,23 +206,18 @@ func (t *tool) run(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	seconds, stop := sc.Until, func(*phasim.World) bool { return false }
+	limit, stop := sc.Until, neverStop
 	if sc.Name == "" {
-		if seconds, err = strconv.Atoi(c.String("until")); err != nil {
-			// Trying the expression on an empty world finds its syntax errors, so stop need not look for them.
-			if _, err := phasim.Holds(&phasim.World{}, c.String("until")); err != nil {
-				return exit.Errorf(exitUsage, "%s run: --until: %v", name, err)
-			}
-			const day = 86400
-			seconds = day
-			stop = func(w *phasim.World) bool { ok, _ := phasim.Holds(w, c.String("until")); return ok }
+		limit, stop, err = parseUntil(c.String("until"))
+		if err != nil {
+			return exit.Errorf(exitUsage, "%s run: --until: %v", name, err)
 		}
 	}
 	if err := d.With(sc.Prepare); err != nil {
 		return err
 	}
 	l := &phasim.Loop{Dir: d, Env: t.env, Out: t.env.Stdout, Normalize: c.Bool("normalize")}
-	if err := l.Run(c.Context, seconds, stop); err != nil {
+	if err := l.Run(c.Context, limit, stop); err != nil {
 		return err
 	}
 	if sc.Name != "" {
@@ -226,6 +225,24 @@ func (t *tool) run(c *cli.Context) error {
 	}
 	return nil
 }
+
+// parseUntil reads the value of --until. The run ends after limit simulated seconds, or as soon as stop returns true.
+func parseUntil(until string) (limit int, stop func(*phasim.World) bool, err error) {
+	if n, err := strconv.Atoi(until); err == nil {
+		return n, neverStop, nil
+	}
+	// Trying the expression on an empty world finds its syntax errors, so stop need not look for them.
+	if _, err := phasim.Holds(&phasim.World{}, until); err != nil {
+		return 0, nil, err
+	}
+	const day = 86400
+	return day, func(w *phasim.World) bool {
+		holds, _ := phasim.Holds(w, until)
+		return holds
+	}, nil
+}
+
+func neverStop(*phasim.World) bool { return false }
 
 func (t *tool) show(c *cli.Context) error {
 	return t.with(c, func(_ *phasim.Dir, w *phasim.World) error {
@@ -238,6 +255,8 @@ func (t *tool) show(c *cli.Context) error {
 	})
 }
 
+// exec runs one of our programs, a simulated command or any other program as if on a simulated node. It passes the
+// exit status on as a shell does.
 func (t *tool) exec(c *cli.Context) error {
 	if c.NArg() < 2 {
 		return exit.Errorf(exitUsage, "%s exec: give a node and a command", name)
@@ -258,7 +277,7 @@ func (t *tool) exec(c *cli.Context) error {
 	if slices.Contains(phasim.Names(), cmd) {
 		cmd = path.Join(d.Path, "bin", cmd)
 	}
-	// In this process group, so that it can read from the terminal.
+	// The child stays in this process group, so that it can read from the terminal.
 	child := exec.CommandContext(c.Context, cmd, argv[1:]...)
 	child.Env, child.Stdin, child.Stdout, child.Stderr = d.NodeEnv(node), t.env.Stdin, t.env.Stdout, t.env.Stderr
 	err = child.Run()

@@ -31,9 +31,10 @@ const (
 )
 
 func run(ctx context.Context, env platform.Env, args []string) error {
-	// The daemon gets no Safeguards, which try and verify a change of cluster.conf. ricci's worker does that.
-	node := daemon.NewConfigApply(env)
-	node.QuorumDisk = device.Checker{FS: env.FS}
+	// configApply is this node's part in a change of cluster.conf. It must be able to examine a quorum disk. Its
+	// Safeguards, which try out and verify a change, stay nil: the daemon leaves that to ricci's worker process.
+	configApply := daemon.NewConfigApply(env)
+	configApply.QuorumDisk = device.Checker{FS: env.FS}
 	app := &cli.App{
 		Name: name, Usage: summary, UsageText: name + " [options]",
 		Flags: []cli.Flag{
@@ -57,7 +58,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			}
 			o := qdiskdhost.Options{
 				Foreground: c.Bool("foreground"), Debug: c.Bool("debug"), NoReboot: c.Bool("no-reboot"),
-				Watchdog: c.String("watchdog"), ConfigApply: node,
+				Watchdog: c.String("watchdog"), ConfigApply: configApply,
 			}
 			return qdiskdhost.Serve(ctx, env, args, o)
 		},

@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file is clufindhostname: it prints the canonical name of
-// an address or of a name, for resource agents (rgmanager 3.2).
+// This file is clufindhostname, which resource agents call to get the canonical name of an address or a host. It
+// replaces the program of that name in rgmanager 3.2.
 
 package rgtools
 
@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// FindHostname is the table's row.
+// FindHostname is the entry of clufindhostname in the table of applets.
 var FindHostname = applet.Applet{
 	Name: "clufindhostname", Section: 8, Class: applet.Tool,
 	Summary: findHostnameSummary,
@@ -30,7 +30,7 @@ var FindHostname = applet.Applet{
 
 const findHostnameSummary = "print the canonical name of an address or a host"
 
-// Exit statuses of the original.
+// These are the exit statuses, which are the same as in rgmanager 3.2.
 const (
 	findHostnameExitUsage    = 1
 	findHostnameExitNotFound = 2
@@ -61,7 +61,7 @@ func runFindHostname(ctx context.Context, env platform.Env, args []string, r res
 		},
 		OnUsageError: func(*cli.Context, error, bool) error { return misuse },
 		Action: func(c *cli.Context) error {
-			if c.Args().Present() || c.IsSet("i") == c.IsSet("n") {
+			if c.Args().Present() || c.IsSet("i") == c.IsSet("n") { // Exactly one of the two is needed.
 				return misuse
 			}
 			ctx, cancel := context.WithTimeout(ctx, lookupLimit)

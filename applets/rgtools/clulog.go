@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file is clulog: shell agents put a line into rgmanager's log with
-// it (rgmanager 3.2).
+// This file is clulog, the command with which shell agents write a line into rgmanager's log. Its options are those of
+// rgmanager 3.2.
 
 package rgtools
 
@@ -26,14 +26,14 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Clulog is the table's row.
+// Clulog is the command's entry in the table of applets.
 var Clulog = applet.Applet{
 	Name: "clulog", Section: 8, Class: applet.Tool,
 	Summary: "write a line to rgmanager's log",
 	Run:     RunClulog,
 }
 
-// clulogRgmanager is whose log it is, and the name that has no prefix.
+// clulogRgmanager is the name of the daemon whose log gets the line. As the value of -m, it adds no prefix.
 const clulogRgmanager = "rgmanager"
 
 // handoverLimit is how long clulog waits for rgmanager's answer. A line that was sent by then is not lost: it stays in
@@ -44,8 +44,8 @@ const clulogHelp = `{{.Name}} [-m logname] -s severity "message text"
 
 {{options .Flags 3 13}}`
 
-// RunClulog runs the command line args. The exit status is 0 whatever happens: a log
-// line must not decide over an agent.
+// RunClulog runs the command line args. The exit status is always 0, so that a lost log line cannot make an agent
+// fail.
 func RunClulog(ctx context.Context, env platform.Env, args []string) error {
 	level := platform.LevelInfo
 	usage := func(c *cli.Context) error {

@@ -2,7 +2,7 @@
 
 // This file is clustat: it shows the members of the cluster and the
 // services of rgmanager. Layouts and exit statuses are those of rgmanager 3.2;
-// --json is new.
+// --json is new. "The original" is the clustat of that release.
 
 package rgtools
 
@@ -36,7 +36,7 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// Clustat is the table's row.
+// Clustat is the applet clustat.
 var Clustat = applet.Applet{
 	Name: "clustat", Section: 8, Class: applet.Tool,
 	Summary: "show the members and services of the cluster",
@@ -45,12 +45,11 @@ var Clustat = applet.Applet{
 
 const (
 	clustatExitError = 1
-	// clustatExitUnknown is a member or service that does not exist (-1).
+	// clustatExitUnknown is for a member or service that does not exist. The original exits with -1.
 	clustatExitUnknown = 255
-	// callLimit bounds each question. Our choice: a picture that takes longer is of
-	// no use.
+	// callLimit bounds each query of a daemon. Our choice: a status that takes longer is of no use.
 	callLimit = 10 * time.Second
-	// problemsLimit bounds each question for the problems. Ours: it holds up the picture.
+	// problemsLimit bounds each query for the list of problems. Our choice: short, because the output waits for it.
 	problemsLimit = 2 * time.Second
 )
 
@@ -90,11 +89,11 @@ func runClustat(ctx context.Context, env platform.Env, args []string, limit time
 
 func (t *clustatCmd) run() error {
 	if t.view.Member != "" {
-		t.view.Service = "" // services are not asked for then
+		t.view.Service = "" // With -m, the option -s is ignored.
 	}
 	t.view.Zone = cmdline.Zone(t.env)
 	if t.interval > 0 {
-		return t.refresh()
+		return t.refresh() // It redraws the status at each interval.
 	}
 	st, err := t.status()
 	if err != nil {
@@ -151,7 +150,8 @@ func (t *clustatCmd) setXML(string) error {
 	return nil
 }
 
-// printOnce prints the status; the exit status is part of the contract.
+// printOnce prints the status. Its error carries the exit status, on which scripts rely. st.Error says why the
+// services are missing from st.
 func (t *clustatCmd) printOnce(st *api.Status, w io.Writer) error {
 	switch {
 	case t.printLocalID:
@@ -167,7 +167,7 @@ func (t *clustatCmd) printOnce(st *api.Status, w io.Writer) error {
 	textForScript := !t.xml && !t.json && !proc.IsTerminal(t.env.Stdout)
 	if st.Error != "" && t.view.Member == "" {
 		fmt.Fprintln(t.env.Stderr, st.Error)
-	} else if !st.Quorate && textForScript { // A terminal gets the problems.
+	} else if !st.Quorate && textForScript { // On a terminal, the list of problems says that.
 		fmt.Fprintln(t.env.Stderr, "clustat: this node has no quorum; "+cluster.StatusAdvice)
 	}
 	if _, err := io.WriteString(w, out); err != nil {
@@ -176,12 +176,12 @@ func (t *clustatCmd) printOnce(st *api.Status, w io.Writer) error {
 	if code != clustatExitUnknown {
 		return exit.With(code)
 	}
-	// The original says nothing.
+	// The original exits without a message here. We add why the member or service is unknown.
 	switch {
 	case t.view.Member != "":
 		return exit.Errorf(code, "clustat: there is no node %s in the cluster", t.view.Member)
 	case st.Error != "":
-		return exit.With(code)
+		return exit.With(code) // The reason was printed above.
 	case !st.GroupMember:
 		return exit.Errorf(code, "clustat: the state of %s is not known: rgmanager is not running on this node",
 			t.view.Service)
@@ -226,7 +226,8 @@ func (t *clustatCmd) render(st *api.Status) (out string, code int) {
 	return clustatText(st, t.view) + t.problems(st), code
 }
 
-// problems are the lines of "haobox status". Only a person gets them: scripts parse the rest.
+// problems returns the list of problems that "haobox status" would show. It is only for a terminal, because scripts
+// expect the output of the original.
 func (t *clustatCmd) problems(st *api.Status) string {
 	fullView := !t.fast && t.view.Member == "" && t.view.Service == ""
 	if !fullView || !proc.IsTerminal(t.env.Stdout) {
@@ -235,7 +236,7 @@ func (t *clustatCmd) problems(st *api.Status) string {
 	if localnode.CheckRoot(t.env) != nil { // corosync may admit a user whom our daemons do not.
 		return ""
 	}
-	f, _ := status.Facts(t.ctx, t.env, problemsLimit) // the page has what is missing
+	f, _ := status.Facts(t.ctx, t.env, problemsLimit) // f itself records which daemons have not answered.
 	if text := statuspage.Judge(f).ProblemsText(statuspage.View{Now: f.Now}); text != "" {
 		return "\n" + text
 	}
@@ -259,6 +260,7 @@ func (t *clustatCmd) status() (*api.Status, error) {
 		}
 		return st, nil
 	}
+	// An rgmanager that refuses or hangs is reported. If it is merely not running, fault stays empty.
 	fault := ""
 	var refused *unixhttp.Error
 	switch {
@@ -278,12 +280,13 @@ func (t *clustatCmd) status() (*api.Status, error) {
 	return s, nil
 }
 
-// members is the cluster without its services.
+// members asks the cluster engine, and returns a status without services.
 func (t *clustatCmd) members() (*api.Status, error) {
 	ctx, cancel := context.WithTimeout(t.ctx, t.limit)
 	defer cancel()
 	e, err := localnode.StackOf(t.env).Inspect(ctx, t.limit)
 	if err != nil {
+		// text is the original's message, and hint is our explanation of it.
 		text, hint := "Connection refused", err.Error()
 		switch {
 		case errors.Is(err, cluster.ErrNotRunning), errors.Is(err, corosync.ErrNotRunning):
@@ -305,16 +308,25 @@ func (t *clustatCmd) members() (*api.Status, error) {
 	}
 	var cfg *config.Config
 	if !t.fast {
-		settings := config.File(t.env.Getenv)
-		if text, err := t.env.FS.ReadFile(settings); err == nil {
-			if doc, err := xmldoc.Parse(settings, text); err == nil {
-				cfg = config.Decode(doc)
-			}
-		}
+		cfg = t.configIfReadable()
 	}
 	out := api.FromCluster(s, cfg)
 	if t.fast {
 		out.LiveOnly()
 	}
 	return out, nil
+}
+
+// configIfReadable returns cluster.conf, or nil if it cannot be read or parsed. The members are shown without it too.
+func (t *clustatCmd) configIfReadable() *config.Config {
+	file := config.File(t.env.Getenv)
+	text, err := t.env.FS.ReadFile(file)
+	if err != nil {
+		return nil
+	}
+	doc, err := xmldoc.Parse(file, text)
+	if err != nil {
+		return nil
+	}
+	return config.Decode(doc)
 }

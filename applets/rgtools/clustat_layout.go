@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file formats the output of clustat as text, XML and JSON. Scripts parse the text and the XML of the original,
+// which is the clustat of rgmanager 3, so its columns and its quirks are kept.
+
 package rgtools
 
 import (
@@ -21,8 +24,12 @@ const (
 	defaultWidth = 80
 	// maxName is the widest column of names.
 	maxName = 64
-	// stateWidth is the column of the state.
+	// stateWidth is the width of the column of the state.
 	stateWidth = 14
+	// reservedWidth is what the two columns of names in the table of services leave for the state and the blanks.
+	reservedWidth = 20
+	// minName is the narrowest of those columns. It holds one letter in parentheses.
+	minName = len("(x)")
 	// xmlVersion is the version attribute that scripts of rgmanager 3 find.
 	xmlVersion = "4.1.1"
 )
@@ -92,6 +99,8 @@ func writeMembers(s *api.Status, b *strings.Builder, v clustatView) {
 	}
 }
 
+// sortedNodes returns the nodes by ID. If only is not "", it returns just the node with that name. An estranged node,
+// which cluster.conf does not list, is shown only while it is online.
 func sortedNodes(s *api.Status, only string) []api.Node {
 	nodes := slices.DeleteFunc(slices.Clone(s.Nodes), func(n api.Node) bool {
 		gone := n.Estranged && !n.Online
@@ -102,6 +111,7 @@ func sortedNodes(s *api.Status, only string) []api.Node {
 	return nodes
 }
 
+// nodeWords returns the column "Status" of a node.
 func nodeWords(n api.Node) string {
 	out := "Offline"
 	if n.Online {
@@ -125,9 +135,9 @@ func nodeWords(n api.Node) string {
 }
 
 func writeServiceTable(s *api.Status, b *strings.Builder, v clustatView) {
-	a := min(max((v.Width-20)/2, 3), maxName)
+	nameWidth := min(max((v.Width-reservedWidth)/2, minName), maxName)
 	row := func(name, owner, state string) {
-		fmt.Fprintf(b, " %s %s %s\n", pad(name, a), pad(owner, a), pad(state, stateWidth))
+		fmt.Fprintf(b, " %s %s %s\n", pad(name, nameWidth), pad(owner, nameWidth), pad(state, stateWidth))
 	}
 	row("Service Name", "Owner (Last)", "State")
 	row("------- ----", "----- ------", "-----")
@@ -136,7 +146,7 @@ func writeServiceTable(s *api.Status, b *strings.Builder, v clustatView) {
 		switch g.State {
 		case api.ServiceStopped, api.ServiceDisabled, api.ServiceRecoverable, api.ServiceFailed:
 			last := s.NodeName(g.LastOwner)
-			owner = "(" + last[:min(len(last), a-2)] + ")"
+			owner = "(" + last[:min(len(last), nameWidth-len("()"))] + ")"
 		}
 		row(g.Name, owner, stateField(g))
 	}
@@ -149,10 +159,12 @@ func stateField(g api.Service) string {
 	if letters == "" {
 		return state
 	}
-	w := stateWidth - (2 + len(letters))
+	w := stateWidth - (len("[]") + len(letters))
 	return pad(state, w) + "[" + letters + "]"
 }
 
+// sortedServices returns the services by name. If only is not "", it returns just that service, or the instances of
+// that clone.
 func sortedServices(s *api.Status, only string) []api.Service {
 	var out []api.Service
 	for _, g := range s.Services {
@@ -174,7 +186,7 @@ func writeServiceDetails(s *api.Status, b *strings.Builder, v clustatView) {
 		fmt.Fprintf(b, "  Flags           : %s (%d)\n", names, g.Flags)
 		fmt.Fprintf(b, "  Owner           : %s\n", s.NodeName(g.Owner))
 		fmt.Fprintf(b, "  Last Owner      : %s\n", s.NodeName(g.LastOwner))
-		fmt.Fprintf(b, "  Last Transition : %s\n", v.time(transition(g.Transition)))
+		fmt.Fprintf(b, "  Last Transition : %s\n", v.time(transitionTime(g.Transition)))
 		for _, c := range statuspage.InstancesOf(s, g.InstanceOf) {
 			if c.Node == g.InstanceOn && c.Role != "" {
 				fmt.Fprintf(b, "  Role            : %s\n", strings.TrimSuffix(c.Word()+", "+c.Lag(), ", "))
@@ -193,18 +205,18 @@ func writeServiceDetails(s *api.Status, b *strings.Builder, v clustatView) {
 	}
 }
 
-// transition is the time of a record; one that was never touched has 0.
-func transition(t time.Time) time.Time {
+// transitionTime returns the time of a last transition as clustat shows it. "Never" is the beginning of 1970.
+func transitionTime(t time.Time) time.Time {
 	if t.IsZero() {
 		return time.Unix(0, 0)
 	}
 	return t
 }
 
-// attr escapes an attribute's value.
+// attr escapes an attribute's value. That includes line ends and tabs, which an XML parser would turn into blanks.
 func attr(s string) string {
 	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;",
-		"\n", "&#10;", "\t", "&#9;", "\r", "&#13;").Replace(s) // which would be blanks to whoever reads it
+		"\n", "&#10;", "\t", "&#9;", "\r", "&#13;").Replace(s)
 }
 
 // clustatXML is the output of clustat -x.
@@ -215,7 +227,7 @@ func clustatXML(s *api.Status, v clustatView) string {
 	line(`<clustat version="%s">`, xmlVersion)
 	if v.Member == "" && v.Service == "" {
 		line(`  <cluster name="%s" id="%d" generation="%d"/>`, attr(s.Cluster), s.ID, s.Generation)
-		// An inquorate cluster has a line end here, in the original too.
+		// The original breaks the line after quorate="0".
 		after := ""
 		if !s.Quorate {
 			after = "\n"
@@ -235,18 +247,18 @@ func clustatXML(s *api.Status, v clustatView) string {
 	if v.Member == "" && len(s.Services) > 0 {
 		line(`  <groups>`)
 		for _, g := range sortedServices(s, v.Service) {
-			t, reason := transition(g.Transition), ""
+			t, optional := transitionTime(g.Transition), ""
 			if g.Reason != "" {
-				reason = fmt.Sprintf(` reason="%s"`, attr(g.Reason))
+				optional = fmt.Sprintf(` reason="%s"`, attr(g.Reason))
 			}
 			if g.Wait.For != "" {
-				reason += fmt.Sprintf(` waits_for="%s" waits_on="%s"`, attr(string(g.Wait.For)), attr(g.Wait.On))
+				optional += fmt.Sprintf(` waits_for="%s" waits_on="%s"`, attr(string(g.Wait.For)), attr(g.Wait.On))
 			}
-			reason += cloneAttrs(&g)
+			optional += cloneAttrs(&g)
 			line(`    <group name="%s" state="%d" state_str="%s" flags="%d" flags_str="%s" owner="%s" `+
 				`last_owner="%s" restarts="%d" last_transition="%d" last_transition_str="%s"%s/>`,
 				attr(g.Name), g.State, g.State.String(), g.Flags, strings.Join(g.Flags.Names(), " "),
-				attr(s.NodeName(g.Owner)), attr(s.NodeName(g.LastOwner)), g.Restarts, t.Unix(), v.time(t), reason)
+				attr(s.NodeName(g.Owner)), attr(s.NodeName(g.LastOwner)), g.Restarts, t.Unix(), v.time(t), optional)
 		}
 		line(`  </groups>`)
 	}

@@ -2,7 +2,7 @@
 
 // This file is clusvcadm: it starts, stops, moves and freezes the
 // services of rgmanager. Options, texts and exit statuses are those of
-// rgmanager 3.2.
+// rgmanager 3.2, which the comments call "the original".
 
 package rgtools
 
@@ -32,7 +32,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Clusvcadm is the table's row.
+// Clusvcadm is the command.
 var Clusvcadm = applet.Applet{
 	Name: "clusvcadm", Section: 8, Class: applet.Tool,
 	Summary: "start, stop, move and freeze services of rgmanager",
@@ -43,8 +43,8 @@ const (
 	clusvcadmExitError = 1
 	// statusLimit bounds a question that rgmanager answers from memory.
 	statusLimit = 30 * time.Second
-	// requestLimit bounds what is asked for. Ours, longer than the longest
-	// start of an agent with a few tries; the original waited forever.
+	// requestLimit bounds the wait for an operation on a service. Our choice: it exceeds a few tries of the slowest
+	// start of an agent. The original waited forever.
 	requestLimit = 12 * time.Hour
 	// explainPause is the time between two looks at what holds up a request. Our choice.
 	explainPause = 5 * time.Second
@@ -104,7 +104,8 @@ func RunClusvcadm(ctx context.Context, env platform.Env, args []string) error {
 	}, args)
 }
 
-// flags returns the options. The last request wins; -l, -S, -u and -v act where they stand.
+// flags returns the options. Of several verbs, the last one wins. -l, -S, -u and -v run at once in place of the
+// command (Instead), and the rest of the command line is not read.
 func (t *clusvcadmCmd) flags() []cli.Flag {
 	locking := func(name string, lock *bool, failure string) cli.Flag {
 		return &cmdline.FuncFlag{Name: name, Instead: func(*cli.Context) error { return t.locking(lock, failure) }}
@@ -174,7 +175,7 @@ func (t *clusvcadmCmd) failWithCause(err error) error {
 	return exit.Errorf(clusvcadmExitError, "clusvcadm: %w", err)
 }
 
-// request is everything that has a service.
+// request sends the operation on the service to rgmanager, waits for the answer, and prints it.
 func (t *clusvcadmCmd) request() error {
 	canForce := t.verb.action == "relocate" || t.verb.action == "restart"
 	if t.force && !canForce {
@@ -187,7 +188,7 @@ func (t *clusvcadmCmd) request() error {
 	r := clusterops.ServiceRequest{Action: t.verb.action, Service: t.service, Node: t.member}
 	st, err := t.client(statusLimit).Status(t.ctx)
 	if err != nil {
-		r.Service = new(api.Status).FullName(r.Service)
+		r.Service = new(api.Status).FullName(r.Service) // An empty status adds the default type to the name.
 		fmt.Fprintln(t.out, attempt(r)+"Could not connect to resource group manager")
 		return t.failWithCause(err)
 	}
@@ -212,7 +213,8 @@ func (t *clusvcadmCmd) request() error {
 	a, err := t.client(requestLimit).Request(t.ctx, in)
 	stop()
 	if err != nil {
-		if !errors.As(err, new(*unixhttp.Error)) {
+		answered := errors.As(err, new(*unixhttp.Error))
+		if !answered {
 			fmt.Fprintln(t.env.Stderr, "Error receiving reply!")
 		}
 		return t.failWithCause(err)
@@ -267,7 +269,7 @@ func waitOf(page *statuspage.Page, service string) string {
 // warnOfOthers names the other services that a request interrupts. The original asks no question.
 func (t *clusvcadmCmd) warnOfOthers(in api.Request, node string) {
 	event := api.PlanLenient + in.Action + " " + in.Service + " " + node
-	plan, _ := t.client(statusLimit).Plan(t.ctx, event) // The request says what is wrong.
+	plan, _ := t.client(statusLimit).Plan(t.ctx, event) // After an error there is no warning.
 	if warning := api.WarningOf(plan, nil); warning != "" {
 		fmt.Fprintln(t.env.Stderr, "clusvcadm: warning:", warning)
 	}
@@ -293,7 +295,7 @@ func (t *clusvcadmCmd) report(st *api.Status, in api.Request, a api.Answer) erro
 		return exit.With(a.Code.ExitCode())
 	}
 	choosesNode := t.verb.action == "enable" || t.verb.action == "relocate"
-	if choosesNode && st.Instances(in.Service) == nil {
+	if choosesNode && st.Instances(in.Service) == nil { // A clone has instances, and no single node.
 		warning := ""
 		if in.Target != 0 && a.Owner != in.Target {
 			warning = "Warning: "

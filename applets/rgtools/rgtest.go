@@ -27,7 +27,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// RGTest is the table's row.
+// RGTest registers rg_test as one of the binary's commands.
 var RGTest = applet.Applet{
 	Name: "rg_test", Section: 8, Class: applet.Tool,
 	Summary: rgTestSummary,
@@ -87,7 +87,7 @@ type rgTestCmd struct {
 }
 
 func (t *rgTestCmd) run(args []string) error {
-	for len(args) > 0 && t.isFolder(args) {
+	for len(args) > 0 && t.isAgentDir(args) {
 		fmt.Fprintf(t.env.Stderr, "Using %s as resource agent path\n", args[0])
 		t.dir, args = args[0], args[1:]
 	}
@@ -99,10 +99,10 @@ func (t *rgTestCmd) run(args []string) error {
 	return err
 }
 
-// isFolder reports whether the first word is an agent directory. One that names a
-// mode is that mode, whatever there is in the working directory, unless a mode
-// follows it.
-func (t *rgTestCmd) isFolder(args []string) bool {
+// isAgentDir reports whether the first argument is an agent directory. The name of a mode normally means that mode,
+// even if the working directory has a folder of that name. Only in "rg_test test rules", where a second mode follows
+// that is not also a file, can it mean the folder.
+func (t *rgTestCmd) isAgentDir(args []string) bool {
 	isFile := func(name string) bool {
 		info, err := t.env.FS.Stat(name)
 		return err == nil && !info.IsDir()
@@ -155,7 +155,7 @@ func (t *rgTestCmd) rules() resource.Rules {
 		t.progress("rg_test: " + err.Error())
 	}
 	if t.dir == "" {
-		rules.Complete()
+		rules.Complete() // This adds the built-in rules.
 	}
 	return rules
 }
@@ -177,11 +177,11 @@ func (t *rgTestCmd) printMessages(list []resource.Message) {
 	}
 }
 
-// parse reads a configuration; the place of a fault goes to standard error,
-// which is not part of the compared output.
+// parse reads the configuration in the file args[i]. After an error, it prints the message of the original and returns
+// nil. The details go to standard error, where the output may differ from that of the original.
 func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 	if i >= len(args) {
-		fmt.Fprintln(t.out, "Error parsing (null)")
+		fmt.Fprintln(t.out, "Error parsing (null)") // This is how C prints the missing argument.
 		return nil
 	}
 	text, err := t.env.FS.ReadFile(args[i])
@@ -198,12 +198,12 @@ func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 	return nil
 }
 
-// test shows a configuration, or runs an operation on a resource of it.
+// test shows a configuration, or runs an operation on one of its resources. With noop, no agent is run for it.
 func (t *rgTestCmd) test(args []string, noop bool) error {
 	rules := t.rules()
 	doc := t.parse(args, 0)
 	if doc == nil {
-		return nil
+		return nil // parse has printed the error. In this mode, the original exits with 0 all the same.
 	}
 	set := resource.Load(rules, doc.Root)
 	t.printMessages(set.Messages)

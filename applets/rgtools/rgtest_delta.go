@@ -7,23 +7,26 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 )
 
-// delta shows what replacing one configuration by another would do.
+// delta is "rg_test delta OLD NEW". It prints what rgmanager would do if one configuration replaced the other, and
+// runs no agent. The output keeps the format of Red Hat's rg_test.
 func (t *rgTestCmd) delta(args []string) error {
-	rules := t.rules()
+	oldRules := t.rules()
 	doc := t.parse(args, 0)
-	if doc == nil {
+	if doc == nil { // parse has printed the error.
 		return exit.With(rgTestExitUsage)
 	}
-	old := resource.Load(rules, doc.Root)
+	old := resource.Load(oldRules, doc.Root)
 	t.printMessages(old.Messages)
-	rules2 := t.rules()
+	// Load has put the old file's defaults into oldRules, so the new file gets fresh rules. LoadDelta takes both, to
+	// keep a quirk of rg_test: the new file's defaults go into the old rules.
+	newRules := t.rules()
 	doc = t.parse(args, 1)
 	if doc == nil {
 		return exit.With(rgTestExitUsage)
 	}
-	now := resource.LoadDelta(rules, rules2, doc.Root)
+	now := resource.LoadDelta(oldRules, newRules, doc.Root)
 	t.printMessages(now.Messages)
-	resource.Delta(old, now)
+	resource.Delta(old, now) // This sets NeedStop, NeedStart and Reconfig in both sets.
 	t.out.WriteString("=== Old Resource List ===\n")
 	printRedacted(t, resource.PrintResources, old.Resources)
 	t.out.WriteString("=== New Resource List ===\n")
@@ -32,8 +35,9 @@ func (t *rgTestCmd) delta(args []string) error {
 	printRedacted(t, resource.PrintTree, old.Tree)
 	t.out.WriteString("=== New Resource Tree ===\n")
 	printRedacted(t, resource.PrintTree, now.Tree)
-	const noop = true // The operations are only printed.
+	const noop = true // The operations are only printed, so none can fail.
 	sh := t.shell(noop)
+	// CondStop and CondStart act only on the resources that Delta has marked.
 	t.out.WriteString("=== Operations (down-phase) ===\n")
 	for _, n := range old.Tree {
 		if n.Resource.NeedStop {
@@ -52,7 +56,7 @@ func (t *rgTestCmd) delta(args []string) error {
 			resource.OperateNode(resource.CondStart, n, sh)
 		case n.KeepOnAdd():
 			fmt.Fprintf(t.out, "[init] [noop] %s was added, but I am not initializing it\n", n.ID())
-		default:
+		default: // rgmanager initializes a new or replaced service with a stop, in case it is running already.
 			t.out.WriteString("[init] ")
 			resource.OperateNode(resource.Stop, n, sh)
 		}

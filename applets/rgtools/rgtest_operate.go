@@ -1,3 +1,6 @@
+// This file has "rg_test test FILE OP TYPE NAME [NODE]", which runs one operation on a resource of a cluster.conf by
+// calling its agents directly, without the cluster. "rg_test noop" only prints the calls.
+
 package rgtools
 
 import (
@@ -11,14 +14,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// operation is a word of "test FILE OP TYPE NAME".
+// operation is the meaning of the word OP, with its messages.
 type operation struct {
 	op                resource.Op
-	begin, done, fail string // %s is the name
+	begin, done, fail string // %s is the name of the resource. A migration has its own first message.
 }
 
-func operations(op string) (operation, bool) {
-	switch op {
+// parseOperation returns false for an unknown word.
+func parseOperation(word string) (operation, bool) {
+	switch word {
 	case "start":
 		return operation{resource.Start, "Starting %s...\n", "Start of %s complete\n", "Failed to start %s\n"}, true
 	case "stop":
@@ -32,13 +36,13 @@ func operations(op string) (operation, bool) {
 	return operation{}, false
 }
 
-// operate runs OP TYPE NAME [NODE].
+// operate runs OP TYPE NAME [NODE]. args has at least the first of these words.
 //
 // The exit statuses are those of the original rg_test, for the scripts that were written for it. So these mistakes
 // do nothing and still exit with 0: an unknown operation, too few words, a resource that does not exist, and a
 // migration of a resource that is not at the top level.
 func (t *rgTestCmd) operate(set *resource.Set, args []string, noop bool) error {
-	op, known := operations(args[0])
+	op, known := parseOperation(args[0])
 	if !known || len(args) < 3 {
 		return nil
 	}
@@ -64,7 +68,7 @@ func (t *rgTestCmd) operate(set *resource.Set, args []string, noop bool) error {
 		return nil
 	}
 	fmt.Fprintf(t.out, op.fail, name)
-	if op.op == resource.Status {
+	if op.op == resource.Status { // Only a failed check passes its own result on.
 		return exit.With(int(res))
 	}
 	return exit.With(rgTestExitFailed)
@@ -80,22 +84,24 @@ func (t *rgTestCmd) shell(noop bool) resource.Shell {
 				fmt.Fprintf(t.out, "[%s] %s\n", c.Action, c.Node.ID())
 				return 0
 			}
-			t.flush()
+			t.flush() // t.out is a buffer, and its text must appear before that of the agent.
 			return t.agent(c)
 		},
 	}
 }
 
-// agent runs an agent with its output on ours. Without enforced timeouts it
-// may take as long as it wants: whoever tests an agent can interrupt it.
+// agent runs an agent with this program's standard output and error. It returns the exit status, or 1, the generic
+// error of agents, if there is none. Unless cluster.conf enforces the timeouts, the agent may take as long as it
+// wants: whoever tests it can interrupt it.
 //
 // If the command line names no agent directory (t.dir is "") and the agent's file is missing, the agent is taken to
 // be a built-in one. This program then executes itself under the agent's name.
 func (t *rgTestCmd) agent(c resource.Call) int {
-	program := strings.TrimSuffix(t.agents(), "/") + "/" + c.Node.Resource.Rule.Agent
+	dir := t.agents()
+	program := strings.TrimSuffix(dir, "/") + "/" + c.Node.Resource.Rule.Agent
 	cmd := platform.Cmd{
 		Path: t.env.FS.Path(program), Args: []string{program, c.Action},
-		Env:    c.Node.Environ(t.agents(), c.Action, c.Depth),
+		Env:    c.Node.Environ(dir, c.Action, c.Depth),
 		Stdout: t.env.Stdout, Stderr: t.env.Stderr,
 	}
 	if _, err := t.env.FS.Stat(program); t.dir == "" && errors.Is(err, fs.ErrNotExist) {

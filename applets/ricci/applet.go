@@ -1,8 +1,9 @@
 //go:build linux
 
-// Package ricci is ricci(8), the node agent that luci and ccs talk to. It has two
-// processes: the listener, and with --worker the one that runs as root. Both are in
-// internal/console/ricci/server; here is the command line.
+// Package ricci is the command line of ricci(8), the node agent that the web console luci and the tool ccs talk to.
+// ricci has two processes: the unprivileged listener, and with --worker the one that runs as root. Both are
+// implemented in internal/console/ricci/server. The other options show or change which clients this node trusts, and
+// exit.
 package ricci
 
 import (
@@ -58,7 +59,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 			return failed(args[0], server.Unlock(env.FS, c.String("unlock")))
 		case c.Bool("worker"):
 			o.ConfigApply = assemble.ConfigApply(env)
-			o.ConfigApply.Worker = nil // That is this process.
+			o.ConfigApply.Worker = nil // This process is the worker, so it must not pass changes on to itself.
 			return riccihost.RunWorker(ctx, env, args, o)
 		}
 		return riccihost.RunListener(ctx, env, args, o)
@@ -98,7 +99,8 @@ func flags(o *riccihost.Options) []cli.Flag {
 	}
 }
 
-// trusted returns the clients and authorities of this node.
+// trusted returns the clients and authorities of this node. It passes List no cluster.conf, which leaves out the
+// cluster key and the invitations.
 func trusted(env platform.Env) ([]trust.Trust, error) {
 	all, err := (&truststore.Clients{FS: env.FS}).List(nil, env.Clock.Now())
 	if err != nil {
@@ -107,6 +109,7 @@ func trusted(env platform.Env) ([]trust.Trust, error) {
 	return all, nil
 }
 
+// clients is --list-clients.
 func clients(env platform.Env) error {
 	all, err := trusted(env)
 	for _, t := range all {
@@ -117,6 +120,7 @@ func clients(env platform.Env) error {
 	return err
 }
 
+// revoke is --revoke. fingerprint may be the beginning of one.
 func revoke(env platform.Env, fingerprint string) error {
 	all, err := trusted(env)
 	if err != nil {
@@ -138,9 +142,9 @@ func revoke(env platform.Env, fingerprint string) error {
 
 // fingerprint is --fingerprint.
 func fingerprint(env platform.Env) error {
-	print, err := identity.NodeFingerprint(env.FS)
+	sum, err := identity.NodeFingerprint(env.FS)
 	if err == nil {
-		_, err = fmt.Fprintln(env.Stdout, print)
+		_, err = fmt.Fprintln(env.Stdout, sum)
 	}
 	return err
 }

@@ -25,10 +25,10 @@ const (
 	summary = "call a z/VM SMAPI server and explain its responses"
 )
 
-// Applet is the row of the table.
+// Applet registers smapictl as one of the programs in the haobox binary.
 var Applet = applet.Applet{Name: name, Section: 8, Class: applet.Tool, Summary: summary, Run: run}
 
-// Exit statuses, all our own.
+// These are the exit statuses. They follow no earlier tool.
 const (
 	exitRefused   = 1 // the server answered, and not with success
 	exitUsage     = 2
@@ -46,8 +46,9 @@ const (
 type tool struct {
 	env    platform.Env
 	client *smapi.Client
-	// out prints results; see output.go.
-	out    printer
+	// out prints the results, as text or as JSON.
+	out printer
+	// log is the file of --trace, or nil. It is closed when the command has run.
 	log    *traceLog
 	server transport.Endpoint
 	// inactiveState is the cached result of stateOfInactive.
@@ -57,6 +58,7 @@ type tool struct {
 func run(ctx context.Context, env platform.Env, args []string) error {
 	t := &tool{env: env}
 	app := t.app()
+	// The options may stand before or after the command.
 	return cmdline.Dialect{Shared: app.Flags}.Run(ctx, env, app, args)
 }
 
@@ -112,7 +114,8 @@ func (t *tool) noCommand(c *cli.Context) error {
 	return exit.Errorf(exitUsage, "smapictl: the command is missing; see 'smapictl --help'")
 }
 
-// newClient builds the client from the options. Every error is a usage error.
+// newClient builds the client from the options, and sets t.server, t.out and t.log. It does not connect, so every
+// error is a usage error.
 func (t *tool) newClient(c *cli.Context) (*smapi.Client, error) {
 	text := t.value(c, "connect", connectVariable)
 	endpoint, err := transport.Parse(text, transport.Defaults{Port: smapi.Port, Program: smapi.Program})
@@ -160,7 +163,8 @@ func (t *tool) value(c *cli.Context, option, variable string) string {
 	return c.String(option)
 }
 
-// self is the user id the server knows this client by without a login.
+// self returns the user ID by which the server knows this client without a login, as over IUCV. That is the NAME of a
+// unix: endpoint, or else the name of this z/VM guest.
 func (t *tool) self(e transport.Endpoint) string {
 	if e.Name != "" {
 		return e.Name

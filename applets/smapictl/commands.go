@@ -82,13 +82,14 @@ func (t *tool) command(name, operands, usage string, do cli.ActionFunc, flags ..
 // each calls f for every guest. If the server refuses one, each reports that and continues with the next. Any other
 // error ends the loop, because the server has not answered.
 func (t *tool) each(c *cli.Context, f func(guest string) error) error {
-	refused := error(nil)
+	var refused error
 	for _, guest := range c.Args().Slice() {
 		err := f(guest)
 		var fault *smapi.ResultError
 		if errors.As(err, &fault) {
 			err = t.refuse(guest, fault)
 		}
+		// A refusal has been printed by now, here or by f, and has become an error with the status exitRefused.
 		var ended *exit.Error
 		switch {
 		case errors.As(err, &ended) && ended.Code == exitRefused:
@@ -112,6 +113,7 @@ func (t *tool) level(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	// SMAPI returns the level as the reason code.
 	return t.reportSuccess(
 		result{Function: smapi.QueryAPIFunctionalLevel, Reason: level, System: smapi.LevelName(level)})
 }
@@ -147,7 +149,7 @@ func (t *tool) deactivate(c *cli.Context) error {
 	})
 }
 
-// image reports the answer of the three functions that change an image.
+// image reports the answer to an activate, deactivate or recycle. "Image" is SMAPI's word for a guest.
 func (t *tool) image(function, guest string, res smapi.ImageResult, err error) error {
 	r := result{Function: function, Guest: guest, Reason: res.Reason, RequestID: res.RequestID}
 	for _, f := range res.Failing {
@@ -186,7 +188,7 @@ func (t *tool) status(c *cli.Context) error {
 	})
 }
 
-// active lists the active guests.
+// active lists the active guests. If the answer is damaged, it prints the names before the damage, and then fails.
 func (t *tool) active(c *cli.Context) error {
 	names, err := t.client.ActiveImages(c.Context)
 	slices.Sort(names)
@@ -287,7 +289,7 @@ func (t *tool) links(c *cli.Context) error {
 	if device == "" {
 		return exit.Errorf(exitUsage, "smapictl: links needs --device, the address of the disk at the first guest")
 	}
-	guests := c.Args().Slice()
+	guests := c.Args().Slice() // t.command has checked that there is at least one.
 	links, err := t.client.DiskLinks(c.Context, guests[0], device)
 	if err != nil {
 		return err
@@ -333,7 +335,7 @@ func (t *tool) events(c *cli.Context) error {
 		for _, v := range eventsOf(t.env.Clock.Now(), e) {
 			t.out.print(v.text(), v)
 			seen++
-			if seen == c.Int("count") {
+			if seen == c.Int("count") { // Without --count that is 0, which is never reached.
 				return errCountReached
 			}
 		}

@@ -1,3 +1,6 @@
+// This file prints the answers of SMAPI, z/VM's Systems Management API, and writes the trace log. That log has the
+// format of the RECYCLE EXEC, the REXX script on which smapictl is modeled.
+
 package smapictl
 
 import (
@@ -22,12 +25,12 @@ import (
 type printer struct {
 	w    io.Writer
 	json bool
-	// err is the first fault of w.
+	// err says that some output was lost. finish reports it.
 	err error
 }
 
-// print prints one result: lines of text, or value as one line of JSON. What
-// the server sent cannot write to a terminal's controls.
+// print prints one result: lines of text, or value as one line of JSON. The text may come from the server, so its
+// control characters are replaced.
 func (p *printer) print(text string, value any) {
 	if p.json {
 		b, err := json.Marshal(value)
@@ -52,7 +55,8 @@ func printable(text string) string {
 	}, text)
 }
 
-// result is an answer of the server.
+// result is an answer of the server. Return and Reason are its two codes, and Name and Meaning describe them. Failing
+// has the results of those guests of a list for which the function has failed.
 type result struct {
 	Function  string   `json:"function"`
 	Guest     string   `json:"guest,omitempty"`
@@ -66,7 +70,7 @@ type result struct {
 	Failing   []result `json:"failing,omitempty"`
 }
 
-// explain fills the name and the meaning.
+// explain fills in Name and Meaning, and puts the guest's name into capitals. It does the same for Failing.
 func (r *result) explain() {
 	r.Guest = strings.ToUpper(r.Guest)
 	r.Name, r.Meaning = smapi.Describe(r.Function, r.Return, r.Reason)
@@ -94,7 +98,7 @@ func (r result) text() string {
 	return b.String()
 }
 
-// reportSuccess reports a success.
+// reportSuccess logs and prints a result. It always returns nil, so that a command can end with it.
 func (t *tool) reportSuccess(r result) error {
 	r.explain()
 	t.log.result(r)
@@ -102,11 +106,12 @@ func (t *tool) reportSuccess(r result) error {
 	return nil
 }
 
-// refuse reports an answer that is not a success and returns its exit status.
+// refuse reports an answer that is not a success, and returns the error that sets the exit status.
 func (t *tool) refuse(guest string, fault *smapi.ResultError) error {
 	return t.refuseResult(result{Function: fault.Function, Guest: guest, Return: fault.Return, Reason: fault.Reason})
 }
 
+// refuseResult is refuse for a complete result. JSON goes to standard output, and text to standard error.
 func (t *tool) refuseResult(r result) error {
 	r.explain()
 	t.log.result(r)
@@ -118,7 +123,8 @@ func (t *tool) refuseResult(r result) error {
 	return exit.With(exitRefused)
 }
 
-// finish turns the error of a command into an exit status.
+// finish turns the error of a command into an exit status. An *exit.Error has one already. A command without an error
+// still fails if its output could not be written.
 func (t *tool) finish(err error) error {
 	var fault *smapi.ResultError
 	var ended *exit.Error
@@ -186,6 +192,7 @@ func configText(guest string, c smapi.ImageConfiguration) string {
 	return lines(out)
 }
 
+// ssiText describes an SSI cluster: several z/VM systems, which share a persistent data record (PDR) on a disk.
 func ssiText(s smapi.SSI) string {
 	out := []string{fmt.Sprintf("%s  %s, cross-system timeouts %s, PDR %s",
 		s.Name, s.Mode, s.CrossSystemTimeouts, s.PDR)}
@@ -208,8 +215,8 @@ type event struct {
 	Data   string `json:"data,omitempty"`
 }
 
-// eventsOf takes a message apart: several events of guests, or one that some
-// program sent.
+// eventsOf returns the events of guests in a message. A message of another type, or one that cannot be decoded to its
+// end, adds one event with the raw data.
 func eventsOf(at time.Time, e smapi.Event) []event {
 	when := at.Format("2006-01-02T15:04:05.000Z07:00")
 	guests, err := smapi.DecodeGuestEvents(e)
@@ -240,7 +247,8 @@ func (e event) text() string {
 	return fmt.Sprintf("%s  type %d  %s", e.Time, e.Type, e.Data)
 }
 
-// traceLog is the log of the RECYCLE EXEC. A nil one logs nothing.
+// traceLog has a dump of each message, and a line for each result. It is nil if the user has asked for no log, and
+// result and end then do nothing.
 type traceLog struct {
 	w     io.Writer
 	file  io.Closer // nil for standard output
@@ -249,7 +257,7 @@ type traceLog struct {
 	err   error
 }
 
-// openTrace starts a log; like the EXEC it replaces the one of the last run.
+// openTrace starts a log, and overwrites that of the last run. The name "-" means standard output.
 func openTrace(env platform.Env, name string) (*traceLog, error) {
 	if name == "-" {
 		return &traceLog{w: env.Stdout, clock: env.Clock}, nil
@@ -269,12 +277,14 @@ func (l *traceLog) write(b []byte) {
 	}
 }
 
-// message logs one message. The client has masked the password.
+// message logs one message, in which the client has masked the password. The client gets this method only if there is
+// a log, so l is not nil.
 func (l *traceLog) message(direction byte, data []byte) {
-	l.write(smapi.AppendDump(nil, l.clock.Now(), direction, 0, data))
+	const socketReturnCode = 0
+	l.write(smapi.AppendDump(nil, l.clock.Now(), direction, socketReturnCode, data))
 }
 
-// result logs what came of it: the EXEC's line with the two codes.
+// result logs the outcome of a request. Its heading has the letter L where that of a message has the direction.
 func (l *traceLog) result(r result) {
 	if l != nil {
 		l.write(append(smapi.AppendDump(nil, l.clock.Now(), 'L', r.Return, nil), r.text()+"\n"...))

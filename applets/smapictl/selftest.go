@@ -36,7 +36,7 @@ func (t *tool) selftest(c *cli.Context) error {
 			return exit.Errorf(exitUsage, "smapictl: selftest: '%s' is not the user id of a guest", g)
 		}
 	}
-	if !c.IsSet("timeout") {
+	if !c.IsSet("timeout") { // The test has its own default for this global option.
 		t.client.ExchangeLimit = assumption.CallLimit
 	}
 	save, err := t.openReport(c.String("output"))
@@ -47,7 +47,7 @@ func (t *tool) selftest(c *cli.Context) error {
 		Client: t.client, Clock: t.env.Clock, Guests: guests, Listen: listen,
 		OnListening: func() { t.invite(guests, listen) },
 	}.Run(c.Context)
-	t.out.print(report.Text(), report)
+	t.out.print(report.Text(), report) // The report is printed and saved even if the test has failed.
 	saveErr := save(report)
 	if saveErr != nil {
 		return exit.Errorf(exitTransport, "smapictl: write the report: %v", saveErr)
@@ -55,7 +55,8 @@ func (t *tool) selftest(c *cli.Context) error {
 	return err
 }
 
-// openReport opens the file before the run, so that nobody logs a guest off in vain.
+// openReport opens the file for the report, and returns a function that writes and closes it. It is called before the
+// test, so that a bad path is noticed before the user has followed invite and logged a guest off.
 func (t *tool) openReport(name string) (save func(assumption.Report) error, err error) {
 	if name == "" {
 		return func(assumption.Report) error { return nil }, nil

@@ -1,6 +1,5 @@
-// Package smapid is the simulated z/VM as a service. The systems are in
-// internal/sim/zvmsim, the service in its package smapid. This package has
-// the options, the network and the control socket.
+// Package smapid is the command line of a daemon that simulates z/VM systems and their management API, SMAPI. It
+// parses the options and opens the control socket. The daemon itself is in internal/sim/smapid.
 package smapid
 
 import (
@@ -34,13 +33,13 @@ var Applet = applet.Applet{
 
 const summary = "simulate z/VM systems with their SMAPI servers"
 
-// Exit statuses of our own.
+// These are the exit statuses.
 const (
 	exitFailed = 1
 	exitUsage  = 2
 )
 
-// controlVariable names the control socket for both sides.
+// controlVariable names the control socket, for the daemon and for "smapid ctl".
 const controlVariable = "SMAPID_CONTROL"
 
 // instantVariable stands for --instant where another program starts smapid, such as the demo or the lab.
@@ -133,7 +132,7 @@ func daemonFlags(f *smapid.Flags) []cli.Flag {
 	}
 }
 
-// takeDurations copies the durations that were given.
+// takeDurations copies the durations from the command line. A delay that was not given stays nil.
 func takeDurations(c *cli.Context, f *smapid.Flags) {
 	take := func(name string) *time.Duration {
 		if !c.IsSet(name) {

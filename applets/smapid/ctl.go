@@ -1,3 +1,7 @@
+// This file is "smapid ctl", which inspects and controls a running simulator of z/VM through its control socket. A
+// member is one z/VM system of an SSI cluster, a guest is a virtual machine on it, and the HMC is the Hardware
+// Management Console of the mainframe.
+
 package smapid
 
 import (
@@ -41,24 +45,21 @@ type control struct {
 	patience time.Duration
 }
 
+// subcommand describes one command of "smapid ctl".
+type subcommand struct {
+	// args shows the arguments in the help, and usage says what the command does.
+	name, args, usage string
+	minArgs, maxArgs  int
+	run               func(*cli.Context) error
+	flags             []cli.Flag
+}
+
 func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 	t := &control{ctx: ctx, env: env}
-	command := func(
-		name, args, usage string, least, most int, f func(c *cli.Context) error, flags ...cli.Flag,
-	) *cli.Command {
-		return &cli.Command{Name: name, ArgsUsage: args, Usage: usage, Flags: flags, HideHelpCommand: true,
-			Action: func(c *cli.Context) error {
-				if n := c.NArg(); n < least || n > most {
-					return exit.Errorf(exitUsage, "smapid ctl %s: got %d arguments; usage: 'smapid ctl %s %s'",
-						name, n, name, args)
-				}
-				return t.failed(name, f(c))
-			}}
+	var commands []*cli.Command
+	for _, s := range t.subcommands() {
+		commands = append(commands, t.command(s))
 	}
-	guest := func(do string) func(c *cli.Context) error {
-		return func(c *cli.Context) error { return t.guest(c, do, c.Args().Get(1)) }
-	}
-	system := &cli.StringFlag{Name: "system", Usage: "look for the guest on the system `NAME`"}
 	return &cli.Command{
 		Name: "ctl", Usage: "inspect and control a running simulator", ArgsUsage: "COMMAND [argument ...]",
 		HideHelpCommand: true,
@@ -78,56 +79,69 @@ func ctlCommand(ctx context.Context, env platform.Env) *cli.Command {
 			}
 			return cmdline.ShowHelp(c)
 		},
-		Subcommands: []*cli.Command{
-			command("status", "", "show members, guests, endpoints and faults", 0, 0, t.status),
-			command("guest", "NAME [on|off]", "show a guest, or put it into a state at once, without hooks", 1, 2,
-				func(c *cli.Context) error {
-					return t.guest(c, c.Args().Get(1), "")
-				}, system),
-			command("logoff", "NAME", "force a guest off as an operator does", 1, 1, guest("logoff"), system),
-			command("logon", "NAME [MEMBER]", "log a guest on as an operator does", 1, 2, guest("logon"), system),
-			command("relocate", "NAME MEMBER", "move a guest to another member of its SSI cluster while it runs", 2, 2,
-				guest("relocate"), system),
-			command("die", "NAME", "simulate a guest that logs itself off", 1, 1, guest("die"), system),
-			command("panic", "NAME", "report that the kernel of a guest has stopped", 1, 1, guest("panic"), system),
-			command("wait", "NAME STATE", "wait until a guest is OFF, STARTING, ON or STOPPING", 2, 2, t.wait, system,
-				&cli.DurationFlag{Name: "limit", Value: time.Minute, Usage: "give up after `TIME`"}),
-			command("member", "NAME STATE", "make a member "+strings.Join(zvmsim.MemberStates(), ", "), 2, 2,
-				func(c *cli.Context) error {
-					return t.client().SetMemberState(t.ctx, c.Args().First(), c.Args().Get(1))
-				}),
-			command("authority", "MEMBER", "replace the AUTHLIST and NAMELIST of a member", 1, 1, t.authority,
-				&cli.StringFlag{Name: "authlist",
-					Usage: "use the AUTHLIST in `FILE`; without this option, the member has none"},
-				&cli.StringFlag{Name: "namelist", Usage: "use the NAMELIST in `FILE`"}),
-			command("faults", "", "show the faults", 0, 0, func(*cli.Context) error {
-				out, err := t.client().Faults(t.ctx)
-				return t.show(out, err, func(w io.Writer) { printFaults(w, out) })
-			}),
-			command("fault", "FAULT", "add a fault, and print its number", 1, 1, func(c *cli.Context) error {
-				out, err := t.client().AddFault(t.ctx, c.Args().First())
-				return t.show(out, err, func(w io.Writer) { fmt.Fprintln(w, out.ID) })
-			}),
-			command("unfault", "[NUMBER]", "remove a fault, or all", 0, 1, func(c *cli.Context) error {
-				return t.client().RemoveFault(t.ctx, c.Args().First())
-			}),
-			command("verbs", "", "list what a fault can do", 0, 0, func(*cli.Context) error { return t.verbs() }),
-			command("tls", "FAULT [ENDPOINT]",
-				"inject a TLS fault into one endpoint, or all: "+strings.Join(smapid.TLSFaults(), ", "),
-				1, 2, func(c *cli.Context) error {
-					in := smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)}
-					return t.client().SetTLSFault(t.ctx, in)
-				}),
-			command("hmc", "[TASK CPC/PARTITION | status NAME [STATUS] | fault FAULT]",
-				"show the partitions of the HMC, change one, or add a fault", 0, 3, t.hmc),
-			command("clock", "[advance TIME | rate FACTOR]", "show the clock, move it forward, or change its speed",
-				0, 2, t.clock),
-			command("log", "", "show the operator's log", 0, 0, t.log,
-				&cli.BoolFlag{Name: "follow", Usage: "keep printing new lines until interrupted"}),
-			command("stop", "", "stop the simulator", 0, 0, func(*cli.Context) error {
-				return t.client().Stop(t.ctx)
-			}),
+		Subcommands: commands,
+	}
+}
+
+// command returns the command that checks the number of arguments, and then runs s.
+func (t *control) command(s subcommand) *cli.Command {
+	return &cli.Command{
+		Name: s.name, ArgsUsage: s.args, Usage: s.usage, Flags: s.flags, HideHelpCommand: true,
+		Action: func(c *cli.Context) error {
+			n := c.NArg()
+			if n < s.minArgs || n > s.maxArgs {
+				return exit.Errorf(exitUsage, "smapid ctl %s: got %d arguments; usage: 'smapid ctl %s %s'",
+					s.name, n, s.name, s.args)
+			}
+			return t.failed(s.name, s.run(c))
 		},
+	}
+}
+
+// subcommands returns all commands, in the order of the help.
+func (t *control) subcommands() []subcommand {
+	system := &cli.StringFlag{Name: "system", Usage: "look for the guest on the system `NAME`"}
+	limit := &cli.DurationFlag{Name: "limit", Value: time.Minute, Usage: "give up after `TIME`"}
+	authList := &cli.StringFlag{
+		Name: "authlist", Usage: "use the AUTHLIST in `FILE`; without this option, the member has none",
+	}
+	nameList := &cli.StringFlag{Name: "namelist", Usage: "use the NAMELIST in `FILE`"}
+	follow := &cli.BoolFlag{Name: "follow", Usage: "keep printing new lines until interrupted"}
+	return []subcommand{
+		{name: "status", usage: "show members, guests, endpoints and faults", run: t.status},
+		{name: "guest", args: "NAME [on|off]", usage: "show a guest, or put it into a state at once, without hooks",
+			minArgs: 1, maxArgs: 2, run: t.showOrSetGuest, flags: []cli.Flag{system}},
+		{name: "logoff", args: "NAME", usage: "force a guest off as an operator does",
+			minArgs: 1, maxArgs: 1, run: t.changeGuest("logoff"), flags: []cli.Flag{system}},
+		{name: "logon", args: "NAME [MEMBER]", usage: "log a guest on as an operator does",
+			minArgs: 1, maxArgs: 2, run: t.changeGuest("logon"), flags: []cli.Flag{system}},
+		{name: "relocate", args: "NAME MEMBER",
+			usage:   "move a guest to another member of its SSI cluster while it runs",
+			minArgs: 2, maxArgs: 2, run: t.changeGuest("relocate"), flags: []cli.Flag{system}},
+		{name: "die", args: "NAME", usage: "simulate a guest that logs itself off",
+			minArgs: 1, maxArgs: 1, run: t.changeGuest("die"), flags: []cli.Flag{system}},
+		{name: "panic", args: "NAME", usage: "report that the kernel of a guest has stopped",
+			minArgs: 1, maxArgs: 1, run: t.changeGuest("panic"), flags: []cli.Flag{system}},
+		{name: "wait", args: "NAME STATE", usage: "wait until a guest is OFF, STARTING, ON or STOPPING",
+			minArgs: 2, maxArgs: 2, run: t.wait, flags: []cli.Flag{system, limit}},
+		{name: "member", args: "NAME STATE", usage: "make a member " + strings.Join(zvmsim.MemberStates(), ", "),
+			minArgs: 2, maxArgs: 2, run: t.setMemberState},
+		{name: "authority", args: "MEMBER", usage: "replace the AUTHLIST and NAMELIST of a member",
+			minArgs: 1, maxArgs: 1, run: t.authority, flags: []cli.Flag{authList, nameList}},
+		{name: "faults", usage: "show the faults", run: t.faults},
+		{name: "fault", args: "FAULT", usage: "add a fault, and print its number",
+			minArgs: 1, maxArgs: 1, run: t.addFault},
+		{name: "unfault", args: "[NUMBER]", usage: "remove a fault, or all", maxArgs: 1, run: t.removeFault},
+		{name: "verbs", usage: "list what a fault can do", run: t.verbs},
+		{name: "tls", args: "FAULT [ENDPOINT]",
+			usage:   "inject a TLS fault into one endpoint, or all: " + strings.Join(smapid.TLSFaults(), ", "),
+			minArgs: 1, maxArgs: 2, run: t.setTLSFault},
+		{name: "hmc", args: "[TASK CPC/PARTITION | status NAME [STATUS] | fault FAULT]",
+			usage: "show the partitions of the HMC, change one, or add a fault", maxArgs: 3, run: t.hmc},
+		{name: "clock", args: "[advance TIME | rate FACTOR]",
+			usage: "show the clock, move it forward, or change its speed", maxArgs: 2, run: t.clock},
+		{name: "log", usage: "show the operator's log", run: t.log, flags: []cli.Flag{follow}},
+		{name: "stop", usage: "stop the simulator", run: t.stop},
 	}
 }
 
@@ -228,7 +242,15 @@ func printFaults(w io.Writer, faults []zvmsim.FaultStatus) {
 	}
 }
 
-// guest shows a guest or does something to it.
+func (t *control) showOrSetGuest(c *cli.Context) error { return t.guest(c, c.Args().Get(1), "") }
+
+// changeGuest returns the command that performs the action do. Its second argument, if any, is a member.
+func (t *control) changeGuest(do string) func(*cli.Context) error {
+	return func(c *cli.Context) error { return t.guest(c, do, c.Args().Get(1)) }
+}
+
+// guest performs the action do on the guest that the first argument names, and prints its state. If do is "", it only
+// prints. member is where a logon or a relocation puts the guest.
 func (t *control) guest(c *cli.Context, do, member string) error {
 	name, system := c.Args().First(), c.String("system")
 	var g zvmsim.GuestStatus
@@ -259,7 +281,11 @@ func (t *control) wait(c *cli.Context) error {
 	}
 }
 
-// authority sends the files of a member.
+func (t *control) setMemberState(c *cli.Context) error {
+	return t.client().SetMemberState(t.ctx, c.Args().First(), c.Args().Get(1))
+}
+
+// authority replaces the files with which a member decides who may call which function of SMAPI.
 func (t *control) authority(c *cli.Context) error {
 	var in smapid.AuthorityRequest
 	if name := c.String("authlist"); name != "" {
@@ -286,7 +312,27 @@ func (t *control) authority(c *cli.Context) error {
 	return nil
 }
 
-func (t *control) verbs() error {
+func (t *control) faults(*cli.Context) error {
+	out, err := t.client().Faults(t.ctx)
+	return t.show(out, err, func(w io.Writer) { printFaults(w, out) })
+}
+
+func (t *control) addFault(c *cli.Context) error {
+	out, err := t.client().AddFault(t.ctx, c.Args().First())
+	return t.show(out, err, func(w io.Writer) { fmt.Fprintln(w, out.ID) })
+}
+
+func (t *control) removeFault(c *cli.Context) error {
+	return t.client().RemoveFault(t.ctx, c.Args().First())
+}
+
+func (t *control) setTLSFault(c *cli.Context) error {
+	return t.client().SetTLSFault(t.ctx, smapid.TLSRequest{Fault: c.Args().First(), Endpoint: c.Args().Get(1)})
+}
+
+func (t *control) stop(*cli.Context) error { return t.client().Stop(t.ctx) }
+
+func (t *control) verbs(*cli.Context) error {
 	w := tabwriter.NewWriter(t.env.Stdout, 0, 8, 2, ' ', 0)
 	for _, v := range zvmsim.Verbs() {
 		fmt.Fprintf(w, "%s\t%s\n", v.Name, v.Meaning)
@@ -316,6 +362,7 @@ func (t *control) clock(c *cli.Context) error {
 		in.Advance = arg
 	case c.NArg() == 2 && what == "rate":
 		rate, err := strconv.ParseFloat(arg, 64)
+		// In the request, 0 would mean no change. The simulator itself refuses the other rates that are out of range.
 		if err != nil || rate == 0 {
 			return exit.Errorf(exitUsage, "smapid ctl clock: rate '%s' is not a number above 0", arg)
 		}

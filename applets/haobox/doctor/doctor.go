@@ -71,30 +71,42 @@ func (t tool) times(c *cli.Context) error {
 	return cmdline.Print(t.env.Stdout, doctor.TimesText(times))
 }
 
+// diagnose gathers the facts about this node, and judges them.
+func (t tool) diagnose(c *cli.Context) ([]doctor.Finding, error) {
+	// This counts the checks that still hang when Gather returns. The command exits without waiting for them.
+	var unfinished sync.WaitGroup
+	facts, err := doctor.Gather(c.Context, t.env, &unfinished)
+	if err != nil {
+		return nil, cmdline.Fail("haobox doctor: %v", err)
+	}
+	return doctor.Judge(facts), nil
+}
+
+// examine prints the findings. With --fix, they are those that are left after the fixes.
 func (t tool) examine(c *cli.Context) error {
-	if c.Bool("fix") && t.env.InFolder() {
+	if c.Bool("fix") && t.env.InFolder() { // The fixes are shell commands, which would change the real machine.
 		return cmdline.Fail("haobox doctor: --fix only works on the real machine: unset HAOBOX_ROOT")
 	}
-	facts, err := doctor.Gather(c.Context, t.env, new(sync.WaitGroup))
+	findings, err := t.diagnose(c)
 	if err != nil {
-		return cmdline.Fail("haobox doctor: %v", err)
+		return err
 	}
-	all := doctor.Judge(facts)
-	if c.Bool("fix") && doctor.Fix(c.Context, t.env, all) {
-		if facts, err = doctor.Gather(c.Context, t.env, new(sync.WaitGroup)); err != nil {
-			return cmdline.Fail("haobox doctor: %v", err)
+	ranFixes := c.Bool("fix") && doctor.Fix(c.Context, t.env, findings)
+	if ranFixes {
+		findings, err = t.diagnose(c)
+		if err != nil {
+			return err
 		}
-		all = doctor.Judge(facts)
 	}
 	if c.Bool("json") {
-		err = cmdline.PrintJSON(t.env.Stdout, all)
+		err = cmdline.PrintJSON(t.env.Stdout, findings)
 	} else {
-		err = cmdline.Print(t.env.Stdout, doctor.Text(all))
+		err = cmdline.Print(t.env.Stdout, doctor.Text(findings))
 	}
 	if err != nil {
 		return err
 	}
-	if doctor.Worst(all) == severity.Problem {
+	if doctor.Worst(findings) == severity.Problem {
 		return exit.With(cmdline.ExitFailed)
 	}
 	return nil

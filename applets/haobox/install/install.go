@@ -26,7 +26,8 @@ func placementFlags() []cli.Flag {
 	}
 }
 
-// Command returns "haobox node install". all is the table of applets.
+// Command returns "haobox node install". all is the table of applets, which are the commands that the binary
+// provides through symlinks.
 func Command(env platform.Env, all []applet.Entry) *cli.Command {
 	return &cli.Command{
 		Name:      "install",
@@ -37,17 +38,17 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 		Flags: append(placementFlags(),
 			&cli.BoolFlag{Name: "no-copy", Usage: "only create the links, because the binary is already installed"}),
 		Action: func(c *cli.Context) error {
-			p, links, err := readTarget(c, env, all)
+			target, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
 			}
 			if !c.Bool("no-copy") {
-				err := p.CopyBinary()
+				err := target.CopyBinary()
 				if err != nil {
 					return cmdline.Fail("haobox node install: %w", err)
 				}
 			}
-			return cmdline.FailAll([]error{p.Install(links)})
+			return cmdline.FailAll([]error{target.Install(links)})
 		},
 	}
 }
@@ -63,17 +64,17 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 			"you can only remove individual applets.",
 		Flags: placementFlags(),
 		Action: func(c *cli.Context) error {
-			p, links, err := readTarget(c, env, all)
+			target, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
 			}
-			running := runningDaemon(p.FS)
-			if p.Complete && running != "" {
+			running := runningDaemon(target.FS)
+			if target.Complete && running != "" { // Complete means that no applet was named.
 				return cmdline.Fail("haobox node uninstall: %s is running, and this node could neither stop its "+
 					`services nor fence without the program: run "haobox node stop" or "haobox node remove" first`,
 					running)
 			}
-			return cmdline.FailAll([]error{p.Uninstall(links)})
+			return cmdline.FailAll([]error{target.Uninstall(links)})
 		},
 	}
 }
@@ -89,7 +90,7 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 	if err != nil {
 		return nil, nil, cmdline.Fail("%s: --root: %v", c.Command.HelpName, err)
 	}
-	p := &install.Target{
+	target := &install.Target{
 		FS: platform.Below(env.FS, root), Prefix: prefix, Complete: !c.Args().Present(), DryRun: c.Bool("dry-run"),
 		Out: env.Stdout,
 	}
@@ -109,7 +110,7 @@ func readTarget(c *cli.Context, env platform.Env, all []applet.Entry) (*install.
 	for _, e := range entries {
 		links = append(links, e.Links...)
 	}
-	return p, links, nil
+	return target, links, nil
 }
 
 // withLinksFor returns e with the links that name asks for. Some fence agents have two names: the usual one, which the

@@ -30,7 +30,7 @@ func Command(env platform.Env) *cli.Command {
 				return cmdline.Misuse(c, errors.New("report takes no arguments"))
 			case c.IsSet("o") && c.String("o") == "":
 				return exit.Errorf(cmdline.ExitUsage, "haobox cluster report: -o needs the name of a file")
-			case c.String("o") == "-" && c.Bool("json"):
+			case c.String("o") == "-" && c.Bool("json"): // The applet haobox adds --json to this command.
 				return exit.Errorf(cmdline.ExitUsage,
 					"haobox cluster report: -o - and --json both need standard output")
 			}

@@ -35,6 +35,9 @@ const maxHours = 1000000
 // month then has a few dozen.
 const defectShare = 20
 
+// eventShare is the percentage of faults that z/VM reports to fenced, truly or not.
+const eventShare = 10
+
 type tool struct {
 	env platform.Env
 }
@@ -81,18 +84,19 @@ func (t tool) runSimulation(c *cli.Context) error {
 		seeds.From, seeds.Count = c.Uint64("seed"), 1
 	}
 	bar := newBar(t.env.Stderr, seeds.Count)
-	report, last := seeds.RunAll(c.Context, bar.show)
+	report, lastRun := seeds.RunAll(c.Context, bar.show)
 	bar.end()
 	if c.Context.Err() != nil {
-		last = nil // what it would show is not the whole run
+		lastRun = nil // After an interruption, there is neither a timeline nor a diagram.
 	}
-	if c.Bool("trace") && last != nil {
-		if err := last.Timeline(t.env.Stdout); err != nil {
+	if c.Bool("trace") && lastRun != nil {
+		if err := lastRun.Timeline(t.env.Stdout); err != nil {
 			return fmt.Errorf("haobox config simulate: write the timeline: %w", err)
 		}
 	}
-	if file := c.String("svg"); file != "" && last != nil {
-		if err := draw(file, cfg.Conf, last); err != nil {
+	file := c.String("svg")
+	if file != "" && lastRun != nil {
+		if err := draw(file, cfg.Conf, lastRun); err != nil {
 			return cmdline.Fail("haobox config simulate: draw the run: %v", err)
 		}
 	}
@@ -103,8 +107,11 @@ func (t tool) runSimulation(c *cli.Context) error {
 	if err := write(t.env.Stdout); err != nil {
 		return fmt.Errorf("haobox config simulate: write the report: %w", err)
 	}
-	if err := verdict(report); err != nil || c.Context.Err() == nil {
+	if err := verdict(report); err != nil {
 		return err
+	}
+	if c.Context.Err() == nil {
+		return nil
 	}
 	return cmdline.Fail("haobox config simulate: interrupted after %d of %d runs; the report covers only those",
 		report.Seeds, seeds.Count)
@@ -134,8 +141,8 @@ func checkOptions(c *cli.Context) error {
 	return nil
 }
 
-// verdict is how a report ends: a simulation that failed itself says nothing of
-// the cluster.
+// verdict returns the command's error for a report, or nil. A failure of the simulator comes first, because such a run
+// says nothing about the cluster.
 func verdict(r *sim.Report) error {
 	if len(r.Failures) > 0 {
 		f := r.Failures[0]
@@ -149,7 +156,8 @@ func verdict(r *sim.Report) error {
 	return nil
 }
 
-// readConfig reads the configuration.
+// readConfig returns the settings of the simulation, from cluster.conf and the options. A file that the daemons would
+// refuse only gives a warning, as long as it can be simulated.
 func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 	file := config.File(t.env.Getenv)
 	if c.NArg() == 1 {
@@ -164,10 +172,17 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 		return sim.Config{}, cmdline.Fail("%v", err)
 	}
 	conf := config.Decode(doc)
-	cfg := sim.Config{Conf: conf, Rules: resource.Builtin(),
-		Faults: time.Duration(c.Float64("hours") * float64(time.Hour)),
-		Every:  c.Duration("every"), Calm: !c.Bool("people"), Trace: c.IsSet("seed"), Together: true,
-		Fencing: true, Events: 10}
+	cfg := sim.Config{
+		Conf:     conf,
+		Rules:    resource.Builtin(),
+		Faults:   time.Duration(c.Float64("hours") * float64(time.Hour)),
+		Every:    c.Duration("every"),
+		Calm:     !c.Bool("people"),
+		Trace:    c.IsSet("seed"), // A single run keeps the timeline for --trace and --svg.
+		Together: true,            // Several nodes may pause at the same time.
+		Fencing:  true,            // The real code of fenced runs.
+		Events:   eventShare,
+	}
 	if err := addDefects(c, &cfg); err != nil {
 		return cfg, err
 	}
@@ -175,9 +190,8 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 		return cfg, cmdline.Fail("haobox config simulate: %s: %v", file, err)
 	}
 	report := config.Validate(doc, config.Options{Rules: cfg.Rules})
-	if i := slices.IndexFunc(report.Issues, func(i config.Issue) bool {
-		return i.Severity == severity.Problem
-	}); i >= 0 {
+	i := slices.IndexFunc(report.Issues, func(issue config.Issue) bool { return issue.Severity == severity.Problem })
+	if i >= 0 {
 		fmt.Fprintf(t.env.Stderr, "haobox config simulate: the daemons would refuse this file: "+
 			"%v (\"haobox config check\" lists all errors)\n", report.Issues[i])
 	}
@@ -199,6 +213,7 @@ func addDefects(c *cli.Context, cfg *sim.Config) error {
 	return nil
 }
 
+// draw writes the diagram of a run to an SVG file.
 func draw(file string, conf *config.Config, r *sim.Result) error {
 	names := map[cluster.NodeID]string{}
 	for _, n := range conf.Nodes {
@@ -213,9 +228,9 @@ func draw(file string, conf *config.Config, r *sim.Result) error {
 
 // progressBar is a progress bar on a terminal; on anything else it is silent.
 type progressBar struct {
-	w     io.Writer
-	total uint64
-	shown uint64
+	w     io.Writer // It is nil without a terminal.
+	total uint64    // the number of runs
+	shown uint64    // the length of the bar that was last drawn
 }
 
 func newBar(w io.Writer, total uint64) *progressBar {
@@ -228,15 +243,16 @@ func newBar(w io.Writer, total uint64) *progressBar {
 
 func (b *progressBar) show(done uint64) {
 	const width = 40
-	k := uint64(float64(done) / float64(b.total) * width)
-	needsRedraw := k > b.shown || done == 1
+	filled := uint64(float64(done) / float64(b.total) * width)
+	needsRedraw := filled > b.shown || done == 1
 	if b.w != nil && needsRedraw {
-		b.shown = k
+		b.shown = filled
 		fmt.Fprintf(b.w, "\r[%s%s] %d of %d",
-			strings.Repeat("=", int(k)), strings.Repeat(" ", width-int(k)), done, b.total)
+			strings.Repeat("=", int(filled)), strings.Repeat(" ", width-int(filled)), done, b.total)
 	}
 }
 
+// end erases the bar.
 func (b *progressBar) end() {
 	if b.w != nil {
 		fmt.Fprint(b.w, "\r\x1b[K")

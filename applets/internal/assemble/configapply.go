@@ -10,7 +10,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ConfigApply returns this machine's part in bringing a cluster.conf to all nodes.
+// ConfigApply returns this machine's part in bringing a cluster.conf to all nodes. It adds what package daemon cannot
+// import: the check of a quorum disk, and the safeguards, which try a change beforehand and verify it afterwards.
 func ConfigApply(env platform.Env) *configapply.Node {
 	node := daemon.NewConfigApply(env)
 	node.QuorumDisk = device.Checker{FS: env.FS}

@@ -18,13 +18,13 @@ type FuncFlag struct {
 	// Name and Aliases are the spellings, without dashes.
 	Name    string
 	Aliases []string
-	// Label, if set, stands for the spellings in the help.
+	// Label, if set, replaces the spellings in the help.
 	Label string
 	// Arg names the value in the help. A flag without Arg takes no value.
 	Arg string
 	// Optional says that the value counts only if it is attached (-Dwarn), and is empty otherwise.
 	Optional bool
-	// Usage describes the flag. The help of an old command leaves out a flag without it.
+	// Usage describes the flag. Without it, the flag is hidden in the help of the commands that come from RHEL 6.
 	Usage string
 	// Set, if not nil, takes the value. An *exit.Error ends the command; any other error
 	// goes to OnUsageError.
@@ -41,7 +41,8 @@ type FuncFlag struct {
 // errInstead ends the parsing at a flag with Instead.
 var errInstead = errors.New("the flag replaces the action")
 
-// Apply implements cli.Flag. The rearranged line has only the first name.
+// Apply implements cli.Flag. It registers only Name, because Run has replaced each alias by that before the library
+// parses the line.
 func (f *FuncFlag) Apply(set *flag.FlagSet) error {
 	if f.arity() == getopt.None {
 		set.BoolFunc(f.Name, f.Usage, func(string) error { return f.take("") })
@@ -51,6 +52,7 @@ func (f *FuncFlag) Apply(set *flag.FlagSet) error {
 	return nil
 }
 
+// take handles one occurrence of the flag. An error ends the parsing.
 func (f *FuncFlag) take(value string) error {
 	f.given = true
 	if f.Set != nil {

@@ -15,18 +15,19 @@ import (
 // SuiteVersion is the release of the cluster suite whose behaviour the tools have.
 const SuiteVersion = "3.1.8"
 
-// HelpFlag is the option --help. label is how the help lists it, and names its short forms: "-h, -?".
+// HelpFlag returns the option --help, which shows the help instead of running the command. label is how the help lists
+// the option, and also names its short forms: "-h, -?".
 func HelpFlag(label, usage string) *FuncFlag {
 	f := &FuncFlag{Name: "help", Label: label, Usage: usage, Instead: ShowHelp}
 	for spelling := range strings.SplitSeq(label, ", ") {
 		if spelling != "--help" {
-			f.Aliases = append(f.Aliases, spelling[1:])
+			f.Aliases = append(f.Aliases, spelling[1:]) // An alias has no dash.
 		}
 	}
 	return f
 }
 
-// VersionFlag is an option that prints line and ends the command.
+// VersionFlag returns an option that prints line and ends the command. It needs at least one name.
 func VersionFlag(usage, line string, names ...string) *FuncFlag {
 	return &FuncFlag{Name: names[0], Aliases: names[1:], Usage: usage, Instead: func(c *cli.Context) error {
 		_, err := fmt.Fprintln(c.App.Writer, line)
@@ -49,7 +50,8 @@ func withHelpFlag(flags []cli.Flag) []cli.Flag {
 	return append(slices.Clip(flags), HelpFlag("--help, -h", "show help"))
 }
 
-// helpCommand is the library's subcommand "help", made again for each command.
+// helpCommand returns a new subcommand "help". That of the library is a package variable, to which each run writes.
+// In its actions, c.Lineage()[1] is the context of the parent command, whose help is wanted.
 func helpCommand(onUsageError cli.OnUsageErrorFunc) *cli.Command {
 	showParent := func(c *cli.Context) error { return ShowHelp(c.Lineage()[1]) }
 	return &cli.Command{
@@ -66,7 +68,7 @@ func helpCommand(onUsageError cli.OnUsageErrorFunc) *cli.Command {
 	}
 }
 
-// declaredSubcommands returns the subcommands of c without the one that Run has added.
+// declaredSubcommands returns the subcommands of c without "help", which Run has added as the last one.
 func declaredSubcommands(c *cli.Command) []*cli.Command {
 	if c.HideHelpCommand {
 		return c.Subcommands
@@ -82,7 +84,7 @@ func ShowHelp(c *cli.Context) error {
 
 // Help returns the help of the command.
 //
-// An old command has its layout in CustomAppHelpTemplate, which also serves those of its
+// A command that comes from RHEL 6 has its layout in CustomAppHelpTemplate, which also serves those of its
 // subcommands that have no template. In it, {{options FLAGS INDENT WIDTH}} lists flags one a
 // line: INDENT blanks, the spellings in a column of WIDTH, and the description. For other
 // layouts, {{spellings FLAG}} is the first column alone.
@@ -91,6 +93,7 @@ func Help(c *cli.Context) string {
 	layout := cmp.Or(c.App.CustomAppHelpTemplate, cli.AppHelpTemplate)
 	own := c.Command.CustomHelpTemplate
 	isSubcommand := c.Command.HelpName != c.App.Name
+	// Run gives cli.CommandHelpTemplate to a subcommand that has neither a template nor subcommands.
 	sharesLayout := c.App.CustomAppHelpTemplate != "" && own == cli.CommandHelpTemplate
 	if isSubcommand && !sharesLayout {
 		data, layout = c.Command, cmp.Or(own, cli.SubcommandHelpTemplate)
@@ -126,7 +129,7 @@ func listOptions(flags []cli.Flag, indent, width int) string {
 }
 
 // helpEntry returns the spellings of a flag with the name of its value, and its description.
-// In an old command, a flag of the library names its value first: "`FILE` read this one".
+// In a command that comes from RHEL 6, a flag of the library names its value first: "`FILE` read this one".
 func helpEntry(f cli.Flag) (head, usage string) {
 	var label, arg string
 	switch f := f.(type) {

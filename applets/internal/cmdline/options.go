@@ -1,4 +1,5 @@
-// This file describes options, for the commands that need not look like an original.
+// This file formats the options of a command for its help. It is for haobox's own commands, whose help need not
+// imitate that of a program that they replace.
 
 package cmdline
 
@@ -30,7 +31,7 @@ func OptionList(flags []cli.Flag) string {
 	return b.String()
 }
 
-// Dashed returns the name of an option as it is typed.
+// Dashed returns the name of an option as it is typed: with one dash for a single letter, and otherwise with two.
 func Dashed(option string) string { return strings.Repeat("-", min(len(option), 2)) + option }
 
 // DescribeFlag returns the placeholder of a flag's value, or "" if it takes none, and its description.
@@ -41,6 +42,7 @@ func DescribeFlag(f cli.Flag) (placeholder, usage string) {
 	case *cli.DurationFlag:
 		return "TIME", strings.ReplaceAll(f.Usage, "`", "")
 	case cli.DocGenerationFlag:
+		// By the convention of package cli, a word in backquotes in the description is the placeholder.
 		parts := strings.Split(f.GetUsage(), "`")
 		if len(parts) > 1 {
 			placeholder = parts[1]
@@ -62,5 +64,6 @@ func defaultOf(f cli.Flag) string {
 	if slices.Contains([]string{"0", "0s", "false"}, text) {
 		return ""
 	}
+	// Shorten durations: 2h0m0s becomes 2h, and 5m0s becomes 5m.
 	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(text)
 }

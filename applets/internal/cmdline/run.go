@@ -12,6 +12,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file makes urfave/cli ("the library") accept the command lines of getopt_long(3). Package getopt first
+// rearranges the words into a form that the library can parse. A "fault" is a word that it finds invalid.
+
 // completionFlag as the last word makes the library print what a shell can offer next.
 const completionFlag = "--generate-bash-completion"
 
@@ -33,8 +36,8 @@ type Dialect struct {
 	FaultsAreOperands bool
 	// SkipFault, if set, is told of each invalid option, and the command goes on without it.
 	SkipFault func(*getopt.SyntaxError)
-	// Shared are the flags of a command whose options, and those of its subcommands, may
-	// stand on either side of the subcommand's name.
+	// Shared are the flags of one command whose options, and those of its subcommands, may stand on either side of the
+	// subcommand's name. That command is recognized by the first of these flags.
 	Shared []cli.Flag
 	// Wrapper names the subcommand whose operands hold another program's command line.
 	Wrapper string
@@ -84,12 +87,15 @@ func configure(app *cli.App, env platform.Env, calledAs string) {
 	app.Compiled = time.Unix(0, 0)                    // spares the library a look at the binary
 	// The library's help flag and help command are package variables, and each run writes to them.
 	app.HideHelp, app.HideHelpCommand, app.HideVersion = true, true, true
+	// A command with a help text of its own gets completion only if it brings its own function for that.
 	app.EnableBashCompletion = app.CustomAppHelpTemplate == "" || app.BashComplete != nil
 	if app.OnUsageError == nil {
 		app.OnUsageError = GetoptError
 	}
 	app.Flags = withHelpFlag(app.Flags)
 	configureCommands(app.Commands, app.OnUsageError)
+	// A flag like --help ends the parsing with an error, which must not be reported as a mistake. The subcommands have
+	// inherited the plain handler, and wrap it themselves.
 	app.OnUsageError = unlessEndedByFlag(app.OnUsageError)
 }
 

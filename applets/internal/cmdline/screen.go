@@ -23,12 +23,14 @@ import (
 // below erase the rest of a line and of the screen (ECMA-48, CUP, EL, ED).
 const home, toEnd, below = "\x1b[H", "\x1b[K", "\x1b[J"
 
-// fit cuts a text to a terminal, so that nothing wraps or scrolls: it leaves
-// the last line to the cursor and says how many lines are missing.
+// fit cuts a text to the size of a terminal, so that nothing wraps or scrolls. It leaves the last line to the cursor,
+// and says how many lines are missing. A size of 0 is unknown, and sets no limit.
 func fit(text string, columns, lines int) string {
 	all := strings.Split(strings.TrimSuffix(text, "\n"), "\n")
-	if room := max(lines-1, 2); lines > 0 && len(all) > room {
-		all = append(all[:room-1:room-1], fmt.Sprintf("(%d more lines)", len(all)-room+1))
+	room := max(lines-1, 2) // Even a tiny terminal gets one line of the text, and the note.
+	if lines > 0 && len(all) > room {
+		shown := room - 1
+		all = append(all[:shown:shown], fmt.Sprintf("(%d more lines)", len(all)-shown))
 	}
 	for i, l := range all {
 		if columns > 0 {
@@ -38,14 +40,15 @@ func fit(text string, columns, lines int) string {
 	return strings.Join(all, "\n") + "\n"
 }
 
-// cut leaves so many columns of a line; colours need none, and stay whole.
+// cut shortens a line to a number of columns. It keeps all colour sequences (from ESC to "m"), which take no room, so
+// that a colour is still reset at the end.
 func cut(line string, columns int) string {
 	var b strings.Builder
-	colour := false
+	inSequence := false
 	for _, r := range line {
 		switch {
-		case colour || r == '\x1b':
-			colour = r != 'm'
+		case inSequence || r == '\x1b':
+			inSequence = r != 'm'
 		case columns == 0:
 			continue
 		default:
@@ -56,10 +59,10 @@ func cut(line string, columns int) string {
 	return b.String()
 }
 
-// Redraw asks next for what is to be shown, every so often, until ctx ends or next
-// gives nil, and writes it. On a terminal each picture is drawn over the one before,
-// line by line, so that nothing flickers, and at once when the terminal changes its
-// size. No mode of the terminal is changed, so that nothing is to be undone.
+// Redraw calls next at the interval every, and writes the picture that it returns, until ctx ends or next returns nil.
+// A picture is a function that renders the text, so that it can be rendered again when the terminal changes its size.
+// On a terminal, each picture is drawn over the one before, so that nothing flickers. Redraw changes no mode of the
+// terminal, so there is nothing to undo.
 func Redraw(ctx context.Context, env platform.Env, every time.Duration, next func() (picture func() string)) error {
 	resized := make(chan os.Signal, 1)
 	columns, _ := proc.ScreenSize(env.Stdout)
@@ -68,12 +71,12 @@ func Redraw(ctx context.Context, env platform.Env, every time.Duration, next fun
 		signal.Notify(resized, unix.SIGWINCH)
 		defer signal.Stop(resized)
 	}
-	for clear := true; ; clear = false {
+	for first := true; ; first = false {
 		picture := next()
 		if picture == nil || ctx.Err() != nil {
 			return nil
 		}
-		if err := draw(env.Stdout, picture(), terminal, clear); err != nil {
+		if err := draw(env.Stdout, picture(), terminal, first); err != nil {
 			return err
 		}
 		over, stop := env.Clock.After(every)
@@ -95,11 +98,12 @@ func Redraw(ctx context.Context, env platform.Env, every time.Duration, next fun
 	}
 }
 
-func draw(w io.Writer, text string, terminal, clear bool) error {
+// draw writes a text. On a terminal it overwrites the screen line by line, or with erase it clears the screen first.
+func draw(w io.Writer, text string, terminal, erase bool) error {
 	if terminal {
 		columns, lines := proc.ScreenSize(w)
 		text = fit(text, columns, lines)
-		if clear {
+		if erase {
 			text = home + below + text
 		} else {
 			text = home + strings.ReplaceAll(text, "\n", toEnd+"\n") + below

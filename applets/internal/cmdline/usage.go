@@ -1,4 +1,5 @@
-// This file words the mistakes on a command line.
+// This file has the messages for mistakes on a command line. The tools that replace those of Red Hat's cluster suite
+// keep its wording and its exit status, and the other commands have a wording of their own.
 
 package cmdline
 
@@ -45,14 +46,16 @@ func UsageError(c *cli.Context, err error, _ bool) error {
 	if c.Command != nil && c.Command.HelpName != "" {
 		command = c.Command.HelpName
 	}
-	var fault *getopt.SyntaxError
+	var fault *getopt.SyntaxError // It stays nil for other errors.
+	// A command without subcommands gives its full name. All other messages begin with that of the program.
 	if errors.As(err, &fault) && len(declaredSubcommands(c.Command)) == 0 {
 		return exit.Errorf(ExitUsage, "%s: %v%s", command, fault, optionHint(c, fault, command))
 	}
 	text := err.Error()
 	if c.Command != nil {
+		// The flag package rejects a number or a duration with a bare "parse error". Say what is expected instead.
 		for _, f := range c.Command.Flags {
-			want, name := "it must be a number", f.Names()[0] // The flag package gives no reason.
+			want, name := "it must be a number", f.Names()[0]
 			if _, ok := f.(*cli.DurationFlag); ok {
 				want = "use a time such as 90s, 30m or 48h"
 			}
@@ -77,7 +80,7 @@ func optionHint(c *cli.Context, fault *getopt.SyntaxError, command string) strin
 			names = append(names, f.Names()[0])
 		}
 		name := suggest.Closest(strings.TrimLeft(fault.Spelling, "-"), names)
-		if len(name) > 1 {
+		if len(name) > 1 { // Only long options are suggested.
 			return fmt.Sprintf("; did you mean '--%s'?", name)
 		}
 	}

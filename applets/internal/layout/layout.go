@@ -1,4 +1,4 @@
-// Package layout has the old output formats that several commands print.
+// Package layout has the output formats of RHEL 6's cluster tools that several of our commands print.
 package layout
 
 import (
@@ -21,10 +21,11 @@ func FenceDomain(d api.FenceDomain) string {
 	return b.String() + "\n"
 }
 
-// NotJoined is what these commands say on a node that is not in the fence domain.
+// NotJoined is what fence_tool and cman_tool say on a node that is not in the fence domain.
 const NotJoined = `this node is not in the fence domain; join it with "fence_tool join", or see "haobox status"`
 
-// FenceDomainHint returns their line for standard error while the domain is waiting, and otherwise "".
+// FenceDomainHint returns a line for standard error while the domain waits for quorum or for a fencing, and otherwise
+// "".
 func FenceDomainHint(d api.FenceDomain) string {
 	if d.Wait != api.PhaseQuorum && d.Wait != api.PhaseFencing {
 		return ""
