@@ -1,3 +1,5 @@
+// This file has the types for IPVS, the load balancer in the Linux kernel. A node that runs it is called a director.
+
 package platform
 
 import "net/netip"
@@ -20,7 +22,7 @@ type RealServer struct {
 	Weight int
 	// NAT says that packets get its address. Otherwise they are routed to it unchanged.
 	NAT bool
-	// Connections is how many the kernel counts for it, open or lately closed. It is only read.
+	// Connections is how many the kernel counts for it, open or lately closed. It is ignored when a server is set.
 	Connections int
 }
 

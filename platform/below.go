@@ -6,7 +6,8 @@ import (
 	"path"
 )
 
-// Below returns a file system whose / is the folder root of files.
+// Below returns a view of files in which the folder root appears as /. No name leads out of root through "..", but a
+// symbolic link can, so this is not a security boundary.
 func Below(files FS, root string) FS { return below{files, root} }
 
 type below struct {
@@ -14,6 +15,7 @@ type below struct {
 	root string
 }
 
+// at returns the name in the underlying file system. Cleaning it as an absolute path first drops any leading "..".
 func (b below) at(name string) string { return path.Join(b.root, path.Clean("/"+name)) }
 
 func (b below) Path(name string) string                    { return b.fs.Path(b.at(name)) }

@@ -26,7 +26,7 @@ func (SystemClock) Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// After returns a channel that delivers one time after d.
+// After returns a channel that delivers the time once after d, and a function that stops the timer.
 func (SystemClock) After(d time.Duration) (<-chan time.Time, func()) {
 	t := time.NewTimer(d)
 	return t.C, func() { t.Stop() }

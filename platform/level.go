@@ -19,8 +19,8 @@ const (
 	LevelDebug   = slog.LevelDebug
 )
 
-// levels stand at their severities. The first word is the one of syslog(3);
-// cluster.conf and shell agents also use the others.
+// levels is indexed by the severity of syslog(3). The first word of each is its name there. cluster.conf and shell
+// agents also use the others.
 var levels = [...]struct {
 	level slog.Level
 	words []string
@@ -35,7 +35,8 @@ var levels = [...]struct {
 	{LevelDebug, []string{"debug"}},
 }
 
-// Severity is the number that syslog(3) gives a level: 0 is emerg, 7 is debug.
+// Severity is the number that syslog(3) gives a level: 0 is emerg, 7 is debug. A level between two of the eight
+// counts as the less severe one.
 func Severity(l slog.Level) int {
 	for n, x := range levels {
 		if l >= x.level {

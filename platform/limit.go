@@ -24,7 +24,7 @@ const (
 type Stopwatch struct {
 	clock Clock
 	began time.Time
-	// every is the time between two looks at the clock. It is 0 for a simulated clock, whose jumps are no pauses.
+	// every is the time between two looks at the clock. It is 0 for a simulated clock, whose jumps are not pauses.
 	every time.Duration
 
 	mu       sync.Mutex
@@ -38,7 +38,9 @@ func StartStopwatch(clock Clock, limit time.Duration) *Stopwatch {
 	return startStopwatch(clock, limit, nil)
 }
 
-// startStopwatch also calls expire once at the limit, if it is not nil. That needs the SystemClock.
+// startStopwatch is StartStopwatch with a callback. Unless expire is nil, the timer's goroutine calls it once at the
+// limit. It may still do so while Stop is being called. With a simulated clock there is no timer, and expire is never
+// called.
 func startStopwatch(clock Clock, limit time.Duration, expire func()) *Stopwatch {
 	now := clock.Now()
 	s := &Stopwatch{clock: clock, began: now, lookedAt: now}
@@ -48,6 +50,7 @@ func startStopwatch(clock Clock, limit time.Duration, expire func()) *Stopwatch 
 	s.every = max(limit/looksPerLimit, shortestLook)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	// The lock keeps the callback from seeing s.timer before it is set. After that, nil means that Stop was called.
 	s.timer = time.AfterFunc(min(s.every, limit), func() {
 		next, elapsed := s.every, s.Elapsed()
 		if expire != nil {
@@ -113,14 +116,15 @@ func WithLimit(parent context.Context, limit time.Duration) (context.Context, co
 	s := startStopwatch(SystemClock{}, limit, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.expired = inner.Err() == nil
+		c.expired = inner.Err() == nil // If the context has ended already, it keeps its error.
 		cancel()
 	})
 	return c, func() { s.Stop(); cancel() }
 }
 
-// limitedContext has the values of its parent and not those of inner. Otherwise the contexts that are derived from it
-// would take their error from inner.
+// limitedContext is the context of WithLimit. It ends with inner, but reports context.DeadlineExceeded if the limit
+// was the cause. It embeds the parent, and not inner, on purpose: package context finds a cancellable ancestor through
+// Value. If it found inner, derived contexts would take their error from there, and report context.Canceled.
 type limitedContext struct {
 	context.Context
 	inner context.Context

@@ -114,8 +114,8 @@ type Cmd struct {
 // (url.PathEscape) follows.
 const GroupPrefix = "haobox:"
 
-// GroupName is the Cmd.Group of a resource, "type:name". root is HAOBOX_ROOT: it
-// tells nodes apart that share a machine, and is "" on a machine of their own.
+// GroupName returns the Cmd.Group of a resource, which is given as "type:name". root is HAOBOX_ROOT, the folder of a
+// node that shares its machine with others. Its checksum keeps their groups apart. It is "" for any other node.
 func GroupName(resource, root string) string {
 	if root == "" {
 		return resource

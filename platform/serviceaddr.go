@@ -23,12 +23,13 @@ func (a ServiceAddr) Candidates(n *Network) (out []CandidateLink) {
 	best := 0
 	for _, have := range n.Addrs {
 		bits := have.Prefix.Bits()
+		// An interface may have several addresses in one network, but is listed only once for them.
 		repeated := len(out) > 0 && out[len(out)-1].Link.Index == have.Link && out[len(out)-1].Bits == bits
 		if repeated || !a.InNetworkOf(have) {
 			continue
 		}
 		l := n.Link(have.Link)
-		if l == nil || n.Slave(l) {
+		if l == nil || n.Slave(l) { // The addresses of a bond or team belong on its master.
 			continue
 		}
 		preferred := a.Prefer == "" || a.Prefer == l.Name
@@ -44,14 +45,15 @@ func (a ServiceAddr) Candidates(n *Network) (out []CandidateLink) {
 			best, out = rank, nil
 		}
 		if rank == best {
+			// After FitsPrefix, a.Bits is larger only if it is a host prefix, which the address then keeps.
 			out = append(out, CandidateLink{l, max(bits, a.Bits)})
 		}
 	}
 	if len(out) > 0 {
 		return out
 	}
-	// Differs from rgmanager: an interface that is named needs no address of
-	// the network if the prefix length is stated.
+	// If both the interface and the prefix length are stated, the interface needs no other address in that network.
+	// Red Hat's rgmanager does not allow this.
 	for i := range n.Links {
 		if n.Links[i].Name == a.Prefer && a.Bits >= 0 {
 			return []CandidateLink{{&n.Links[i], a.Bits}}
@@ -67,7 +69,8 @@ func (a ServiceAddr) FitsPrefix(bits int) bool {
 	return !namesNetwork || a.Bits == bits
 }
 
-// InNetworkOf reports whether the address is in the network of another one.
+// InNetworkOf reports whether the address is in the network of another one. It is false for the address itself, which
+// may be on an interface already.
 func (a ServiceAddr) InNetworkOf(other LinkAddr) bool {
 	return other.Prefix.Addr() != a.Addr && other.Prefix.Contains(a.Addr)
 }

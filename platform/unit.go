@@ -19,8 +19,9 @@ type Unit struct {
 	Invocation string
 	// Restarts is how often Restart= has started the unit since it was last started on request.
 	Restarts uint32
-	// Marker changes with each job that restarts the unit. It is "" after a job that stops it, and if the unit has
-	// not been marked.
+	// Marker tells a requested stop or restart from a crash. It is the invocation ID of an empty companion unit that
+	// haobox starts, and that systemd stops and restarts along with this one. So it changes with each requested
+	// restart. It is "" after a requested stop, and if there is no such companion.
 	Marker string
 	// Skipped says that the last start did nothing, because a condition was not met.
 	Skipped bool
@@ -28,7 +29,7 @@ type Unit struct {
 	OneShot bool
 	// Programs are those of ExecStart.
 	Programs []string
-	// Setup is what the unit is made of.
+	// Setup has the files, programs and accounts that the unit needs.
 	Setup UnitSetup
 	// Listen has the addresses of ListenStream in a socket unit, such as "[::]:80" or a path.
 	Listen []string

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// callLimit bounds the wait for the master to take a message or to answer. Ours.
+	// callLimit bounds the wait for the master to take a message or to answer. Our choice.
 	callLimit = 10 * time.Second
-	// maxBulk bounds the variables of an answer to GetBulk. Ours: more do not fit into a UDP packet.
+	// maxBulk bounds the variables of an answer to GetBulk. Our choice: more do not fit into a UDP packet.
 	maxBulk = 2048
 	// defaultPriority is that of a registration (RFC 2741, 6.2.3).
 	defaultPriority = 127
@@ -30,8 +30,10 @@ const (
 
 // Session is a connection to the master. It is not safe for concurrent use.
 type Session struct {
-	conn       net.Conn
-	release    func() bool
+	conn net.Conn
+	// release keeps the end of Open's context from closing conn.
+	release func() bool
+	// id is the session's ID, and packet is the ID of the last request that was sent.
 	id, packet uint32
 	// view returns what Serve answers from.
 	view func() []Variable
@@ -46,6 +48,7 @@ func Open(ctx context.Context, socket, description string, patience time.Duratio
 	}
 	s := &Session{conn: conn, view: func() []Variable { return nil }}
 	s.release = context.AfterFunc(ctx, func() { _ = conn.Close() })
+	// An Open PDU has the timeout, three reserved bytes, an optional OID and a description (RFC 2741, 6.2.1).
 	e := encoder{byte(patience / time.Second), 0, 0, 0}
 	e.oid(nil)
 	e.text(description)
@@ -76,6 +79,7 @@ func (s *Session) Notify(kind OID, variables []Variable) error {
 func (s *Session) Serve(subtrees []OID, view func() []Variable, ready func()) error {
 	s.view = view
 	for _, subtree := range subtrees {
+		// A Register PDU begins with the timeout (0 for the session's), the priority, range_subid and a reserved byte.
 		e := encoder{0, defaultPriority, 0, 0}
 		e.oid(subtree)
 		if _, err := s.call(pduRegister, e); err != nil {
@@ -133,6 +137,7 @@ func refusal(d *decoder) error {
 	}
 }
 
+// answer handles a message of the master, and sends the response if it needs one.
 func (s *Session) answer(h header, d *decoder) error {
 	if h.kind == pduClose {
 		return errors.New("the master has closed the session")
@@ -156,7 +161,7 @@ func respond(h header, d *decoder, view func() []Variable) []byte {
 	case h.flags&flagContext != 0:
 		code = unsupportedContext
 	case h.kind == pduTestSet:
-		code, index = notWritable, 1
+		code, index = notWritable, 1 // The error is that of the first variable.
 	case h.kind == pduGet || h.kind == pduGetNext:
 		all := view()
 		for _, r := range ranges(d) {
@@ -190,7 +195,7 @@ func ranges(d *decoder) (all []searchRange) {
 	for len(d.rest) > 0 {
 		var r searchRange
 		r.start, r.include = d.oid()
-		r.end, _ = d.oid()
+		r.end, _ = d.oid() // The flag include has no meaning for the end.
 		all = append(all, r)
 	}
 	return all

@@ -1,3 +1,6 @@
+// This file encodes and decodes the messages of AgentX (RFC 2741), the protocol between a subagent and the "master",
+// which is snmpd.
+
 package agentx
 
 import (
@@ -65,8 +68,9 @@ const (
 )
 
 const (
-	headerSize = 20
-	// maxPayload bounds a message of the master. Ours: a request over UDP has less than 64 KiB.
+	protocolVersion = 1
+	headerSize      = 20
+	// maxPayload bounds a message of the master. Our choice: a request over UDP has less than 64 KiB.
 	maxPayload = 1 << 20
 )
 
@@ -84,7 +88,7 @@ func (e *encoder) u16(n uint16)    { *e = binary.BigEndian.AppendUint16(*e, n) }
 func (e *encoder) u32(n uint32)    { *e = binary.BigEndian.AppendUint32(*e, n) }
 
 func (e *encoder) oid(o OID) {
-	e.bytes(byte(len(o)), 0, 0, 0)
+	e.bytes(byte(len(o)), 0, 0, 0) // The count is followed by no prefix, no "include", and a reserved byte.
 	for _, id := range o {
 		e.u32(id)
 	}
@@ -96,6 +100,7 @@ func (e *encoder) text(s string) {
 	e.bytes(make([]byte, -len(s)&3)...) // This pads it to a multiple of four bytes.
 }
 
+// name writes what comes before the value of a variable: its type, two reserved bytes, and its name.
 func (e *encoder) name(kind uint16, o OID) {
 	e.u16(kind)
 	e.u16(0)
@@ -127,7 +132,7 @@ func (x exception) encode(e *encoder, name OID) { e.name(uint16(x), name) }
 
 // message returns the header and the payload as they are sent.
 func (h header) message(payload []byte) []byte {
-	e := encoder{1, h.kind, flagBigEndian, 0}
+	e := encoder{protocolVersion, h.kind, flagBigEndian, 0}
 	for _, n := range []uint32{h.session, h.transaction, h.packet, uint32(len(payload))} {
 		e.u32(n)
 	}
@@ -161,37 +166,39 @@ func (d *decoder) fail(why string) {
 func (d *decoder) u16() uint16 { return d.order.Uint16(d.take(2)) }
 func (d *decoder) u32() uint32 { return d.order.Uint32(d.take(4)) }
 
-// oid also returns the field "include" (RFC 2741, 5.1).
+// oid reads an identifier. include says that a search which starts at it may return that identifier itself (RFC 2741,
+// 5.1 and 5.2).
 func (d *decoder) oid() (o OID, include bool) {
-	// The bytes are: the count of numbers, x for the prefix 1.3.6.1.x or else 0, include, and a reserved one.
-	head := d.take(4)
-	if head[1] != 0 {
-		o = OID{1, 3, 6, 1, uint32(head[1])}
+	head := d.take(4) // The last byte is reserved.
+	count, prefix, include := head[0], head[1], head[2] != 0
+	if prefix != 0 { // It abbreviates 1.3.6.1.prefix.
+		o = OID{1, 3, 6, 1, uint32(prefix)}
 	}
-	if len(o)+int(head[0]) > MaxOID {
+	if len(o)+int(count) > MaxOID {
 		d.fail("an identifier is too long")
 		return nil, false
 	}
-	for range head[0] {
+	for range count {
 		o = append(o, d.u32())
 	}
-	return o, head[2] != 0
+	return o, include
 }
 
 // receive reads one message. The error is io.EOF if the master has closed the connection before it.
 func receive(r io.Reader) (header, *decoder, error) {
-	var head [headerSize]byte // It begins with the version, the type and the flags.
+	var head [headerSize]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return header{}, nil, err
 	}
+	version, kind, flags := head[0], head[1], head[2] // The fourth byte is reserved.
 	d := &decoder{rest: head[4:], order: binary.LittleEndian}
-	if head[2]&flagBigEndian != 0 {
+	if flags&flagBigEndian != 0 {
 		d.order = binary.BigEndian
 	}
-	h := header{kind: head[1], flags: head[2], session: d.u32(), transaction: d.u32(), packet: d.u32()}
+	h := header{kind: kind, flags: flags, session: d.u32(), transaction: d.u32(), packet: d.u32()}
 	size := d.u32()
-	if head[0] != 1 || size > maxPayload {
-		return h, nil, fmt.Errorf("%w: version %d, %d bytes", ErrMalformed, head[0], size)
+	if version != protocolVersion || size > maxPayload {
+		return h, nil, fmt.Errorf("%w: version %d, %d bytes", ErrMalformed, version, size)
 	}
 	d.rest = make([]byte, size)
 	_, err := io.ReadFull(r, d.rest)

@@ -8,10 +8,11 @@ import (
 	"unsafe"
 )
 
-// shown are the arguments in the memory that the kernel shows. The runtime makes no copy of them.
+// shown are the original arguments. The runtime makes no copy of them, so these strings point into the writable memory
+// that the kernel shows as /proc/PID/cmdline.
 var shown = os.Args
 
-// init gives the program copies, which Hide leaves alone.
+// init gives the program copies, so that no string that it uses changes when Hide overwrites the originals.
 func init() {
 	os.Args = make([]string, len(shown))
 	for i, arg := range shown {
@@ -19,8 +20,9 @@ func init() {
 	}
 }
 
-// Hide overwrites a secret at the end of each argument of this process, on Linux. That only shortens the time for
-// which others can see it, and a parent such as sudo still shows it.
+// Hide overwrites a secret at the end of each argument of this process, as in --password=SECRET. It works only on
+// Linux, and does nothing for an empty secret. It only shortens the time for which others can see it, and a parent
+// such as sudo still shows it.
 func Hide(secret string) {
 	if runtime.GOOS != "linux" {
 		return

@@ -14,7 +14,8 @@ import (
 
 // Uses describes how this machine uses the device: mounted, as swap, below another
 // device, claimed exclusively (open(2), O_EXCL), or as a member of LVM or md. After
-// an error the use is unknown, which does not mean unused.
+// an error the result may be incomplete, so it does not mean that the device is unused. r says where /proc and /sys
+// are.
 func Uses(path string, r Roots) ([]string, error) {
 	n, err := NumberOf(path)
 	if err != nil {
@@ -40,7 +41,7 @@ func Uses(path string, r Roots) ([]string, error) {
 			uses = append(uses, use)
 		}
 	}
-	if len(uses) == 0 {
+	if len(uses) == 0 { // The uses above claim the device too, and say more.
 		held, err := Held(path)
 		if err != nil {
 			return nil, err
@@ -54,9 +55,9 @@ func Uses(path string, r Roots) ([]string, error) {
 		return uses, err
 	}
 	defer d.Close()
-	sign, err := signature(d)
-	if sign != "" {
-		uses = append(uses, sign)
+	member, err := signature(d)
+	if member != "" {
+		uses = append(uses, member)
 	}
 	return uses, err
 }
@@ -115,10 +116,11 @@ const (
 	mdMagic = 0xa92b4efc
 )
 
-// signature looks for what LVM and md leave on a member.
+// signature describes the LVM label or the superblock of md (software RAID) on a device, or returns "" if it has none.
 func signature(d *Device) (string, error) {
 	const head = 8192 // These first bytes hold LVM's label, and the md superblocks 1.1 and 1.2.
-	// read returns the bytes from the offset at on. It reads whole sectors, and less than n at the end of the device.
+	// read returns the bytes from the offset at on. It reads whole sectors, so the result may be longer than n. It is
+	// shorter at the end of the device.
 	read := func(at int64, n int) ([]byte, error) {
 		unit := int64(d.sector)
 		from := at / unit * unit

@@ -1,7 +1,6 @@
 //go:build linux
 
-// This file is the client of corosync's service cmap. Its messages are the C structures of ipc_cmap.h. The bare
-// numbers below are their sizes and the offsets of their fields, in bytes.
+// This file is the client of corosync's service cmap. Its messages are the C structures of ipc_cmap.h.
 
 package corosync
 
@@ -35,6 +34,31 @@ const (
 
 	cmapMaxValue = 16384
 	cmapMaxKey   = 255
+)
+
+// The layout of the messages, in bytes. Each field after the header begins at a multiple of cmapSlot.
+const (
+	cmapSlot = 8
+	// Most requests begin with a key. That is a mar_name_t, which has a slot for the length and 256 bytes of text.
+	cmapKeyLengthAt = requestHeader
+	cmapKeyTextAt   = cmapKeyLengthAt + cmapSlot
+	cmapKeyEnd      = cmapKeyTextAt + 256
+
+	// The requests get and set go on with the length of the value. In set, the type and the value follow.
+	cmapLengthAt  = cmapKeyEnd
+	cmapGetSize   = cmapLengthAt + cmapSlot
+	cmapSetTypeAt = cmapLengthAt + cmapSlot
+	cmapSetSize   = cmapSetTypeAt + cmapSlot
+	// The request track goes on with the kinds of changes, and a handle of the client that stays 0.
+	cmapTrackKindsAt = cmapKeyEnd
+	cmapTrackSize    = cmapTrackKindsAt + 2*cmapSlot
+	// The requests without a key have one number after the header.
+	cmapShortSize = requestHeader + cmapSlot
+
+	// The reply to get has the length, the type and the value.
+	cmapReplyLengthAt = replyHeader
+	cmapReplyTypeAt   = cmapReplyLengthAt + cmapSlot
+	cmapReplyValueAt  = cmapReplyTypeAt + cmapSlot
 )
 
 // Type is the type of a cmap value (cmap_value_types_t of cmap.h).
@@ -85,7 +109,9 @@ func (v Value) Uint() (uint64, bool) {
 	case 8:
 		n = binary.NativeEndian.Uint64(v.Bytes)
 	}
-	if signed := v.Type%2 == 1; signed && n>>(8*size-1) != 0 {
+	signed := v.Type%2 == 1 // It is the first of its pair.
+	signBit := n >> (8*size - 1)
+	if signed && signBit != 0 {
 		return 0, false
 	}
 	return n, true
@@ -127,30 +153,32 @@ func DialCMap(ctx context.Context, cfg Config) (*CMap, error) {
 // Statistics switches the connection to the statistics map (keys stats.*). It
 // must come first on a connection.
 func (c *CMap) Statistics(ctx context.Context) error {
-	req := newRequest(cmapSetMap, 24, 0)
-	req.i32(16, 1)
+	const statisticsMap = 1 // CMAP_SETMAP_STATS
+	req := newRequest(cmapSetMap, cmapShortSize, 0)
+	req.i32(requestHeader, statisticsMap)
 	_, err := c.do(ctx, req)
 	return wrap(err, "switch cmap to statistics")
 }
 
-// keyRequest starts a request with a mar_name_t at 16.
+// keyRequest returns a request of size bytes that begins with a key. extra is the length of a value that is sent
+// after it.
 func keyRequest(id int32, key string, size, extra int) (request, error) {
 	if len(key) > cmapMaxKey {
 		return nil, fmt.Errorf("cmap key of %d bytes: %w", len(key), ErrTooBig)
 	}
 	req := newRequest(id, size, extra)
-	binary.NativeEndian.PutUint16(req[16:], uint16(len(key)))
-	req.text(24, key)
+	binary.NativeEndian.PutUint16(req[cmapKeyLengthAt:], uint16(len(key)))
+	req.text(cmapKeyTextAt, key)
 	return req, nil
 }
 
 // Get returns the value of a key. A key that does not exist gives ErrNotExist.
 func (c *CMap) Get(ctx context.Context, key string) (Value, error) {
-	req, err := keyRequest(cmapGet, key, 288, 0)
+	req, err := keyRequest(cmapGet, key, cmapGetSize, 0)
 	if err != nil {
 		return Value{}, err
 	}
-	req.u64(280, cmapMaxValue)
+	req.u64(cmapLengthAt, cmapMaxValue) // the longest value that the reply may have
 	r, err := c.do(ctx, req)
 	if err != nil {
 		return Value{}, wrap(err, "get cmap key "+key)
@@ -158,13 +186,14 @@ func (c *CMap) Get(ctx context.Context, key string) (Value, error) {
 	return decodeValue(r)
 }
 
+// decodeValue reads the reply to get. A read beyond the end of r gives zero, and r.err reports it afterwards.
 func decodeValue(r reply) (Value, error) {
-	n := r.u64(24)
-	v := Value{Type: Type(r.u8(32))}
+	n := r.u64(cmapReplyLengthAt)
+	v := Value{Type: Type(r.u8(cmapReplyTypeAt))}
 	if n > cmapMaxValue {
 		return Value{}, fmt.Errorf("cmap value of %d bytes: %w", n, ErrProtocol)
 	}
-	v.Bytes = r.bytes(40, int(n))
+	v.Bytes = r.bytes(cmapReplyValueAt, int(n))
 	return v, r.err("cmap value")
 }
 
@@ -194,19 +223,19 @@ func (c *CMap) Set(ctx context.Context, key string, v Value) error {
 	if len(v.Bytes) > cmapMaxValue {
 		return fmt.Errorf("set cmap key %s to %d bytes: %w", key, len(v.Bytes), ErrTooBig)
 	}
-	req, err := keyRequest(cmapSet, key, 296, len(v.Bytes))
+	req, err := keyRequest(cmapSet, key, cmapSetSize, len(v.Bytes))
 	if err != nil {
 		return err
 	}
-	req.u64(280, uint64(len(v.Bytes)))
-	req[288] = byte(v.Type)
+	req.u64(cmapLengthAt, uint64(len(v.Bytes)))
+	req[cmapSetTypeAt] = byte(v.Type)
 	_, err = c.do(ctx, req, v.Bytes)
 	return wrap(err, "set cmap key "+key)
 }
 
 // Delete removes a key.
 func (c *CMap) Delete(ctx context.Context, key string) error {
-	req, err := keyRequest(cmapDelete, key, 280, 0)
+	req, err := keyRequest(cmapDelete, key, cmapKeyEnd, 0)
 	if err != nil {
 		return err
 	}
@@ -217,7 +246,7 @@ func (c *CMap) Delete(ctx context.Context, key string) error {
 // Keys lists the keys that begin with prefix, in the store's (alphabetical)
 // order.
 func (c *CMap) Keys(ctx context.Context, prefix string) (keys []string, err error) {
-	req, err := keyRequest(cmapIterInit, prefix, 280, 0)
+	req, err := keyRequest(cmapIterInit, prefix, cmapKeyEnd, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -225,28 +254,29 @@ func (c *CMap) Keys(ctx context.Context, prefix string) (keys []string, err erro
 	if err != nil {
 		return nil, wrap(err, "list cmap keys "+prefix)
 	}
-	handle := r.u64(24)
+	handle := r.u64(replyHeader)
 	if err := r.err("cmap iterator"); err != nil {
 		return nil, err
 	}
 	defer func() {
-		end := newRequest(cmapIterEnd, 24, 0)
-		end.u64(16, handle)
-		if _, eerr := c.do(ctx, end); err == nil {
-			err = wrap(eerr, "end list of cmap keys")
+		end := newRequest(cmapIterEnd, cmapShortSize, 0)
+		end.u64(requestHeader, handle)
+		_, endErr := c.do(ctx, end)
+		if err == nil {
+			err = wrap(endErr, "end list of cmap keys")
 		}
 	}()
-	next := newRequest(cmapIterNext, 24, 0)
-	next.u64(16, handle)
+	next := newRequest(cmapIterNext, cmapShortSize, 0)
+	next.u64(requestHeader, handle)
 	for {
 		r, err := c.do(ctx, next)
-		if errors.Is(err, ErrNoSections) {
+		if errors.Is(err, ErrNoSections) { // That is how corosync marks the end of the list.
 			return keys, nil
 		}
 		if err != nil {
 			return nil, wrap(err, "list cmap keys "+prefix)
 		}
-		key := r.counted16(24)
+		key := r.counted16(replyHeader) // a mar_name_t
 		if err := r.err("cmap key"); err != nil {
 			return nil, err
 		}
@@ -256,11 +286,11 @@ func (c *CMap) Keys(ctx context.Context, prefix string) (keys []string, err erro
 
 // Track makes the daemon report each change of a key that begins with prefix; see Changed.
 func (c *CMap) Track(ctx context.Context, prefix string) error {
-	req, err := keyRequest(cmapTrack, prefix, 296, 0)
+	req, err := keyRequest(cmapTrack, prefix, cmapTrackSize, 0)
 	if err != nil {
 		return err
 	}
-	req.i32(280, trackAll)
+	req.i32(cmapTrackKindsAt, trackAll)
 	_, err = c.do(ctx, req)
 	return wrap(err, "track cmap keys "+prefix)
 }

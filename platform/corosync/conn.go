@@ -110,22 +110,23 @@ func abstractName(name string) string {
 type Conn struct {
 	service string
 	limit   time.Duration
-	queue   int // the limit for queued
-	maxMsg  int
-	sock    *net.UnixConn
-	pid     int
-	ch      channels
+	// queueLimit is the most that queued may reach.
+	queueLimit int
+	maxMsg     int
+	sock       *net.UnixConn
+	pid        int
+	ch         channels
 
-	// call is held while a request and its answer are under way. Its holder owns answerPending, which is true if a
-	// caller gave up and its answer is still to come.
+	// call is a lock that can be waited for in a select. It is held while a request and its answer are under way. Its
+	// holder owns answerPending, which is true if a caller gave up and its answer is still to come.
 	call          chan struct{}
 	answerPending bool
 
 	// When the connection ends, dead is set for those who poll, and done is closed for those who wait.
-	dead atomic.Bool
-	done chan struct{}
-	idle sync.WaitGroup // waits for the goroutine that reads the events
-	once sync.Once      // frees the channels
+	dead    atomic.Bool
+	done    chan struct{}
+	reading sync.WaitGroup // waits for the goroutine that reads the events
+	once    sync.Once      // frees the channels
 
 	mu     sync.Mutex // guards the fields below
 	err    error
@@ -157,14 +158,14 @@ type channels interface {
 // within the limit.
 func dial(ctx context.Context, service string, maxMsg int, cfg Config) (*Conn, error) {
 	c := &Conn{
-		service: service, limit: cfg.Limit, queue: cfg.QueueLimit, maxMsg: maxMsg,
+		service: service, limit: cfg.Limit, queueLimit: cfg.QueueLimit, maxMsg: maxMsg,
 		call: make(chan struct{}, 1), done: make(chan struct{}), ready: make(chan struct{}, 1),
 	}
 	if c.limit <= 0 {
 		c.limit = DefaultLimit
 	}
-	if c.queue <= 0 {
-		c.queue = DefaultQueueLimit
+	if c.queueLimit <= 0 {
+		c.queueLimit = DefaultQueueLimit
 	}
 	addr := cfg.Address
 	if addr == nil {
@@ -186,7 +187,7 @@ func dial(ctx context.Context, service string, maxMsg int, cfg Config) (*Conn, e
 		case <-time.After(notReadyPause):
 		}
 	}
-	c.idle.Go(c.read)
+	c.reading.Go(c.read)
 	return c, nil
 }
 
@@ -233,10 +234,12 @@ func (c *Conn) connect(ctx context.Context, addr string) (err error) {
 	if cred.Uid != 0 && int(cred.Uid) != os.Geteuid() {
 		return fmt.Errorf("the listener is process %d of user %d: %w", cred.Pid, cred.Uid, ErrNotDaemon)
 	}
-	keep := context.AfterFunc(ctx, func() { sock.SetDeadline(time.Unix(1, 0)) })
-	defer keep()
-	req := newRequest(-1, handshakeRequest, 0)
-	req.u32(16, uint32(c.maxMsg))
+	// If ctx ends during the handshake, a deadline in the past interrupts it.
+	stopWatching := context.AfterFunc(ctx, func() { sock.SetDeadline(time.Unix(1, 0)) })
+	defer stopWatching()
+	const handshakeID, maxMsgOffset = -1, 16
+	req := newRequest(handshakeID, handshakeRequest, 0)
+	req.u32(maxMsgOffset, uint32(c.maxMsg))
 	if _, err := sock.Write(req); err != nil {
 		return lost(err)
 	}
@@ -244,7 +247,7 @@ func (c *Conn) connect(ctx context.Context, addr string) (err error) {
 	if _, err := io.ReadFull(sock, b); err != nil {
 		return lost(err)
 	}
-	if !keep() {
+	if !stopWatching() { // ctx has ended after all, and the deadline has made the socket useless.
 		return ErrTimeout
 	}
 	h, err := decodeHandshake(b)
@@ -286,8 +289,14 @@ func lost(err error) error {
 	return fmt.Errorf("%w (%v)", ErrLost, err)
 }
 
-// handshake is the daemon's answer to a new client: id -1 @0, size @8, error @16, connection type
-// @24, size of messages @28, then the names of the three channels.
+// handshake is the daemon's answer to a new client. Its fields are at these byte offsets:
+//
+//	 0  the id, which is -1
+//	 8  the size of the answer
+//	16  0, or a negative errno
+//	24  the type of the connection
+//	28  the largest size of a message
+//	40  the names of the channels for requests, responses and events
 type handshake struct {
 	shm                      bool
 	maxMsg                   int
@@ -326,7 +335,7 @@ func decodeHandshake(b []byte) (handshake, error) {
 		return h, fmt.Errorf("connection type %d: %w", connType, ErrProtocol)
 	}
 	h.shm = connType == 1
-	if h.maxMsg < requestHeader || h.maxMsg > maxRingWords*4 {
+	if h.maxMsg < requestHeader || h.maxMsg > maxRingWords*4 { // A word of a ring has four bytes.
 		return h, fmt.Errorf("message size %d: %w", h.maxMsg, ErrProtocol)
 	}
 	lacksEventRing := h.shm && h.event == ""
@@ -356,8 +365,8 @@ func (c *Conn) DaemonPID() int { return c.pid }
 func (c *Conn) Close() error {
 	c.fail(ErrClosed)
 	c.once.Do(func() {
-		c.idle.Wait()
-		c.call <- struct{}{} // the last call has ended; never released
+		c.reading.Wait()
+		c.call <- struct{}{} // Wait for the last call, and keep the lock so that no other one uses the channels.
 		c.ch.close()
 	})
 	return nil
@@ -418,7 +427,9 @@ func (c *Conn) daemonExited() bool {
 		}
 		stat, _ := os.ReadFile("/proc/" + strconv.Itoa(c.pid) + "/stat") // without one: look again
 		if f := platform.StatFields(string(stat)); len(f) > statFlags {
-			if flags, _ := strconv.ParseUint(f[statFlags], 10, 64); f[0] == "Z" || flags&exiting != 0 {
+			flags, _ := strconv.ParseUint(f[statFlags], 10, 64)
+			isZombie := f[0] == "Z"
+			if isZombie || flags&exiting != 0 {
 				return true
 			}
 		}
@@ -429,23 +440,23 @@ func (c *Conn) daemonExited() bool {
 // The kernel sets PF_EXITING in the flags of proc_pid_stat(5) before it closes the sockets of a
 // process. On a busy machine it may be long until that one is a zombie.
 const (
-	statFlags = 6
-	exiting   = 0x4
+	statFlags = 6   // the index of the flags in platform.StatFields, which begins with the state
+	exiting   = 0x4 // PF_EXITING
 )
 
-// put queues one event.
+// put queues one event. It fails if the reader is too far behind, which ends the connection.
 func (c *Conn) put(ev []byte) error {
 	c.mu.Lock()
 	c.events = append(c.events, ev)
 	c.queued += len(ev)
-	over := c.queued > c.queue
+	over := c.queued > c.queueLimit
 	c.mu.Unlock()
 	select {
 	case c.ready <- struct{}{}:
 	default:
 	}
 	if over {
-		return fmt.Errorf("%d bytes are waiting: %w", c.queue, ErrOverrun)
+		return fmt.Errorf("%d bytes are waiting: %w", c.queueLimit, ErrOverrun)
 	}
 	return nil
 }
@@ -526,7 +537,7 @@ func (c *Conn) exchange(ctx context.Context, parts [][]byte, answer func(time.Ti
 		return fmt.Errorf("message of %d bytes, at most %d: %w", total, c.maxMsg, ErrTooBig)
 	}
 	select {
-	case c.call <- struct{}{}:
+	case c.call <- struct{}{}: // Usually the lock is free, and the limit need not be started.
 	default:
 		select {
 		case c.call <- struct{}{}:

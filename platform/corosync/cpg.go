@@ -1,7 +1,8 @@
 //go:build linux
 
 // This file is the client of corosync's service cpg. Its messages are the C structures of ipc_cpg.h. The bare numbers
-// below are their sizes and the offsets of their fields, in bytes.
+// below are their sizes and the offsets of their fields, in bytes. "The daemon" is corosync, and the "ring" is its
+// membership of nodes.
 
 package corosync
 
@@ -13,13 +14,13 @@ import (
 	"time"
 )
 
-// CPG is a connection to the service of closed process groups. It belongs to
-// one group at most: after Leave it cannot join again, dial another.
+// CPG is a connection to the service of closed process groups, whose members all get the same messages in the same
+// order. It joins one group at most. After Leave it cannot join again, so dial a new one.
 type CPG struct {
 	*Conn
 	// parts are the unfinished big messages by sender. Only Next uses it.
 	parts []partial
-	// big is held while a fragmented message is sent.
+	// big is a lock that is held while a fragmented message is sent. It is a channel, so that a wait can be cancelled.
 	big chan struct{}
 }
 
@@ -34,15 +35,22 @@ const (
 	cpgDeliverEvent = 5
 	cpgTotemEvent   = 13
 	cpgPartialEvent = 17
+)
 
-	cpgAgreed    = 2 // CPG_TYPE_AGREED
-	cpgMaxName   = 128
-	cpgAddress   = 24
-	cpgFirst     = 1
-	cpgMiddle    = 2
-	cpgLast      = 3
-	cpgMaxNodes  = 384
-	cpgWithTotem = 1 // also deliver the ring's membership after the join
+// Values and limits of the fields of those messages.
+const (
+	cpgAgreed    = 2   // CPG_TYPE_AGREED: all members get the message in the same order
+	cpgWithTotem = 1   // a flag of a join: also deliver the ring's membership
+	cpgMaxName   = 128 // the longest name of a group, in bytes
+	cpgMaxNodes  = 384 // the most entries that a list of members may have
+	cpgAddress   = 24  // the size of one such entry, in bytes
+)
+
+// The kinds of fragments of a big message.
+const (
+	cpgFirst  = 1
+	cpgMiddle = 2
+	cpgLast   = 3
 )
 
 // Sizes of group messages, in bytes.
@@ -123,7 +131,8 @@ func DialCPG(ctx context.Context, cfg Config) (*CPG, error) {
 	return &CPG{Conn: c, big: make(chan struct{}, 1)}, nil
 }
 
-// groupRequest starts a request with a mar_cpg_name_t at 16.
+// groupRequest starts a request of size bytes that names a group. The name is a mar_cpg_name_t after the header: its
+// length at offset 16, and its text at 24.
 func groupRequest(id int32, group string, size int) (request, error) {
 	if group == "" || len(group) > cpgMaxName {
 		return nil, fmt.Errorf("group name of %d bytes: %w", len(group), ErrTooBig)
@@ -134,10 +143,9 @@ func groupRequest(id int32, group string, size int) (request, error) {
 	return req, nil
 }
 
-// Join enters the group. The pid names this member within its node and group;
-// the daemon takes what it is told. 0 means this process's own. The Ring of
-// the moment and the ConfChg with the own entry follow as events, possibly
-// before Join returns.
+// Join enters the group. pid identifies this member within its node and group. It may be any number, because the
+// daemon does not check it, and 0 means the ID of this process. The present Ring and a ConfChg that has this member
+// follow as events, possibly before Join returns.
 func (c *CPG) Join(ctx context.Context, group string, pid uint32) error {
 	if pid == 0 {
 		pid = uint32(os.Getpid())
@@ -218,7 +226,7 @@ again:
 			case <-c.done:
 				return c.Err()
 			}
-			goto again
+			goto again // If ctx has ended meanwhile, the next request fails.
 		}
 		if err != nil {
 			return err
@@ -245,8 +253,8 @@ func (c *CPG) Next(ctx context.Context) (CPGEvent, error) {
 	}
 }
 
-// addresses reads n entries of uint32 nodeid @0, uint32 pid @8, uint32
-// reason @16.
+// addresses reads a list of n members at the offset off. Each entry has three uint32: the node ID at offset 0, the pid
+// at 8, and the reason at 16. An impossible n marks the reply as short, which makes r.err fail.
 func (r *reply) addresses(off int, n uint32) []Moved {
 	if n > cpgMaxNodes || uint64(n)*cpgAddress > uint64(len(r.b)) {
 		r.short = true
@@ -280,6 +288,7 @@ func (c *CPG) decode(b []byte) (CPGEvent, error) {
 		for _, m := range r.addresses(184, members) {
 			ev.Members = append(ev.Members, m.Process)
 		}
+		// min only keeps the offset from overflowing. addresses has already marked a larger count as an error.
 		at := 184 + int(min(members, cpgMaxNodes))*cpgAddress
 		ev.Left = r.addresses(at, left)
 		at += int(min(left, cpgMaxNodes)) * cpgAddress
@@ -294,7 +303,7 @@ func (c *CPG) decode(b []byte) (CPGEvent, error) {
 	case cpgDeliverEvent:
 		ev := Message{Group: r.counted32(24), From: Process{r.u32(168), r.u32(176)}}
 		n := r.u32(160)
-		if n > fullMessages {
+		if n > fullMessages { // That is the size of the connection's buffer.
 			return nil, fmt.Errorf("decode group message of %d bytes: %w", n, ErrProtocol)
 		}
 		ev.Payload = r.bytes(184, int(n))

@@ -1,7 +1,8 @@
 //go:build linux
 
 // This file is the client of corosync's service quorum. Its messages are the C structures of ipc_quorum.h. The bare
-// numbers below are their sizes and the offsets of their fields, in bytes.
+// numbers below are their sizes and the offsets of their fields, in bytes: newRequest takes the size of a request, and
+// methods such as u32 take an offset first. A read beyond the end of a reply gives 0, and reply.err reports that.
 
 package corosync
 
@@ -20,7 +21,7 @@ const (
 	quorumTrackStart = 1
 	quorumModelType  = 4
 
-	quorumOldEvent   = 3
+	quorumOldEvent   = 3 // Like quorumStateEvent, but with only the sequence number of the ring.
 	quorumStateEvent = 6
 	quorumNodesEvent = 7
 )
@@ -95,12 +96,13 @@ func (c *Quorum) Next(ctx context.Context) (QuorumEvent, error) {
 			c.fail(err)
 			return nil, err
 		}
-		if ev != nil {
+		if ev != nil { // Unknown messages are skipped.
 			return ev, nil
 		}
 	}
 }
 
+// decodeQuorum returns the event in a message. For a message of an unknown kind, it returns nil and no error.
 func decodeQuorum(b []byte) (QuorumEvent, error) {
 	id, _, err := header(b)
 	if err != nil {
@@ -116,6 +118,7 @@ func decodeQuorum(b []byte) (QuorumEvent, error) {
 		return ev, r.err("quorum state")
 	case quorumNodesEvent:
 		members, joined, left := r.u32(40), r.u32(48), r.u32(56)
+		// A node ID has 4 bytes. Checking the counts first keeps the offsets below from overflowing.
 		if n := uint64(members) + uint64(joined) + uint64(left); n*4 > uint64(len(b)) {
 			return nil, fmt.Errorf("decode lists of %d nodes in %d bytes: %w", n, len(b), ErrProtocol)
 		}

@@ -92,7 +92,7 @@ func newRing(hdr, data []byte) (ring, error) {
 	if !plausible || uint64(len(data)) < uint64(words)*4 {
 		return ring{}, fmt.Errorf("ring of %d words in %d bytes: %w", words, len(data), ErrProtocol)
 	}
-	return ring{hdr, data, words}, nil
+	return ring{hdr: hdr, data: data, words: words}, nil
 }
 
 // dataPath is the name of the data file that a header holds.
@@ -127,7 +127,9 @@ func (r *ring) futexWord() *uint32 {
 
 // post adds one unit and wakes a waiter if there is one.
 func (r *ring) post() {
-	if old := atomic.AddUint64(r.sem(), 1) - 1; old>>32 != 0 {
+	before := atomic.AddUint64(r.sem(), 1) - 1
+	waiters := before >> 32
+	if waiters != 0 {
 		r.wake(1)
 	}
 }
@@ -208,7 +210,8 @@ func (r *ring) index(off int) (uint32, error) {
 	return i, nil
 }
 
-// free is the number of bytes that can be written.
+// free returns the number of bytes that can be written, for the write index w and the read index rd. Unless the ring
+// is empty, one word is held back, so that w does not catch up with rd.
 func (r *ring) free(w, rd uint32) int {
 	switch {
 	case w > rd:
@@ -225,7 +228,8 @@ func (r *ring) free(w, rd uint32) int {
 // capacity is the largest payload that fits into an empty ring.
 func (r *ring) capacity() int { return int(r.words)*4 - chunkMargin }
 
-// next is the word after a chunk of n bytes at p.
+// next returns the index of the word after a chunk at index p: its two header words, and n bytes of payload rounded up
+// to whole words.
 func (r *ring) next(p uint32, n int) uint32 {
 	return uint32((uint64(p) + 2 + uint64(n+3)/4) % uint64(r.words))
 }
@@ -250,6 +254,7 @@ func (r *ring) put(parts ...[]byte) (bool, error) {
 	if r.free(w, rd) < n+chunkMargin {
 		return false, nil
 	}
+	// The chunk is marked as valid only when it is complete, and the consumer is woken only after that.
 	magic := r.cell((w + 1) % r.words)
 	atomic.StoreUint32(r.cell(w), 0)
 	atomic.StoreUint32(magic, magicWriting)
@@ -291,7 +296,7 @@ func (r *ring) take() ([]byte, error) {
 	size := int(r.words) * 4
 	at := int((rd+2)%r.words) * 4
 	k := copy(out, r.data[at:size])
-	copy(out[k:], r.data[:size])
+	copy(out[k:], r.data[:size]) // The payload may wrap around the end of the ring.
 	atomic.StoreUint32(r.cell(rd), 0)
 	atomic.StoreUint32(magic, magicConsumed)
 	atomic.StoreUint32(r.word(offReadPt), r.next(rd, int(n)))

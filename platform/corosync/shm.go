@@ -2,7 +2,8 @@
 
 // This file carries a connection to corosync over three ring buffers in /dev/shm: for requests, answers and events.
 // The unix socket of the handshake stays open. Each side writes a byte to it to wake the other one for a request or an
-// event, and its end shows that the daemon has gone.
+// event. When the socket closes, the daemon has gone. The layout of the rings is that of libqb, corosync's IPC
+// library.
 
 package corosync
 
@@ -22,10 +23,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rings implements channels in shared memory, with one ring for each direction.
+// rings implements the interface channels in shared memory.
 type rings struct {
 	req, resp, ev ring
-	files         []string // for removeFiles
+	files         []string // They come in pairs: the header file of a ring, and then its data file.
 	sock          *net.UnixConn
 	raw           syscall.RawConn
 	// writeWakeByte wakes the daemon without waiting, and wakeErr is its result. Both belong to the sender.
@@ -75,10 +76,12 @@ func (s *rings) mapRing(r *ring, header string) (err error) {
 		return err
 	}
 	s.files = append(s.files, header, ringPath(data))
+	const bytesPerWord = 4
 	words := binary.NativeEndian.Uint32(r.hdr[offWords:])
-	if r.data, err = mapFile(ringPath(data), int64(min(words, maxRingWords))*4); err != nil {
+	if r.data, err = mapFile(ringPath(data), int64(min(words, maxRingWords))*bytesPerWord); err != nil {
 		return err
 	}
+	// newRing validates the size. Take only that from it: after an error it returns a ring without the mappings.
 	checked, err := newRing(r.hdr, r.data)
 	r.words = checked.words
 	return err
@@ -134,6 +137,7 @@ func transfer(call, fd uintptr, b []byte) (int, error) {
 	}
 }
 
+// send puts one request into its ring, and wakes the daemon. It returns ErrTryAgain if the ring is full.
 func (s *rings) send(deadline time.Time, parts [][]byte) error {
 	done, err := s.req.put(parts...)
 	if err != nil {
@@ -160,6 +164,8 @@ func (s *rings) send(deadline time.Time, parts [][]byte) error {
 	return nil
 }
 
+// recv waits for one answer. It polls before it sleeps, because most answers come at once. If stop ends the wait, only
+// this call fails. If the deadline passes, the error is ErrTimeout.
 func (s *rings) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 	prompt := spin(s.resp.tryWait) || s.resp.waitBriefly()
 	if !prompt && !s.resp.wait(time.Until(deadline), stop) {
@@ -171,11 +177,13 @@ func (s *rings) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 	return s.resp.take()
 }
 
+// flow returns the state of the daemon's flow control, which is 0 while it accepts all requests.
 func (s *rings) flow() uint32 { return atomic.LoadUint32(s.req.word(offFlow)) }
 
 // dropped reports whether the daemon has released the request ring. Its reference count is 2 while both sides hold it.
 func (s *rings) dropped() bool { return atomic.LoadUint32(s.req.word(offRefCount)) != 2 }
 
+// run passes each event to put until the connection ends, and returns why it has ended.
 func (s *rings) run(put func([]byte) error) error {
 	var bytes [512]byte
 	var n int
@@ -219,8 +227,12 @@ func ended(err error) error {
 }
 
 // wake wakes all who wait for an answer.
-func (s *rings) wake() { s.resp.wake(1 << 30) }
+func (s *rings) wake() {
+	const allWaiters = 1 << 30
+	s.resp.wake(allWaiters)
+}
 
+// removeFiles removes the files that a dead daemon has left.
 func (s *rings) removeFiles() {
 	for i := 0; i+1 < len(s.files); i += 2 {
 		removeChannel(s.files[i], s.files[i+1])

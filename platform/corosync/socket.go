@@ -21,11 +21,11 @@ import (
 // shared file has two words for each of the request, response and event channels: the number of messages that were
 // sent and not yet received, and the flow control.
 type sockets struct {
-	ctl  []byte
-	file string
+	ctl  []byte        // the shared control file, mapped into memory
+	file string        // its name
 	req  *net.UnixConn // requests out, answers in
 	ev   *net.UnixConn // events in
-	max  int
+	max  int           // the size of the largest message
 	sock *net.UnixConn // It carries no data, but its end shows that the daemon has gone.
 }
 
@@ -38,6 +38,8 @@ const (
 	offEventSent    = 16
 )
 
+// openSockets connects the channels that the daemon has named in its handshake. With this transport, h.request names
+// the control file, and h.response is the prefix of the names of all sockets.
 func openSockets(h handshake, sock *net.UnixConn) (*sockets, error) {
 	s := &sockets{file: h.request, max: h.maxMsg, sock: sock}
 	var err error
@@ -55,7 +57,8 @@ func openSockets(h handshake, sock *net.UnixConn) (*sockets, error) {
 	return s, nil
 }
 
-// pair binds one name and connects it to another.
+// pair binds one name and connects it to another. If only the buffer sizes cannot be set, it returns the socket with
+// the error, and the caller has to close it.
 func (s *sockets) pair(local, remote string) (*net.UnixConn, error) {
 	if len(local) > sunPathLen-1 || len(remote) > sunPathLen-1 {
 		return nil, fmt.Errorf("socket name of %d bytes: %w", max(len(local), len(remote)), ErrProtocol)
@@ -69,6 +72,7 @@ func (s *sockets) pair(local, remote string) (*net.UnixConn, error) {
 	return c, errors.Join(c.SetReadBuffer(s.max), c.SetWriteBuffer(s.max))
 }
 
+// word points at a word of the control file. The daemon changes them too, so all accesses must be atomic.
 func (s *sockets) word(off int) *int32 { return (*int32)(unsafe.Pointer(&s.ctl[off])) }
 
 func (s *sockets) send(deadline time.Time, parts [][]byte) error {
@@ -83,6 +87,7 @@ func (s *sockets) send(deadline time.Time, parts [][]byte) error {
 	return nil
 }
 
+// recv waits for one answer until the deadline. It gives up earlier if stop returns true.
 func (s *sockets) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 	for {
 		s.req.SetReadDeadline(time.Now().Add(min(time.Until(deadline), waitSlice)))
@@ -100,25 +105,26 @@ func (s *sockets) recv(deadline time.Time, stop func() bool) ([]byte, error) {
 	}
 }
 
-// read takes one datagram, whose size is asked for first.
+// read takes one datagram, and counts it as received in the control word at the offset counter. It peeks at the size
+// first, so that it need not allocate a buffer for the largest message.
 func (s *sockets) read(c *net.UnixConn, counter int) ([]byte, error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
 	var b []byte
-	var serr error
+	var recvErr error
 	err = raw.Read(func(fd uintptr) bool {
 		n, _, err := unix.Recvfrom(int(fd), nil, unix.MSG_PEEK|unix.MSG_TRUNC)
 		if err == nil {
 			b = make([]byte, min(n, s.max))
 			_, _, err = unix.Recvfrom(int(fd), b, 0)
 		}
-		serr = err
-		return !errors.Is(err, unix.EAGAIN)
+		recvErr = err
+		return !errors.Is(err, unix.EAGAIN) // With false, raw.Read waits for a datagram, and calls again.
 	})
 	if err == nil {
-		err = serr
+		err = recvErr
 	}
 	if err != nil {
 		return nil, err
@@ -127,11 +133,15 @@ func (s *sockets) read(c *net.UnixConn, counter int) ([]byte, error) {
 	return b, nil
 }
 
-func (s *sockets) flow() uint32  { return uint32(atomic.LoadInt32(s.word(offRequestFlow))) }
-func (s *sockets) dropped() bool { return false } // only the socket's end tells
+func (s *sockets) flow() uint32 { return uint32(atomic.LoadInt32(s.word(offRequestFlow))) }
 
+// dropped is always false, because only the end of the stream socket shows that the daemon has dropped the connection.
+func (s *sockets) dropped() bool { return false }
+
+// run hands each event to put until the connection ends, and returns why it has.
 func (s *sockets) run(put func([]byte) error) error {
-	// The end of the stream socket is the end of the connection.
+	// A datagram socket does not notice that its peer has gone. So a goroutine waits for the end of the stream socket,
+	// and then interrupts the read below with a deadline. Nothing else sets one on s.ev.
 	over := make(chan error, 1)
 	go func() {
 		_, err := io.Copy(io.Discard, s.sock)
@@ -147,7 +157,7 @@ func (s *sockets) run(put func([]byte) error) error {
 			err = put(b)
 		}
 		if err != nil {
-			s.sock.Close()
+			s.sock.Close() // This ends the goroutine if it is still waiting.
 			cause := <-over
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				return ended(cause)

@@ -1,7 +1,8 @@
 //go:build linux
 
 // This file is the client of corosync's service votequorum. Its messages are the C structures of ipc_votequorum.h. The
-// bare numbers below are their sizes and the offsets of their fields, in bytes.
+// bare numbers below are in bytes: newRequest and device take the size of a structure, and methods such as u32 and
+// text take the offset of a field. The fields of a request begin at 16 and those of a reply at 24, after the header.
 
 package corosync
 
@@ -29,7 +30,8 @@ const (
 // VoteFlags are the flags of a node (VOTEQUORUM_INFO_* of votequorum.h).
 type VoteFlags uint32
 
-// Some flags of votequorum.h. Those of the device are of the node asked for.
+// These are some flags of votequorum.h. Those about the quorum device describe it as seen by the node that Info was
+// asked about.
 const (
 	FlagTwoNode          VoteFlags = 1
 	FlagQuorate          VoteFlags = 2
@@ -54,15 +56,16 @@ type VoteInfo struct {
 	Node                             uint32
 	State                            NodeState
 	Votes, Expected, HighestExpected uint32
-	// Total has the device's votes while this node's client casts them.
+	// Total is the sum of the votes that are present, including those of the quorum device while it votes for this
+	// node. Quorum is how many are needed.
 	Total, Quorum uint32
 	Flags         VoteFlags
 	DeviceVotes   uint32
 	DeviceName    string
 }
 
-// DialVoteQuorum connects to the votes. ErrNoService: the configuration has no
-// "provider: corosync_votequorum".
+// DialVoteQuorum connects to votequorum. It returns ErrNoService if the configuration lacks "provider:
+// corosync_votequorum".
 func DialVoteQuorum(ctx context.Context, cfg Config) (*VoteQuorum, error) {
 	c, err := dial(ctx, "votequorum", smallMessages, cfg)
 	if err != nil {
@@ -93,8 +96,8 @@ func decodeVoteInfo(r reply) (VoteInfo, error) {
 	return v, r.err("votes")
 }
 
-// SetExpected changes the expected votes of the whole cluster. ErrInvalidParam:
-// the result would be below the present votes, or would lose quorum.
+// SetExpected changes the expected votes of the whole cluster. It returns ErrInvalidParam if the result would be below
+// the present votes, or would lose quorum.
 func (c *VoteQuorum) SetExpected(ctx context.Context, votes uint32) error {
 	req := newRequest(voteSetExpected, 24, 0)
 	req.u32(16, votes)
@@ -102,8 +105,8 @@ func (c *VoteQuorum) SetExpected(ctx context.Context, votes uint32) error {
 	return wrap(err, fmt.Sprintf("set expected votes to %d", votes))
 }
 
-// SetVotes changes the votes of a node, for the whole cluster; node 0 is this
-// one. ErrNameNotFound: no such node; ErrInvalidParam: the result makes no sense.
+// SetVotes changes the votes of a node, for the whole cluster; node 0 is this one. It returns ErrNameNotFound for an
+// unknown node, and ErrInvalidParam if votequorum rejects the resulting votes.
 func (c *VoteQuorum) SetVotes(ctx context.Context, node, votes uint32) error {
 	req := newRequest(voteSetVotes, 24, 0)
 	req.u32(16, votes)
@@ -112,9 +115,9 @@ func (c *VoteQuorum) SetVotes(ctx context.Context, node, votes uint32) error {
 	return wrap(err, fmt.Sprintf("set votes of node %d to %d", node, votes))
 }
 
-// RegisterDevice makes this node's quorum device known. The configuration must
-// have quorum.device.model and votes, or the answer is ErrAccess. ErrExist:
-// another name is registered. Registering the same name again is not an error.
+// RegisterDevice makes this node's quorum device known. It returns ErrAccess unless the configuration has
+// quorum.device.model and votes, and ErrExist if another name is registered. Registering the same name again is not an
+// error.
 func (c *VoteQuorum) RegisterDevice(ctx context.Context, name string) error {
 	return c.device(ctx, voteRegister, name, 272, "register quorum device ", nil)
 }
@@ -137,7 +140,8 @@ func (c *VoteQuorum) PollDevice(ctx context.Context, name string, cast bool, rin
 	})
 }
 
-// device sends a request with the device's name at 16.
+// device sends a request whose first field is the name of the quorum device. fill writes the other fields, and may be
+// nil. what and the name describe the request in an error. Any invalid name gives ErrTooBig, even an empty one.
 func (c *VoteQuorum) device(
 	ctx context.Context, id int32, name string, size int, what string, fill func(request),
 ) error {

@@ -8,11 +8,11 @@ import (
 	"fmt"
 )
 
-// Every integer on the wire is in the machine's own order: client and daemon
-// share the machine.
+// This file encodes and decodes the messages of corosync's local sockets, which are C structures. "@8" gives the
+// offset of a field in bytes. Every integer is in the machine's own order: client and daemon share the machine.
 
-// Headers of libqb's qbipc_common.h: int32 id @0, int32 size @8; answers and
-// events add int32 error @16. Each field has an 8-byte slot.
+// These are the sizes of the headers in qbipc_common.h of libqb, corosync's library for IPC. They have int32 id @0 and
+// int32 size @8; answers and events add int32 error @16. Each field has an 8-byte slot.
 const (
 	requestHeader = 16
 	replyHeader   = 24
@@ -38,6 +38,8 @@ func (r request) u32(off int, v uint32) {
 	binary.NativeEndian.PutUint32(r[off:], v)
 }
 func (r request) u64(off int, v uint64) { binary.NativeEndian.PutUint64(r[off:], v) }
+
+// text puts a string. The caller must make sure that it fits its field.
 func (r request) text(off int, s string) {
 	copy(r[off:], s)
 }
@@ -57,8 +59,8 @@ type RingID struct {
 
 func (r RingID) String() string { return fmt.Sprintf("%d.%x", r.Node, r.Seq) }
 
-// reply reads a message. The first access beyond its end sets short; the
-// values read from then on are zero.
+// reply reads a message. An access beyond its end returns zero and sets short, as does a length that is too large for
+// its field. So the caller can read all fields first, and then check err once.
 type reply struct {
 	b     []byte
 	short bool
@@ -107,12 +109,13 @@ func (r *reply) text(off, n int) string {
 
 // counted16 reads a mar_name_t: uint16 length @0, bytes[256] @8.
 func (r *reply) counted16(off int) string {
-	b := r.bytes(off, 264)
+	const capacity = 256
+	b := r.bytes(off, 8+capacity)
 	if b == nil {
 		return ""
 	}
 	n := int(binary.NativeEndian.Uint16(b))
-	if n > 256 {
+	if n > capacity {
 		r.short = true
 		return ""
 	}
@@ -121,12 +124,13 @@ func (r *reply) counted16(off int) string {
 
 // counted32 reads a mar_cpg_name_t: uint32 length @0, bytes[128] @8.
 func (r *reply) counted32(off int) string {
-	b := r.bytes(off, 136)
+	const capacity = 128
+	b := r.bytes(off, 8+capacity)
 	if b == nil {
 		return ""
 	}
 	n := binary.NativeEndian.Uint32(b)
-	if n > 128 {
+	if n > capacity {
 		r.short = true
 		return ""
 	}

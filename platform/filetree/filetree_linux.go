@@ -97,7 +97,8 @@ func open(name string) (*os.File, error) {
 	return os.OpenFile(name, os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 }
 
-// Summarize describes the tree.
+// Summarize counts the entries of the tree and their size on disk, and computes a digest of their names, types and
+// contents. A file that no longer fits into digestBudget counts by its size and its modification time instead.
 func (t Tree) Summarize(ctx context.Context) (s Summary, err error) {
 	digest, budget, links := sha256.New(), int64(digestBudget), hardLinks{}
 	err = t.walk(ctx, func(name string, info fs.FileInfo) error {
@@ -121,7 +122,7 @@ func (t Tree) Summarize(ctx context.Context) (s Summary, err error) {
 			fmt.Fprintln(digest, info.Size(), info.ModTime().UnixNano())
 			return nil
 		}
-		budget -= max(info.Size(), blockSize)
+		budget -= max(info.Size(), blockSize) // Even a tiny file costs a read.
 		f, err := open(t.Dir + "/" + name)
 		if err != nil {
 			return err
@@ -207,6 +208,7 @@ func (c comparison) compareContents(ctx context.Context, from, to string, size i
 	}
 	defer b.Close()
 	for at := int64(0); at < size; at += chunkSize {
+		// Only a hole that both files have is skipped.
 		at = min(skipHole(a, at, size), skipHole(b, at, size), size)
 		n := min(chunkSize, size-at)
 		_, errA := a.ReadAt(c.chunk[:n], at)
@@ -224,10 +226,10 @@ func (c comparison) compareContents(ctx context.Context, from, to string, size i
 // skipHole returns the end of the hole that a sparse file has at an offset, or else that offset.
 func skipHole(f *os.File, at, size int64) int64 {
 	next, err := f.Seek(at, unix.SEEK_DATA)
-	if errors.Is(err, unix.ENXIO) {
+	if errors.Is(err, unix.ENXIO) { // The hole reaches the end of the file.
 		return size
 	}
-	return max(next, at)
+	return max(next, at) // After another error, next is 0, and nothing is skipped.
 }
 
 // attributes are what decides who may use a file.
@@ -240,6 +242,7 @@ func (t Tree) attributesOf(file string) (a attributes, err error) {
 	if err := unix.Lstat(file, &a.Stat_t); err != nil {
 		return a, err
 	}
+	// This call only asks for the size, to save the buffer for most files. The next one reports any other error.
 	n, err := unix.Llistxattr(file, nil)
 	if n == 0 || errors.Is(err, unix.ENOTSUP) {
 		return a, nil
@@ -287,6 +290,7 @@ func (t Tree) compareAttributes(from, to string) error {
 
 // CopyAttributes gives dir the owner, the mode, the time and the extended attributes of Dir, and reads them back.
 func (t Tree) CopyAttributes(dir string) error {
+	// With "/.", a symbolic link to a directory is followed.
 	from, to := t.Dir+"/.", dir+"/."
 	a, err := t.attributesOf(from)
 	if err != nil {
@@ -303,6 +307,7 @@ func (t Tree) CopyAttributes(dir string) error {
 			return fmt.Errorf("set the extended attribute %s: %w", name, err)
 		}
 	}
+	// The mode comes last, because setting an ACL changes it.
 	if err := unix.Chmod(to, a.Mode); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ type Traffic struct {
 	Port string
 }
 
-// Access says how much of some traffic gets through. More is greater.
+// Access says how much of some traffic gets through. The values are ordered, so that min and max can combine them.
 type Access int
 
 // Limited means that only some senders get through, or that it depends on something unknown, such as an ipset.
@@ -32,7 +32,7 @@ const (
 	Open
 )
 
-// share says how much of some traffic a condition matches.
+// share says how much of some traffic a condition matches. The values are ordered like those of Access.
 type share int
 
 const (
@@ -44,7 +44,8 @@ const (
 // matching returns how much of a network lies in a source or destination. An ipset or a MAC address matches some.
 func matching(text string, network netip.Prefix) share {
 	p, err := netip.ParsePrefix(text)
-	if a, notSingle := netip.ParseAddr(text); notSingle == nil {
+	a, addrErr := netip.ParseAddr(text)
+	if addrErr == nil { // A single address is a network of one.
 		p, err = a.Prefix(a.BitLen())
 	}
 	switch {
@@ -56,6 +57,7 @@ func matching(text string, network netip.Prefix) share {
 	return some
 }
 
+// matchingSources returns how many of the senders are among the sources of a zone.
 func (c *Conn) matchingSources(zone string, from netip.Prefix) (s share) {
 	for _, source := range c.zones[zone]["sources"] {
 		s = max(s, matching(source, from))
@@ -82,11 +84,13 @@ func (c *Conn) Bans(t Traffic) bool {
 	return max(c.matchingSources("drop", t.From), c.matchingSources("block", t.From)) == all
 }
 
-// Admits returns the zone that handles traffic, and how much gets through. Both scopes count with the present
-// interfaces and sources of the zones. It does not see direct rules, forwarded ports, or what a policy refuses.
+// Admits returns the zone that handles traffic, and how much gets through. scope selects the runtime or the permanent
+// rules, but the interfaces and sources of the zones are always the present ones. It does not see direct rules,
+// forwarded ports, or what a policy refuses.
 func (c *Conn) Admits(scope Scope, t Traffic) (zone string, access Access) {
 	zone = c.ZoneOf(t)
 	access = c.accessThrough(scope, c.settings(scope, "Zone", zone), t)
+	// A policy for traffic from that zone to this host may admit more.
 	for name, p := range c.policies {
 		enters := slices.Contains(p["ingress_zones"], zone) || slices.Contains(p["ingress_zones"], "ANY")
 		applies := enters && slices.Contains(p["egress_zones"], "HOST")
@@ -100,7 +104,8 @@ func (c *Conn) Admits(scope Scope, t Traffic) (zone string, access Access) {
 			continue
 		}
 		// A zone that accepts everything from a few machines does not show that the port's clients get through.
-		if s := c.settings(scope, "Zone", name); s.target != "ACCEPT" || t.From.IsSingleIP() {
+		s := c.settings(scope, "Zone", name)
+		if s.target != "ACCEPT" || t.From.IsSingleIP() {
 			access = min(Limited, c.accessThrough(scope, s, t))
 		}
 	}
@@ -115,7 +120,8 @@ func (c *Conn) accessThrough(scope Scope, s *settings, t Traffic) (access Access
 		if listed && r.priority > 0 {
 			break
 		}
-		switch match := c.matchingRule(scope, r, t); {
+		match := c.matchingRule(scope, r, t)
+		switch {
 		case match == all && r.has("accept"):
 			return Open
 		case match == some && r.has("accept"):
@@ -134,6 +140,7 @@ func (c *Conn) accessThrough(scope Scope, s *settings, t Traffic) (access Access
 func (c *Conn) lists(scope Scope, ports, services []string, port string) bool {
 	text, protocol, _ := strings.Cut(port, "/")
 	n, _ := strconv.Atoi(text)
+	// An entry is like "80/tcp" or "80-81/tcp", or is a whole protocol. What is no number counts as 0.
 	covers := func(entry string) bool {
 		numbers, sameProtocol := strings.CutSuffix(entry, "/"+protocol)
 		from, to, _ := strings.Cut(numbers, "-")
@@ -155,20 +162,26 @@ type richRule struct {
 	values map[string]string
 }
 
+// parseRules parses rich rules, and sorts them in the order in which firewalld applies them. A rule is a sequence of
+// elements, each followed by its attributes:
+//
+//	rule priority="-1" source NOT address="10.0.0.0/8" port port="80" protocol="tcp" reject
 func parseRules(texts []string) (rules []richRule) {
 	word := regexp.MustCompile(`([\w-]+)(="([^"]*)")?`)
 	for _, text := range texts {
 		r, element := richRule{text: text, values: map[string]string{}}, ""
 		for _, m := range word.FindAllStringSubmatch(text, -1) {
-			if m[2] == "" && m[1] != "NOT" {
-				element = m[1]
+			name, hasValue, value := m[1], m[2] != "", m[3]
+			if !hasValue && name != "NOT" {
+				element = name
 				r.values[element] = ""
 			} else {
-				r.values[element+" "+m[1]] = m[3]
+				r.values[element+" "+name] = value
 			}
 		}
-		r.priority, _ = strconv.Atoi(r.values["rule priority"])
-		if r.refuses() { // It goes before the other rules of its priority.
+		r.priority, _ = strconv.Atoi(r.values["rule priority"]) // The default is 0.
+		// A rule that refuses goes before the other rules of its priority.
+		if r.refuses() {
 			rules = slices.Insert(rules, 0, r)
 		} else {
 			rules = append(rules, r)
@@ -185,7 +198,7 @@ func (r richRule) has(key string) bool {
 
 func (r richRule) refuses() bool { return r.has("reject") || r.has("drop") }
 
-// port returns what the rule matches, as in settings.ports.
+// port returns what the rule matches: a whole protocol, or ports like "80-81/tcp".
 func (r richRule) port() string {
 	return cmp.Or(r.values["protocol value"], r.values["port port"]+"/"+r.values["port protocol"])
 }
@@ -202,6 +215,8 @@ func (r richRule) matchingAddress(element string, network netip.Prefix) share {
 	return s
 }
 
+// matchingRule returns how much of some traffic a rich rule matches. A rule for an ICMP type or for a source port is
+// taken to match none.
 func (c *Conn) matchingRule(scope Scope, r richRule, t Traffic) share {
 	namesPorts := r.has("port") || r.has("protocol") || r.has("service")
 	switch {

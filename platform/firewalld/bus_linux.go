@@ -16,6 +16,8 @@ const callLimit = 6 * time.Second
 
 // Connect connects to firewalld, which it does not start. The connection ends with ctx, which the caller must cancel.
 func Connect(ctx context.Context) (*Conn, error) {
+	// The connection lives as long as its context, so a deadline cannot bound the attempt to connect. A timer cancels
+	// the context instead, and is stopped as soon as the attempt is over.
 	ctx, cancel := context.WithCancel(ctx)
 	late := time.AfterFunc(callLimit, cancel)
 	bus, err := dbus.ConnectSystemBus(dbus.WithContext(ctx))
@@ -25,10 +27,11 @@ func Connect(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: no system bus: %w", ErrNotRunning, err)
 	}
-	return newConn(func(at, method string, out any, args ...any) error {
+	// callMethod calls a method of one of firewalld's objects, and stores the answer in out unless that is nil.
+	callMethod := func(objectPath, method string, out any, args ...any) error {
 		ctx, cancel := context.WithTimeout(ctx, callLimit)
 		defer cancel()
-		call := bus.Object(busName, dbus.ObjectPath(at)).
+		call := bus.Object(busName, dbus.ObjectPath(objectPath)).
 			CallWithContext(ctx, busName+"."+method, dbus.FlagNoAutoStart, args...)
 		err := call.Err
 		switch {
@@ -43,7 +46,8 @@ func Connect(ctx context.Context) (*Conn, error) {
 			return fmt.Errorf("ask firewalld (%s): %w", method, err)
 		}
 		return nil
-	})
+	}
+	return newConn(callMethod)
 }
 
 // isAbsent reports whether the bus has answered that nobody has firewalld's name.

@@ -15,6 +15,7 @@ import (
 	"strings"
 )
 
+// object is the D-Bus path of firewalld's runtime configuration. That of the permanent one is below it.
 const object = "/org/fedoraproject/FirewallD1"
 
 // ErrNotRunning means that firewalld is not installed or not running.
@@ -32,6 +33,7 @@ const (
 // Conn is for one short piece of work in one goroutine, because it remembers what it has read. After the first error
 // its methods do nothing and their results mean nothing, so the caller must check Err.
 type Conn struct {
+	// bus calls a D-Bus method of the object with the path at. It stores the reply in out, unless that is nil.
 	bus func(at, method string, out any, args ...any) error
 	err error
 
@@ -49,6 +51,7 @@ type subject struct {
 
 // settings are what a subject lets in.
 type settings struct {
+	// target is the default action of a zone or policy, for traffic that nothing else matches.
 	target string
 	// ports are like "80-81/tcp", or the name of a whole protocol.
 	ports    []string
@@ -98,6 +101,7 @@ var getters = map[string][2]string{
 	"Service": {"getServiceSettings2", "config.service.getSettings2"},
 }
 
+// settings returns what a subject lets in. The result is cached, and never nil.
 func (c *Conn) settings(scope Scope, kind, name string) *settings {
 	key := subject{scope, kind, name}
 	if s := c.cache[key]; s != nil {
@@ -149,7 +153,9 @@ func (c *Conn) AddService(zone, service string, ports []string) {
 	for _, scope := range []Scope{Runtime, Permanent} {
 		c.change(scope, zone, "addService", service)
 		for _, p := range ports {
-			if number, protocol, _ := strings.Cut(p, "/"); !c.lists(scope, nil, []string{service}, p) {
+			coveredByService := c.lists(scope, nil, []string{service}, p)
+			if !coveredByService {
+				number, protocol, _ := strings.Cut(p, "/")
 				c.change(scope, zone, "addPort", number, protocol)
 			}
 		}
@@ -209,7 +215,7 @@ func (c *Conn) Remove(priority int, unwanted func(Rule) bool) (removed []Rule) {
 	for _, scope := range []Scope{Permanent, Runtime} { // In this order, a reload in between restores no rule.
 		for _, zone := range zones[scope] {
 			for _, x := range c.settings(scope, "Zone", zone).rules {
-				to, _ := netip.ParseAddr(x.values["destination address"])
+				to, _ := netip.ParseAddr(x.values["destination address"]) // Without one, it is the zero Addr.
 				r := Rule{Zone: zone, Priority: priority, To: to, Port: x.port()}
 				// A rule is one of ours only if Rule.String gives the same text, with this priority.
 				if x.text != r.String() || !unwanted(r) {

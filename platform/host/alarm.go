@@ -7,7 +7,7 @@
 // checks the time several times a second, this is most of what it costs. A
 // timerfd_create(2) wakes the network poller alone.
 //
-// The limits of operations, which are hardly ever reached, stay with package time.
+// Timeouts hardly ever expire, so they keep using package time.
 
 package host
 
@@ -53,8 +53,8 @@ func (a *Alarm) Set(d time.Duration) error {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(max(d, 1)))}
 	var errno syscall.Errno
 	err := a.raw.Control(func(fd uintptr) {
-		// Raw: a system call that the runtime knows of wakes its monitor. This
-		// one and the read below do not block.
+		// An ordinary system call would wake the runtime's monitor, and a raw one does not. That is safe, because
+		// neither this call nor the read in Wait blocks.
 		_, _, errno = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, fd, 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
 	})
 	if err == nil && errno != 0 {
@@ -72,7 +72,7 @@ func (a *Alarm) Wait() error {
 	var errno syscall.Errno
 	err := a.raw.Read(func(fd uintptr) bool {
 		_, _, errno = unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&count)), unsafe.Sizeof(count))
-		return errno != unix.EAGAIN
+		return errno != unix.EAGAIN // With false, the poller waits until the timer rings, and calls this again.
 	})
 	if err == nil && errno != 0 {
 		err = errno

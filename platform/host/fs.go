@@ -22,9 +22,8 @@ type rooted struct {
 // NewFS returns the real file system below root; "" means /.
 func NewFS(root string) platform.FS { return NewRunFS(root, "") }
 
-// NewRunFS returns the real file system below root, with run in the place of
-// /run and /var/run: several nodes on one machine share all but these. A run
-// of "" is that of root.
+// NewRunFS returns the real file system below root, with the folder run in the place of /run and /var/run. That lets
+// several nodes on one machine share everything else. If run is "", those two are below root like any other path.
 func NewRunFS(root, run string) platform.FS {
 	if root == "/" {
 		root = ""
@@ -64,11 +63,14 @@ func (r rooted) Open(name string) (platform.File, error) { return r.OpenFile(nam
 
 func (r rooted) OpenFile(name string, flag int, perm fs.FileMode) (platform.File, error) {
 	f, err := os.OpenFile(r.Path(name), flag, perm)
-	if platform.Full(err) {
-		err = r.create(name, func() (err error) { f, err = os.OpenFile(r.Path(name), flag, perm); return err })
+	if platform.Full(err) { // The file system has no space left, so try again with the reserve.
+		err = r.create(name, func() (err error) {
+			f, err = os.OpenFile(r.Path(name), flag, perm)
+			return err
+		})
 	}
 	if err != nil {
-		return nil, err // not a typed nil inside the interface
+		return nil, err // Returning f would put a nil *os.File into an interface that is not nil.
 	}
 	return f, nil
 }
@@ -79,7 +81,8 @@ func (r rooted) WriteFile(name string, data []byte, perm fs.FileMode) error {
 	return r.create(name, func() error { return replaceFile(r.Path(name), data, perm) })
 }
 
-// replaceFile writes a file in one step.
+// replaceFile replaces a file atomically and durably. The new file gets perm, less the permissions that the old one
+// did not have, so a write never makes a file more accessible.
 func replaceFile(p string, data []byte, perm fs.FileMode) error {
 	if old, err := os.Lstat(p); err == nil && old.Mode().IsRegular() {
 		perm &= old.Mode()

@@ -1,4 +1,4 @@
-// This file asks the name service of this machine for the nodes.
+// This file finds the addresses of this machine, and resolves the names and addresses of nodes.
 
 package host
 
@@ -48,7 +48,7 @@ type Network struct {
 func Networks() (out []Network) {
 	all, _ := net.Interfaces()
 	for _, i := range all {
-		addresses, _ := i.Addrs() // an interface that has just gone
+		addresses, _ := i.Addrs() // An interface that has just been removed has none.
 		for _, a := range addresses {
 			if p, err := netip.ParsePrefix(a.String()); err == nil && i.Flags&net.FlagLoopback == 0 {
 				out = append(out, Network{i.Name, p})
@@ -73,11 +73,12 @@ func Names(ctx context.Context, a netip.Addr) []string {
 // the name service does not answer. It also asks getent(1), because corosync uses
 // the C library, which has more sources than Go, and sees a new /etc/hosts at once.
 func Addresses(ctx context.Context, runner platform.Runner, name string) ([]netip.Addr, error) {
-	_, notLiteral := netip.ParseAddr(name)
+	_, parseErr := netip.ParseAddr(name)
+	isName := parseErr != nil
 	info, err := os.Stat("/etc/hosts")
 	hostsJustChanged := err == nil && time.Since(info.ModTime()).Abs() <= hostsCacheAge
-	if notLiteral != nil && hostsJustChanged {
-		all, _ := getent(ctx, runner, name) // Without an answer, Go's has to do.
+	if isName && hostsJustChanged {
+		all, _ := getent(ctx, runner, name) // If it finds nothing, Go's resolver is asked below.
 		if all != nil {
 			return all, nil
 		}
@@ -86,7 +87,7 @@ func Addresses(ctx context.Context, runner platform.Runner, name string) ([]neti
 	defer cancel()
 	all, err := net.DefaultResolver.LookupNetIP(limited, "ip", name)
 	if err == nil || limited.Err() != nil {
-		return all, platform.NoAnswer(err)
+		return all, platform.NoAnswer(err) // NoAnswer(nil) is nil.
 	}
 	// Go's resolver has failed, so the C library decides. If that finds nothing either, the name is unknown only if Go
 	// was told so, because getent says the same for an unknown name and for a silent server. If getent cannot be

@@ -19,7 +19,7 @@ func Peek(file string) (size int64, changed time.Time, ok bool) {
 		return 0, changed, false
 	}
 	var st unix.Statx_t
-	folder := unix.AT_FDCWD
+	folder := unix.AT_FDCWD // The constant is negative, so only a variable can be converted to uintptr.
 	_, _, errno := unix.RawSyscall6(unix.SYS_STATX, uintptr(folder), uintptr(unsafe.Pointer(name)), 0, wanted,
 		uintptr(unsafe.Pointer(&st)), 0)
 	return int64(st.Size), time.Unix(st.Mtime.Sec, int64(st.Mtime.Nsec)), errno == 0 && st.Mask&wanted == wanted

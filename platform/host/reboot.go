@@ -15,7 +15,7 @@ import (
 // devices.
 func Reboot() error {
 	sysrqErr := os.WriteFile("/proc/sysrq-trigger", []byte("b"), 0)
-	// Reached if sysrq is switched off, or not for us to use.
+	// The write returns only if the kernel lacks sysrq, or does not let this process use it.
 	if err := unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART); err != nil {
 		return fmt.Errorf("reboot this machine: %w (and by sysrq: %v)", err, sysrqErr)
 	}

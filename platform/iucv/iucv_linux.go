@@ -1,3 +1,5 @@
+// This file connects and listens over IUCV, z/VM's channel between its guests, through the kernel's module af_iucv.
+
 package iucv
 
 import (
@@ -17,12 +19,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ConnectLimit bounds one attempt to connect when the context has no deadline:
-// the time that the z/VM cloud connector of Feilong waits.
+// ConnectLimit bounds one attempt to connect when the context has no deadline. The value is that of Feilong, an
+// open-source client of z/VM's management API.
 const ConnectLimit = 60 * time.Second
 
-// retryDelays are the waits before each further attempt, those of Feilong. The
-// request server answers so while it starts or while many clients come at once.
+// retryDelays are the waits before each further attempt, also as in Feilong. z/VM's request server refuses connections
+// while it starts, or while many clients come at once.
 var retryDelays = [...]time.Duration{
 	0, 0, time.Second, time.Second, 2 * time.Second, 2 * time.Second,
 	8 * time.Second, 8 * time.Second, 16 * time.Second, 32 * time.Second,
@@ -38,9 +40,8 @@ type Dialer struct {
 	connect func(ctx context.Context, to unix.SockaddrIUCV, limit time.Duration) (net.Conn, error)
 }
 
-// Dial connects. A refusal and a lack of connections may pass, so it tries
-// again up to ten times as long as the deadline of ctx leaves time for it;
-// every other error is final.
+// Dial connects. A refusal and a lack of free connections can be temporary, so it tries again after those, up to ten
+// times and within the deadline of ctx. Every other error is final.
 func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 	guest, err := padded("guest", d.Guest)
 	if err != nil {
@@ -89,11 +90,11 @@ func isTransient(err error) bool {
 
 // connectOnce makes one attempt with a new socket.
 //
-// The socket must not be in nonblocking mode yet: af_iucv then gives up the
-// path at once and answers EAGAIN. So the call blocks, bounded by SO_SNDTIMEO,
-// in a goroutine of its own, which ends with the call; if ctx ends before,
-// it closes the socket. It does not bind: z/VM vouches for the guest's name
-// anyway, and the kernel gives an unbound socket a name that no other has.
+// The socket must not be in nonblocking mode yet, or af_iucv would give up the connection at once and answer EAGAIN.
+// So connect(2) blocks in a goroutine of its own, bounded by SO_SNDTIMEO. The channel done has no buffer, so exactly
+// one side closes the socket: this function if it receives the result, and otherwise the goroutine.
+//
+// The socket is not bound. z/VM vouches for the guest's name anyway, and the kernel gives it a unique program name.
 func connectOnce(ctx context.Context, to unix.SockaddrIUCV, limit time.Duration) (net.Conn, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -176,7 +177,8 @@ type Conn struct {
 
 // maxMessage is the most bytes that one system call writes. af_iucv makes one message of each write, although the
 // socket is a stream. It refuses one above about 70 KiB with EMSGSIZE, and over HiperSockets it drops what exceeds
-// the device's frame without an error (findings/af-iucv-drops-the-end-of-a-write.sh). Ours: half of such a frame.
+// the device's frame without an error (findings/af-iucv-drops-the-end-of-a-write.sh). Our choice: half of such a
+// frame.
 const maxMessage = 32 << 10
 
 // Write writes all of b, in as many messages as that takes. It sends no empty one, which the peer would take for the
@@ -227,7 +229,7 @@ func addrOf(sa unix.Sockaddr) Addr {
 type Listener struct {
 	socket *socket.Conn
 	addr   Addr
-	// ctx ends with Close and with it Accept.
+	// ctx is cancelled by Close, which ends a waiting Accept.
 	ctx   context.Context
 	close context.CancelFunc
 }
@@ -247,7 +249,7 @@ func Listen(program string) (net.Listener, error) {
 		unix.Close(fd)
 		return nil, err
 	}
-	// The guest's own name: on z/VM the kernel takes it from the hypervisor.
+	// The address needs no guest name, because the kernel takes that from z/VM.
 	err = s.Bind(&unix.SockaddrIUCV{Name: name})
 	if err == nil {
 		err = s.Listen(unix.SOMAXCONN)

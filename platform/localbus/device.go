@@ -48,7 +48,8 @@ const (
 // hubDevice is a Device in the hub.
 type hubDevice struct {
 	Device
-	polls int // tells the timer of the last poll from older ones
+	// polls counts the polls. A timer that an earlier poll has started sees a higher count, and does nothing.
+	polls int
 }
 
 // device is the quorum device of a node, or nil; h.mu is held.
@@ -103,9 +104,10 @@ func (h *hub) expireUnlessPolled(d *hubDevice) {
 	})
 }
 
-// handleDeviceRequest does what a client wants of its node's device; h.mu is held.
+// handleDeviceRequest does what a client wants of its node's device. It returns the code of a refusal, or "". h.mu is
+// held.
 func (h *hub) handleDeviceRequest(c *client, f frameHeader) (code string) {
-	var want Device
+	var want Device // It stays empty for a malformed request, which is then refused for its missing name.
 	if len(f.Devices) == 1 {
 		want = f.Devices[0]
 	}
@@ -150,7 +152,7 @@ func (h *hub) handleDeviceRequest(c *client, f frameHeader) (code string) {
 	return ""
 }
 
-// Codes of answers.
+// These are the codes with which the hub refuses a request, in frameHeader.Error.
 const (
 	codeNoDevice    = "no device"
 	codeOtherDevice = "other device"
@@ -206,7 +208,8 @@ func (b *Bus) ownDevices() (out []Device) {
 // errHubGone means that the hub that was asked is gone, and another is being looked for.
 var errHubGone = errors.New("the hub is gone")
 
-// call asks the hub something and waits for its answer, for Takeover at most.
+// call sends a request to the hub and waits for its answer. It waits at most Config.Takeover, the time that a new hub
+// may need to appear.
 func (b *Bus) call(ctx context.Context, f frameHeader) (frameHeader, error) {
 	answer := make(chan frameHeader, 1)
 	b.mu.Lock()
@@ -218,7 +221,7 @@ func (b *Bus) call(ctx context.Context, f frameHeader) (frameHeader, error) {
 	f.ID = b.lastCall
 	b.calls[f.ID] = answer
 	b.post(f, nil)
-	if b.conn == nil {
+	if b.conn == nil { // There is no hub, or the write has failed. No answer will come.
 		b.dropCalls()
 	}
 	b.mu.Unlock()
@@ -244,7 +247,7 @@ func (b *Bus) call(ctx context.Context, f frameHeader) (frameHeader, error) {
 	}
 }
 
-// dropCalls ends what waits for a hub that is gone; b.mu is held.
+// dropCalls makes all waiting calls return errHubGone; b.mu is held.
 func (b *Bus) dropCalls() {
 	for id, answer := range b.calls {
 		close(answer)

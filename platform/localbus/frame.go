@@ -14,9 +14,10 @@ import (
 // ErrProtocol means that the socket received an invalid message.
 var ErrProtocol = errors.New("not the protocol of the local engine")
 
-// A frame on the socket: uint32 length of the head @0, uint32 length of the
-// body @4, both big-endian, then the head as JSON and the body as it is.
+// The hub, which is the process that orders all messages, exchanges frames with its clients. A frame begins with the
+// lengths of its head and of its body, each a big-endian uint32. The head follows as JSON, and then the raw body.
 const (
+	// frameLengths is the size of the two lengths in bytes.
 	frameLengths = 8
 	// maxHead is room for the members of a group with hundreds of processes.
 	maxHead = 1 << 20
@@ -34,12 +35,17 @@ type frameHeader struct {
 	Members []Member `json:"members,omitempty"`
 	Joined  []Change `json:"joined,omitempty"`
 	Left    []Change `json:"left,omitempty"`
-	Seq     uint64   `json:"seq,omitempty"`
-	Merge   bool     `json:"merge,omitempty"`
-	Observe bool     `json:"observe,omitempty"`
-	Target  uint32   `json:"target,omitempty"`
-	Error   string   `json:"error,omitempty"`
-	// TokenMS is the hub's token in ms.
+	// Seq, in a hello, is the number of the newest ring that the client knows.
+	Seq uint64 `json:"seq,omitempty"`
+	// Merge, in a join, says that the client was already in the group under the previous hub.
+	Merge bool `json:"merge,omitempty"`
+	// Observe, in a hello, says that the client only watches, and does not make its node a member.
+	Observe bool `json:"observe,omitempty"`
+	// Target is the ID of the node that a kill ends.
+	Target uint32 `json:"target,omitempty"`
+	// Error, in an answer, says why the request has failed, or is "".
+	Error string `json:"error,omitempty"`
+	// TokenMS is the hub's token timeout in milliseconds.
 	TokenMS int64 `json:"token,omitempty"`
 	// ID ties an answer to its question. Op is what is wanted of a quorum
 	// device; Devices are all that the sender knows, or the one that is meant.
@@ -48,7 +54,7 @@ type frameHeader struct {
 	Devices []Device `json:"devices,omitempty"`
 }
 
-// Kinds of frames.
+// These are the kinds of frames. Each comment begins with the sender.
 const (
 	kindHello   = "hello"   // client: who it is, the newest ring and the device it knows
 	kindWelcome = "welcome" // hub: the ring of the moment
@@ -65,10 +71,11 @@ const (
 	kindView    = "view"    // hub
 	kindMessage = "message" // hub
 	kindPing    = "ping"    // hub: it is alive
-	kindPong    = "pong"    // client: so is it
-
-	protocolVersion = 3
+	kindPong    = "pong"    // client: it is alive too
 )
+
+// protocolVersion is sent in the hello. The hub refuses a client with another one.
+const protocolVersion = 3
 
 // writeFrame writes one frame.
 func writeFrame(w io.Writer, h frameHeader, body []byte) error {
@@ -95,33 +102,32 @@ func readFrame(r io.Reader) (h frameHeader, body []byte, err error) {
 	if _, err := io.ReadFull(r, lengths[:]); err != nil {
 		return h, nil, err
 	}
-	n, m := binary.BigEndian.Uint32(lengths[:]), binary.BigEndian.Uint32(lengths[4:])
-	if n > maxHead || m > MaxMessage {
-		return h, nil, fmt.Errorf("frame of %d and %d bytes: %w", n, m, ErrProtocol)
+	headLen, bodyLen := binary.BigEndian.Uint32(lengths[:]), binary.BigEndian.Uint32(lengths[4:])
+	if headLen > maxHead || bodyLen > MaxMessage {
+		return h, nil, fmt.Errorf("frame of %d and %d bytes: %w", headLen, bodyLen, ErrProtocol)
 	}
-	b, err := readBytes(r, int(n))
+	b, err := readBytes(r, int(headLen))
 	if err != nil {
 		return h, nil, err
 	}
 	if err := json.Unmarshal(b, &h); err != nil {
 		return h, nil, fmt.Errorf("%w (%v)", ErrProtocol, err)
 	}
-	body, err = readBytes(r, int(m))
+	body, err = readBytes(r, int(bodyLen))
 	return h, body, err
 }
 
-// readBytes reads exactly n bytes.
+// readBytes reads exactly n bytes. It allocates at most maxUpFront bytes before they have arrived.
 func readBytes(r io.Reader, n int) ([]byte, error) {
-	const most = 1 << 20
-	if n <= most {
+	const maxUpFront = 1 << 20
+	if n <= maxUpFront {
 		b := make([]byte, n)
 		_, err := io.ReadFull(r, b)
 		return b, err
 	}
 	var buf bytes.Buffer
-	got, err := io.CopyN(&buf, r, int64(n))
-	short := err == nil && got < int64(n)
-	if short || errors.Is(err, io.EOF) {
+	_, err := io.CopyN(&buf, r, int64(n))
+	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return buf.Bytes(), err

@@ -20,19 +20,19 @@ import (
 	"time"
 )
 
-// hub orders everything. Its state is under one lock; each client has a
-// goroutine that reads and one that writes.
+// hub orders all messages and changes of membership. Each client has a goroutine that reads and one that writes.
 type hub struct {
-	lock     *os.File
+	lock     *os.File // The lock on this file makes this process the hub.
 	token    time.Duration
 	listener *net.UnixListener
-	idle     sync.WaitGroup
+	running  sync.WaitGroup // all goroutines of the hub
 
+	// mu guards the fields below, and members, bye, node and heardAt of each client. It is taken before client.mu.
 	mu      sync.Mutex
 	clients []*client
-	seq     uint64
+	seq     uint64 // the number of the ring
 	groups  map[string][]Member
-	devices []*hubDevice
+	devices []*hubDevice // the quorum devices that clients have registered
 	closed  bool
 	stopped chan struct{} // closed when closed is set
 }
@@ -54,7 +54,7 @@ type client struct {
 
 	mu     sync.Mutex // guards the fields below
 	out    []frame
-	queued int
+	queued int // the bytes in the bodies that are not written yet
 	closed bool
 	wake   chan struct{}
 }
@@ -84,8 +84,8 @@ func startHub(dir string, lock *os.File, token time.Duration) (*hub, error) {
 		return nil, err
 	}
 	h := &hub{lock: lock, token: token, listener: l, groups: map[string][]Member{}, stopped: make(chan struct{})}
-	h.idle.Go(h.accept)
-	h.idle.Go(h.ping)
+	h.running.Go(h.accept)
+	h.running.Go(h.ping)
 	return h, nil
 }
 
@@ -107,7 +107,7 @@ func (h *hub) close(end func(*client)) {
 // stop ends the hub; the lock is given up last.
 func (h *hub) stop() {
 	h.close((*client).finish) // what is queued still goes out
-	h.idle.Wait()
+	h.running.Wait()
 	h.lock.Close()
 }
 
@@ -165,7 +165,7 @@ func (h *hub) silentClients(now time.Time) (out []*client) {
 	return out
 }
 
-// closeLocalClient lets a client of this process go in order.
+// closeLocalClient removes the client in the hub's own process, and reports it as having left cleanly.
 func (h *hub) closeLocalClient(self Member) {
 	h.mu.Lock()
 	i := slices.IndexFunc(h.clients, func(c *client) bool { return c.self == self })
@@ -190,7 +190,7 @@ func (h *hub) accept() {
 			conn.Close()
 			continue
 		}
-		h.idle.Go(func() { h.serve(conn) })
+		h.running.Go(func() { h.serve(conn) })
 	}
 }
 
@@ -214,7 +214,7 @@ func (h *hub) serve(conn net.Conn) {
 		conn.Close()
 		return
 	}
-	h.idle.Go(func() { c.writer(max(h.token, writeLimit)) })
+	h.running.Go(func() { c.writer(max(h.token, writeLimit)) })
 	for {
 		f, body, err := readFrame(r)
 		if err != nil || !h.handle(c, f, body) {
@@ -222,11 +222,13 @@ func (h *hub) serve(conn net.Conn) {
 		}
 	}
 	close(c.read)
-	// A client that was dropped earlier has yet to read the reason, so its writer closes the connection.
+	// This does nothing for a client that was dropped earlier. That one may have yet to read the reason, so its writer
+	// closes the connection.
 	h.remove(c)
 }
 
-// add takes a client in. A node that was not there makes a new ring.
+// add takes a client in, and returns false if the hub is closed. A node that was not there makes a new ring. seq and
+// devices are the ring number and the quorum devices that the client knows from an earlier hub.
 func (h *hub) add(c *client, seq uint64, devices []Device) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -300,12 +302,12 @@ func (h *hub) drop(gone []*client) {
 	}
 }
 
-// present reports whether a node is there.
+// present reports whether a node has a client that is not an observer. h.mu is held.
 func (h *hub) present(node uint32) bool {
 	return slices.ContainsFunc(h.clients, func(c *client) bool { return c.node.ID == node && !c.observer })
 }
 
-// nodes are those that are there, sorted.
+// nodes returns the nodes that are present, sorted by ID. h.mu is held.
 func (h *hub) nodes() []Node {
 	var out []Node
 	for _, c := range h.clients {
@@ -317,6 +319,7 @@ func (h *hub) nodes() []Node {
 	return out
 }
 
+// ring returns the ID of the ring. As in corosync, that is its lowest node and its number. h.mu is held.
 func (h *hub) ring() RingID {
 	n := h.nodes()
 	if len(n) == 0 {
@@ -325,16 +328,18 @@ func (h *hub) ring() RingID {
 	return RingID{Node: n[0].ID, Seq: h.seq}
 }
 
+// toAll sends a frame to all clients. h.mu is held.
 func (h *hub) toAll(f frameHeader) {
 	for _, c := range h.clients {
 		c.put(f, nil)
 	}
 }
 
-// toGroup sends a frame to the members of a group, and to the client also, which has just left it or is nil.
-func (h *hub) toGroup(name string, f frameHeader, body []byte, also *client) {
+// toGroup sends a frame to the members of a group. leaver, unless it is nil, has just left the group and gets the
+// frame too. h.mu is held.
+func (h *hub) toGroup(name string, f frameHeader, body []byte, leaver *client) {
 	for _, c := range h.clients {
-		if c == also || slices.ContainsFunc(c.members, func(m membership) bool { return m.group == name }) {
+		if c == leaver || slices.ContainsFunc(c.members, func(m membership) bool { return m.group == name }) {
 			c.put(f, body)
 		}
 	}
@@ -387,6 +392,7 @@ func (h *hub) handle(c *client, f frameHeader, body []byte) bool {
 		c.bye = true
 		return false
 	case kindKill:
+		// The error stays only if the node has no client. Bus.Kill adds ErrNoNode to its text.
 		answer := frameHeader{Kind: kindAnswer, ID: f.ID, Error: fmt.Sprintf("node %d", f.Target)}
 		var killed []*client
 		for _, o := range h.clients {
@@ -396,7 +402,7 @@ func (h *hub) handle(c *client, f frameHeader, body []byte) bool {
 				killed = append(killed, o)
 			}
 		}
-		c.put(answer, nil) // also if it is one of them
+		c.put(answer, nil) // c may be among the killed, so its answer is queued before they are finished.
 		for _, o := range killed {
 			o.finish()
 		}
@@ -407,7 +413,7 @@ func (h *hub) handle(c *client, f frameHeader, body []byte) bool {
 	return true
 }
 
-// leave takes a member out of its group.
+// leave takes a member out of its group. h.mu is held.
 func (h *hub) leave(m membership, reason Reason) {
 	all := h.groups[m.group]
 	i := slices.Index(all, m.Member)
@@ -425,9 +431,10 @@ func (h *hub) leave(m membership, reason Reason) {
 	h.view(m.group, frameHeader{Left: []Change{{m.Member, reason}}}, owner)
 }
 
-func (h *hub) view(name string, f frameHeader, also *client) {
+// view completes f with the present members of a group, and sends it as toGroup does. h.mu is held.
+func (h *hub) view(name string, f frameHeader, leaver *client) {
 	f.Kind, f.Group, f.Ring, f.Members = kindView, name, h.ring(), slices.Clone(h.groups[name])
-	h.toGroup(name, f, nil, also)
+	h.toGroup(name, f, nil, leaver)
 }
 
 // put queues a frame for a client; one that does not read is dropped.

@@ -67,10 +67,9 @@ const (
 	maxQueue = 256 << 20
 	// writeLimit bounds one write: a stopped process must not stop the others.
 	writeLimit = 5 * time.Second
-	// DefaultToken is after what time a silent process is taken for stopped:
-	// cman's token (cman(5)).
+	// DefaultToken is how long a process may be silent before it counts as stopped. It is the default of cman(5).
 	DefaultToken = 10 * time.Second
-	// minToken is the least: a busy machine lets processes wait for a second.
+	// minToken is the shortest token, because a busy machine can keep a process waiting for a second.
 	minToken = 2 * time.Second
 	// pingsPerToken is how often in that time the hub asks for a sign of life.
 	pingsPerToken = 5
@@ -83,9 +82,8 @@ const (
 type Node struct {
 	ID   uint32 `json:"id"`
 	Name string `json:"name,omitempty"`
-	// Since is the number of the ring in which the node came, and At the time in
-	// seconds since 1970, as the hub of the moment saw it. They count in a Ring
-	// only; 0 is not known.
+	// Since is the number of the ring in which the node joined, and At is the time of that in Unix seconds, as the hub
+	// of that time saw it. They have a meaning only in a Ring event, and 0 means unknown.
 	Since uint64 `json:"since,omitempty"`
 	At    int64  `json:"at,omitempty"`
 }
@@ -170,9 +168,8 @@ type Config struct {
 	Observe bool
 	// Takeover is how long to wait for a hub; 0 means DefaultTakeover.
 	Takeover time.Duration
-	// Token is after what time a silent process counts as stopped: the hub lets
-	// a silent client go, and clients a silent hub. The hub's counts. 0 means
-	// DefaultToken; less than 2 s are 2 s.
+	// Token is how long a process may be silent before it counts as stopped: the hub then drops a client, and clients
+	// drop the hub. All processes use the hub's value. 0 means DefaultToken, and the least is 2 s.
 	Token time.Duration
 }
 
@@ -180,24 +177,28 @@ type Config struct {
 // except that Next has one caller at a time.
 type Bus struct {
 	cfg  Config
-	self Member // names this connection to a hub in this process
-	done chan struct{}
-	idle sync.WaitGroup
+	self Member        // names this connection to a hub in this process
+	done chan struct{} // closed when err is set
+	// reading waits for the goroutine that runs read.
+	reading sync.WaitGroup
 
 	mu     sync.Mutex
 	conn   net.Conn // nil while there is no hub
-	hub    *hub     // if this process is it
+	hub    *hub     // nil unless this process is the hub
 	groups []*group
 	ring   RingID
-	token  time.Duration // of the hub
-	err    error
+	// token is that of the hub. After Open, only the goroutine of read changes it, and so may read it without mu.
+	token time.Duration
+	err   error
 	// closing is set by Close before it says goodbye. The hub then hangs up, and that is no reason to reconnect.
 	closing bool
-	events  []Event
-	queued  int
-	ready   chan struct{}
-	// devices is what the hub said last; calls wait for its answers.
-	devices  []Device
+	// events wait for Next, and queued is the size of their payloads in bytes. ready wakes Next.
+	events []Event
+	queued int
+	ready  chan struct{}
+	// devices are the quorum devices that the hub has reported last.
+	devices []Device
+	// calls has a channel for each request that waits for the hub's answer, by ID. lastCall is the newest ID.
 	calls    map[uint64]chan frameHeader
 	lastCall uint64
 }
@@ -207,7 +208,7 @@ type group struct {
 	name    string
 	self    Member
 	members []Member
-	joined  bool // its own join came back
+	joined  bool // the hub has confirmed the join
 	leaving bool
 	// unconfirmed are messages that were sent and did not come back yet.
 	unconfirmed [][]byte
@@ -249,7 +250,7 @@ func Open(ctx context.Context, cfg Config) (*Bus, error) {
 	}
 	const newHub = false
 	b.follow(conn, h, newHub)
-	b.idle.Go(func() { b.read(conn) })
+	b.reading.Go(func() { b.read(conn) })
 	return b, nil
 }
 
@@ -373,7 +374,7 @@ func (b *Bus) tryBecomeHub() {
 	}
 }
 
-// read takes frames until the connection and all that follow it are gone.
+// read handles the frames of a hub, and reconnects when that hub is gone. It returns when the bus fails or is closed.
 func (b *Bus) read(conn net.Conn) {
 	for conn != nil {
 		err := b.frames(conn)
@@ -430,7 +431,7 @@ func (b *Bus) frame(h frameHeader, body []byte) error {
 		return fmt.Errorf("node killed: %w", ErrLost)
 	case kindAnswer:
 		if answer := b.calls[h.ID]; answer != nil {
-			answer <- h // it has room for the only one
+			answer <- h // This cannot block: the channel has room for one answer, and gets no second.
 			delete(b.calls, h.ID)
 		}
 	case kindRing:
@@ -444,19 +445,19 @@ func (b *Bus) frame(h frameHeader, body []byte) error {
 		if g == nil {
 			return nil
 		}
-		own := slices.ContainsFunc(h.Joined, func(c Change) bool { return c.Member == g.self })
+		ownJoin := slices.ContainsFunc(h.Joined, func(c Change) bool { return c.Member == g.self })
 		v := View{Group: h.Group, Ring: h.Ring, Members: h.Members, Joined: h.Joined, Left: h.Left}
 		// A second join of this process is the one that reconnect has sent to a new hub.
-		if own && g.joined {
+		if ownJoin && g.joined {
 			b.merge(g, v)
 			return nil
 		}
-		if !own && !g.joined {
+		if !ownJoin && !g.joined { // The view is from before this process has joined.
 			return nil
 		}
 		g.joined, g.members = true, h.Members
 		b.event(v)
-		if !slices.Contains(h.Members, g.self) {
+		if !slices.Contains(h.Members, g.self) { // This view confirms a Leave.
 			b.groups = slices.DeleteFunc(b.groups, func(o *group) bool { return o == g })
 		}
 	case kindMessage:
@@ -464,7 +465,7 @@ func (b *Bus) frame(h frameHeader, body []byte) error {
 		if g == nil || !g.joined {
 			return nil
 		}
-		if h.From == g.self && len(g.unconfirmed) > 0 {
+		if h.From == g.self && len(g.unconfirmed) > 0 { // The hub keeps the order, so this is the oldest.
 			g.unconfirmed = g.unconfirmed[1:]
 		}
 		b.event(Message{Group: h.Group, From: h.From, Payload: body})
@@ -743,9 +744,9 @@ func (b *Bus) Abandon() {
 	b.end()
 }
 
-// end waits for the goroutines.
+// end waits for read to return, and stops the hub if this process is the hub.
 func (b *Bus) end() {
-	b.idle.Wait()
+	b.reading.Wait()
 	b.mu.Lock()
 	h := b.hub
 	b.hub = nil

@@ -16,7 +16,8 @@ import (
 // of 64 KiB, and any user can make such a line: by moving the folders above a mount of FUSE, or with an overlay.
 const maxField = 8 << 10
 
-// Parse returns the mounts in the order of the table.
+// Parse returns the mounts in the order of the table. It replaces each overlong field with a short stand-in, has the
+// library parse the result, and then puts the original paths and file system options back.
 func Parse(table []byte) ([]*mountinfo.Info, error) {
 	text := string(table)
 	var short strings.Builder

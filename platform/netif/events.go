@@ -22,11 +22,11 @@ import (
 
 // readEvents takes all events off the queue, and reports whether there was one. It applies them to the cached listing,
 // and drops that if it cannot, or if events were lost. The kernel queues the event of a removal before it confirms the
-// request. So the cache shows that an address is gone as reliably as a new listing does.
+// request. So the cache shows that an address is gone as reliably as a new listing does. The caller holds n.mu.
 func (n *Net) readEvents() (found bool) {
 	for n.events != nil {
-		// Raw: it does not block, and a system call that Go's run time knows of
-		// wakes its monitor, which costs ten times as much as the call.
+		// A raw system call is safe here, because it does not block. An ordinary one would wake the monitor thread of
+		// the Go runtime, which costs ten times as much as the call itself.
 		size, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(n.events.GetFd()),
 			uintptr(unsafe.Pointer(&n.buf[0])), uintptr(len(n.buf)), unix.MSG_DONTWAIT, 0, 0)
 		switch errno {
@@ -36,7 +36,7 @@ func (n *Net) readEvents() (found bool) {
 			return found
 		case 0:
 			n.last, found = applyEvent(n.last, n.buf[:size]), true
-		case unix.ENOBUFS:
+		case unix.ENOBUFS: // The queue has overflowed, so events were lost.
 			n.last, found = nil, true
 		default:
 			n.last = nil
@@ -46,7 +46,8 @@ func (n *Net) readEvents() (found bool) {
 	return false
 }
 
-// Refresh makes sure that State shows an address that another process has only just added. See requestEvent.
+// Refresh makes sure that State shows an address that another process has only just added. Only an IPv6
+// address needs that, because only its event can be late.
 func (n *Net) Refresh(a netip.Addr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -54,7 +55,8 @@ func (n *Net) Refresh(a netip.Addr) {
 	if a.Is4() || !hasListing {
 		return
 	}
-	for _, l := range n.last.Links { // An event about the interfaces ends the listing anyway.
+	// The cached interfaces are enough. If there is a new one, its event drops the cache anyway.
+	for _, l := range n.last.Links {
 		n.requestEvent(l.Index, a)
 	}
 }
@@ -93,11 +95,13 @@ func applyEvent(old *platform.Network, datagram []byte) *platform.Network {
 	}
 	isSame := func(x platform.LinkAddr) bool { return x.Link == a.Link && x.Prefix == a.Prefix }
 	at, addrs := slices.IndexFunc(old.Addrs, isSame), old.Addrs
-	// An IPv4 address can be there once for each peer, and a listing shows all of those as /32.
+	// A point-to-point IPv4 address can be there once for each peer, and a listing shows all of those as /32. An event
+	// for such a listed address is clear only if it removes the only entry.
 	mayHavePeer := a.Prefix.IsSingleIP() && a.Prefix.Addr().Is4()
 	listed := at >= 0
 	if listed && mayHavePeer {
-		if added || slices.ContainsFunc(addrs[at+1:], isSame) {
+		listedTwice := slices.ContainsFunc(addrs[at+1:], isSame)
+		if added || listedTwice {
 			return nil
 		}
 	}
@@ -111,7 +115,7 @@ func applyEvent(old *platform.Network, datagram []byte) *platform.Network {
 		addrs = slices.Concat(addrs[:at], addrs[at+1:])
 	case added:
 		at = endOfGroup(addrs, a)
-		if at == 0 {
+		if at == 0 { // Without a neighbour, its place in the listing is unknown.
 			return nil
 		}
 		addrs = slices.Concat(addrs[:at], []platform.LinkAddr{a}, addrs[at:])

@@ -69,8 +69,9 @@ func decodeARP(b []byte) (arp, error) {
 	return a, nil
 }
 
-// Neighbour discovery, RFC 4861 sections 4.3 and 4.4: an IPv6 header of 40
-// bytes, then big-endian:
+// Neighbour discovery, RFC 4861 sections 4.3 and 4.4: an IPv6 header of 40 bytes, and then a message. The header has
+// the version in the upper half of byte 0, the length of the message at 4, the protocol at 6, the hop limit at 7, the
+// source at 8 and the destination at 24. The fields of the message are big-endian:
 //
 //	offset width
 //	0      1     type: 135 solicitation, 136 advertisement
@@ -86,7 +87,10 @@ const (
 	icmpv6        = 58
 	solicitation  = 135
 	advertisement = 136
-	override      = 0x20
+	// override is in the first byte of the flags. It makes the neighbours replace the address that they have cached.
+	override = 0x20
+	// targetHWOption is the type of the option that has the target's link-layer address.
+	targetHWOption = 2
 	// hopLimit proves that a packet comes from this link.
 	hopLimit = 255
 )
@@ -121,16 +125,15 @@ func (p ndp) encode() []byte {
 	}
 	copy(m[8:], p.target.AsSlice())
 	if len(p.hw) == hwSize {
-		m[24], m[25] = 2, 1
+		m[24], m[25] = targetHWOption, 1 // The length of an option is in units of 8 bytes.
 		copy(m[26:], p.hw)
 	}
 	binary.BigEndian.PutUint16(m[2:], checksum(b))
 	return b
 }
 
-// checksum of an IPv6 packet with an ICMPv6 message, RFC 4443 section 2.3; the
-// checksum field counts as it is: 0 gives the value to put there, and over a
-// complete packet the result is 0.
+// checksum returns the ICMPv6 checksum of an IPv6 packet (RFC 4443, section 2.3). If the checksum field is 0, the
+// result is the value to put there. If the field has the right value, the result is 0.
 func checksum(b []byte) uint16 {
 	// The pseudo-header is the length, the protocol and both addresses, in any order.
 	pseudo := []byte{b[4], b[5], 0, icmpv6}
@@ -168,7 +171,7 @@ func decodeNDP(b []byte) (ndp, error) {
 		if n == 0 || n > len(o) {
 			return ndp{}, errNotNDP
 		}
-		if o[0] == 2 && n == ndpOption {
+		if o[0] == targetHWOption && n == ndpOption {
 			p.hw = append([]byte(nil), o[2:8]...)
 		}
 		o = o[n:]

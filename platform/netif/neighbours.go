@@ -109,8 +109,8 @@ func (n *Net) Claimed(ctx context.Context, l *platform.Link, a netip.Addr, wait 
 	return sendProbes(ctx, l, a, answers, wait)
 }
 
-// sendProbes sends one probe for each wait. It returns the first host that claims finds in a
-// packet, or "".
+// sendProbes sends one probe for each of the waits, and listens for that long after it. claims gets each packet, and
+// returns the link-layer address of a host that claims the address, or nil. The result is the first such host, or "".
 func sendProbes(
 	ctx context.Context, l *platform.Link, a netip.Addr, claims func([]byte, net.Addr) net.HardwareAddr,
 	waits ...time.Duration,
@@ -133,11 +133,12 @@ func sendProbes(
 	}
 	defer closeLater(c)
 	if a.Is6() {
-		// To see others who try the same address at this moment.
+		// Join the multicast group of the probe, to see other hosts that probe for the same address at this moment.
 		if err := c.JoinGroup(to); err != nil {
 			return "", fmt.Errorf("join group %v on %s: %w", to, l.Name, err)
 		}
 	}
+	// The end of ctx interrupts a read. The loop tests ctx after it sets a deadline, so it cannot miss that end.
 	stop := context.AfterFunc(ctx, func() { _ = c.SetReadDeadline(time.Now()) })
 	defer stop()
 	buf := make([]byte, maxPacket)
@@ -181,7 +182,7 @@ func readQueued(c *packet.Conn, buf []byte, claims func([]byte, net.Addr) net.Ha
 		for {
 			n, from, err := unix.Recvfrom(int(fd), buf, unix.MSG_DONTWAIT)
 			if err != nil {
-				return true // there is nothing more
+				return true // The queue is empty. true tells raw.Read not to wait for more.
 			}
 			at := &packet.Addr{}
 			if l, ok := from.(*unix.SockaddrLinklayer); ok {
@@ -200,7 +201,8 @@ func readQueued(c *packet.Conn, buf []byte, claims func([]byte, net.Addr) net.Ha
 // processors before it frees one, which takes some 10 ms.
 func closeLater(c *packet.Conn) { go func() { _ = c.Close() }() }
 
-// claimant returns who claims the address in a packet, or nil.
+// claimant returns the link-layer address of the host that claims a in the packet b, or nil. A host claims an address
+// by using it, or by probing for it. own are the link-layer addresses of this machine, which do not count.
 func claimant(b []byte, from net.Addr, a netip.Addr, own ...[]byte) net.HardwareAddr {
 	var hw []byte
 	if a.Is4() {
@@ -299,7 +301,8 @@ func ForgetNeighbour(a netip.Addr) error {
 // it has said that it is there.
 const pingInterval = 200 * time.Millisecond
 
-// bindTo puts a socket into a VRF, unless that is "". Other sockets do not see its addresses.
+// bindTo returns a Dialer.Control that puts a socket into a VRF (a routing domain of Linux), unless vrf is "". Sockets
+// outside a VRF do not see its addresses.
 func bindTo(vrf string) func(_, _ string, c syscall.RawConn) error {
 	return func(_, _ string, c syscall.RawConn) (err error) {
 		if vrf == "" {

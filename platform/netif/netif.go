@@ -40,7 +40,8 @@ type Net struct {
 	// and would otherwise put back one that another call has just removed.
 	mu sync.Mutex
 	h  *netlink.Handle
-	// events, if open, keeps last up to date. last is nil if the kernel must be asked again.
+	// events gets the kernel's notifications, which readEvents reads into buf and applies to last. It is nil unless
+	// Open was called with watch. last is the cached listing, or nil if the kernel must be asked again.
 	events *nl.NetlinkSocket
 	last   *platform.Network
 	buf    []byte
@@ -179,9 +180,9 @@ func ipnet(p netip.Prefix) *net.IPNet {
 	return &net.IPNet{IP: p.Addr().AsSlice(), Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}
 }
 
-// Add adds an address without label and broadcast address. IPv6 addresses are
-// valid at once, and never preferred as a source: the kernel does not look for duplicates, Probe does. One that
-// is there already is not an error.
+// Add adds an address to the interface with an index, without a label or a broadcast address. An address that is there
+// already is not an error. An IPv6 address is valid at once, because the kernel is told not to look for duplicates;
+// Probe does that. It is never preferred as a source.
 func (n *Net) Add(index int, p netip.Prefix) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -194,12 +195,13 @@ func (n *Net) Add(index int, p netip.Prefix) error {
 		// (RFC 6724, section 5, rule 3): its preferred lifetime is 0.
 		a.Flags, a.ValidLft = unix.IFA_F_NODAD, math.MaxUint32
 	} else if p.Addr().IsLoopback() {
-		a.Scope = unix.RT_SCOPE_HOST // the kernel takes no other beside 127.0.0.1
+		a.Scope = unix.RT_SCOPE_HOST // The kernel accepts no other scope beside 127.0.0.1.
 	}
 	if err := n.h.AddrAdd(nil, a); err != nil && !errors.Is(err, unix.EEXIST) {
 		return fmt.Errorf("add %v to interface %d: %w", p, index, err)
 	}
 	if p.Addr().Is6() {
+		// Otherwise the event would come later, and the cached listing would lack the address until then.
 		n.requestEvent(index, p.Addr())
 	}
 	return nil
@@ -243,7 +245,9 @@ func (n *Net) restoreAddrs(index int, before []netlink.Addr) []error {
 	}
 	present := map[netip.Prefix]bool{}
 	for _, a := range after.Addrs {
-		present[a.Prefix] = present[a.Prefix] || a.Link == index
+		if a.Link == index {
+			present[a.Prefix] = true
+		}
 	}
 	var faults []error
 	for _, a := range before {
@@ -323,6 +327,7 @@ func (n *Net) Routers(l *platform.Link) ([]netip.Addr, error) {
 			return nil, fmt.Errorf("list the routers of %s: %w", l.Name, err)
 		}
 		for _, r := range routes {
+			// A route has either several next hops in MultiPath, or a single one in its own fields.
 			for _, hop := range append(r.MultiPath, &netlink.NexthopInfo{LinkIndex: r.LinkIndex, Gw: r.Gw}) {
 				a, ok := netip.AddrFromSlice(hop.Gw)
 				a = a.Unmap()
@@ -339,14 +344,15 @@ func (n *Net) Routers(l *platform.Link) ([]netip.Addr, error) {
 	return slices.Compact(all), nil
 }
 
-// listRoutes lists the unicast routes of all tables that pass a filter, in a form that the kernel accepts.
+// listRoutes lists the unicast routes of all tables that pass a filter, in a form in which they can be added again.
+// p only selects the address family, and mask says which fields of filter count.
 func (n *Net) listRoutes(p netip.Prefix, filter *netlink.Route, mask uint64) ([]netlink.Route, error) {
 	filter.Type, filter.Table = unix.RTN_UNICAST, unix.RT_TABLE_UNSPEC
 	list, err := dump(func() ([]netlink.Route, error) {
 		return n.h.RouteListFiltered(family(p), filter, mask|netlink.RT_FILTER_TYPE|netlink.RT_FILTER_TABLE)
 	})
 	for i := range list {
-		list[i].Flags &= unix.RTNH_F_ONLINK // the others describe its state
+		list[i].Flags &= unix.RTNH_F_ONLINK // The other flags only describe the route's state.
 	}
 	return list, err
 }
@@ -367,6 +373,8 @@ func (n *Net) restoreRoutes(index int, p netip.Prefix, before []netlink.Route) [
 	}
 	var faults []error
 	for _, r := range before {
+		// A source route is our own copy of a route, which makes a service address the source. It goes with that
+		// address.
 		if isSourceRoute(r) || present[idOf(&r)] {
 			continue
 		}

@@ -21,7 +21,7 @@ import (
 // sourceProtocol marks source routes. Our choice: a number that linux/rtnetlink.h does not assign.
 const sourceProtocol = 104
 
-// routeKey is what routes have in common that the kernel chooses among by their order.
+// routeKey identifies routes that compete for the same packets. Among those with one key, the first one wins.
 type routeKey struct {
 	table, metric, tos int
 	dst                netip.Prefix
@@ -48,7 +48,7 @@ func planSourceRoutes(all []netlink.Route, p netip.Prefix) (stale, missing []net
 		if isSourceRoute(r) || copied[keyOf(&r)] {
 			continue
 		}
-		copied[keyOf(&r)] = true
+		copied[keyOf(&r)] = true // Only the first original with a key is in use, so only that needs a copy.
 		if p.Addr().Is6() {
 			r.Priority--
 		}
@@ -65,10 +65,11 @@ func planSourceRoutes(all []netlink.Route, p netip.Prefix) (stale, missing []net
 	for _, r := range all {
 		key := keyOf(&r)
 		ofOtherNetwork := r.Src != nil && !ipnet(p).Contains(r.Src)
+		isWantedCopy := !shadowed[key] && slices.ContainsFunc(missing, r.Equal)
 		switch {
 		case !isSourceRoute(r):
 			shadowed[key] = true
-		case ofOtherNetwork, !shadowed[key] && slices.ContainsFunc(missing, r.Equal):
+		case ofOtherNetwork, isWantedCopy:
 			missing = slices.DeleteFunc(missing, func(o netlink.Route) bool { return keyOf(&o) == key })
 		default:
 			stale = append(stale, r)
@@ -91,8 +92,8 @@ func (n *Net) PreferSource(index int, p netip.Prefix) (changed bool, err error) 
 		return false, err
 	}
 	stale, missing := planSourceRoutes(all, p)
-	err = n.deleteRoutes(stale)
-	add := n.h.RouteAddEcmp // For IPv4, this is "ip route prepend".
+	err = n.deleteRoutes(stale) // A failure is reported at the end, and does not hold up the other routes.
+	add := n.h.RouteAddEcmp     // For IPv4, this is "ip route prepend".
 	if p.Addr().Is6() {
 		add = n.h.RouteAdd
 	}
@@ -104,7 +105,8 @@ func (n *Net) PreferSource(index int, p netip.Prefix) (changed bool, err error) 
 	return len(stale)+len(missing) > 0, err
 }
 
-// ReleaseSource undoes PreferSource, also if the address has been lost. IPv6 then keeps the routes without a source.
+// ReleaseSource undoes PreferSource, even if the address is gone already. For IPv6 the kernel then keeps the source
+// routes and only clears their source, so those without a source are deleted too.
 func (n *Net) ReleaseSource(a netip.Addr) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -121,6 +123,7 @@ func (n *Net) ReleaseSource(a netip.Addr) error {
 	}))
 }
 
+// deleteRoutes tries to delete all of the routes. One that is gone already (ESRCH) is no error.
 func (n *Net) deleteRoutes(routes []netlink.Route) error {
 	var faults []error
 	for _, r := range routes {

@@ -79,7 +79,7 @@ func (m memory) holds(q question, now time.Time, keep Keep) bool {
 	switch {
 	case m.AskedAt.IsZero() || !slices.Equal(m.Sources, q.sources):
 		return false
-	case m.Unknown != "":
+	case m.Unknown != "": // A caller that accepts no earlier answer, as with Fresh, does not accept silence either.
 		return age < min(keep.Answer, silencePause)
 	case m.Absent:
 		return age < keep.Absence
@@ -109,14 +109,14 @@ func (m *memory) note(q question, now time.Time, answer string, err error) {
 }
 
 // recall returns the answer to a question, and calls ask if it has none that is good enough. With an unknown result,
-// it still returns the last answer.
+// it returns the last answer together with an error that is marked as platform.NoAnswer.
 func recall(ctx context.Context, env platform.Env, q question, keep Keep, ask func() (string, error)) (string, error) {
 	var m memory
 	text, err := env.FS.ReadFile(q.file())
-	if platform.Unknown(err) {
+	if platform.Unknown(err) { // Memory or descriptors have run out, so the file may exist all the same.
 		return "", err
 	}
-	_ = json.Unmarshal(text, &m) // Without a memory, it asks.
+	_ = json.Unmarshal(text, &m) // A missing or damaged file leaves m empty, so the name service is asked.
 	if keep == AsStarted && m.Answer != "" {
 		return m.Answer, nil
 	}
@@ -137,7 +137,7 @@ func recall(ctx context.Context, env platform.Env, q question, keep Keep, ask fu
 	return m.Answer, nil
 }
 
-// save fails for users other than root. They ask again next time.
+// save writes the memory to its file. It ignores a failure, as for a user other than root: the next call asks again.
 func (m memory) save(files platform.FS, q question) {
 	text, err := json.Marshal(m)
 	if err == nil && files.MkdirAll(Dir, 0o755) == nil {

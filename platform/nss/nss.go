@@ -1,6 +1,9 @@
 // Package nss finds users and groups as the C library does. A static program sees only the files, so
 // this package asks getent(1) about everything else, as package host does for the names of hosts.
 //
+// A "directory" is a source of accounts other than the files, such as LDAP or NIS. Its answers are cached on disk, and
+// the caller's Keep says how old an answer may be.
+//
 // A lookup has three results: the account, ErrNotFound, or an error for which platform.Unknown is true.
 package nss
 
@@ -15,7 +18,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Limit bounds each question to the name service. Our choice, as for the names of hosts.
+// Limit bounds each question to the name service.
 const Limit = 5 * time.Second
 
 // ErrNotFound means that the name service has answered, and knows no such account.
@@ -61,8 +64,8 @@ func parseAll(text []byte) (all []Entry) {
 	return all
 }
 
-// Local returns the accounts in this machine's own file. It fails only for a lack of resources: without the file, the
-// name service answers.
+// Local returns the accounts in this machine's own file. It fails only for a lack of resources, such as file
+// descriptors. A file that is missing or unreadable counts as empty, because a directory may still have the account.
 func Local(files platform.FS, db Database) ([]Entry, error) {
 	text, err := files.ReadFile("/etc/" + string(db))
 	if platform.Unknown(err) {
@@ -81,7 +84,8 @@ func search(all []Entry, key string) Entry {
 	return nil
 }
 
-// sources returns where the C library looks for the accounts of a database, in its order. It is empty by default.
+// sources returns where the C library looks for the accounts of a database, in its order. It returns nil if
+// nsswitch.conf does not say, and the files come first then.
 func sources(files platform.FS, db Database) []string {
 	text, _ := files.ReadFile("/etc/nsswitch.conf") // The C library has a default too.
 	for line := range strings.Lines(string(text)) {
@@ -123,6 +127,7 @@ func find(ctx context.Context, env platform.Env, db Database, key string, keep K
 	if local != nil && local.ID() == "0" { // root must never wait for a directory.
 		return local, true, nil
 	}
+	// recall returns the cached line if keep allows that. Otherwise it calls the function, and caches its result.
 	line, err := recall(ctx, env, question{db: db, key: key, sources: from}, keep, func() (string, error) {
 		e, err := Ask(ctx, env.Runner, db, key, Limit)
 		if err != nil {
@@ -131,16 +136,16 @@ func find(ctx context.Context, env platform.Env, db Database, key string, keep K
 		e[1] = "x" // NIS has the hash of the password here, and everybody can read the cache.
 		return strings.Join(e, ":"), nil
 	})
-	if err != nil && local != nil {
+	if err != nil && local != nil { // The directory lacks the account or does not answer, so the files are next.
 		return local, true, nil
 	}
-	return parse(line), local != nil, err
+	return parse(line), local != nil, err // After an error, line is the last cached answer, or "", which gives nil.
 }
 
 // exitNotFound is the exit status of getent for a key that it does not know.
 const exitNotFound = 2
 
-// Ask is Find without the files and without a memory. It is for a login, which needs the truth of this moment.
+// Ask always runs getent, and does not use the cache. It is for a login, which needs a current answer.
 func Ask(ctx context.Context, runner platform.Runner, db Database, key string, limit time.Duration) (Entry, error) {
 	out, status, err := run(ctx, runner, limit, "getent", string(db), "--", key)
 	line, _, _ := strings.Cut(out, "\n")
@@ -156,7 +161,7 @@ func Ask(ctx context.Context, runner platform.Runner, db Database, key string, l
 	return e, nil
 }
 
-// AskGroupNames returns the names of all groups of a user, sorted. Like Ask, it has no memory.
+// AskGroupNames returns the names of all groups of a user, sorted. Like Ask, it does not use the cache.
 func AskGroupNames(ctx context.Context, runner platform.Runner, user string, limit time.Duration) ([]string, error) {
 	out, err := askID(ctx, runner, limit, "-Gnz", user)
 	if err != nil {
@@ -168,7 +173,7 @@ func AskGroupNames(ctx context.Context, runner platform.Runner, user string, lim
 // askID returns the output of id(1).
 func askID(ctx context.Context, runner platform.Runner, limit time.Duration, option, user string) (string, error) {
 	out, status, err := run(ctx, runner, limit, "id", option, "--", user)
-	if err == nil && out == "" { // Its status is 1 also if a group has no name.
+	if err == nil && out == "" { // The status cannot decide, because it is also 1 if a group merely has no name.
 		err = platform.NoAnswer(fmt.Errorf("id has failed with status %d", status))
 	}
 	return out, err

@@ -1,3 +1,6 @@
+// This file looks up users and their groups. "The files" are /etc/passwd and /etc/group, and a "directory" is any
+// other source of accounts, such as LDAP. Its answers are cached, and Keep says how old an answer may be.
+
 package nss
 
 import (
@@ -20,12 +23,17 @@ type User struct {
 	InDirectory bool
 }
 
-// homeField is the index of the home directory in passwd(5).
-const homeField = 5
+// These are indexes of fields. An Entry always has at least four, so only homeField may be missing.
+const (
+	uidField     = 2 // in passwd(5)
+	gidField     = 3 // in passwd(5)
+	homeField    = 5 // in passwd(5)
+	membersField = 3 // in group(5)
+)
 
 func userOf(e Entry) (User, error) {
-	uid, badUID := strconv.ParseUint(e[2], 10, 32)
-	gid, badGID := strconv.ParseUint(e[3], 10, 32)
+	uid, badUID := strconv.ParseUint(e[uidField], 10, 32)
+	gid, badGID := strconv.ParseUint(e[gidField], 10, 32)
 	if badUID != nil || badGID != nil { // The C library skips such a line too. It must not become root.
 		return User{}, ErrNotFound
 	}
@@ -59,13 +67,13 @@ func Rights(ctx context.Context, env platform.Env, u User, keep Keep) (platform.
 	}
 	var ids []string
 	for _, g := range all {
-		if slices.Contains(strings.Split(g[3], ","), u.Name) {
+		if slices.Contains(strings.Split(g[membersField], ","), u.Name) {
 			ids = append(ids, g.ID())
 		}
 	}
 	from := append(sources(env.FS, Group), sources(env.FS, memberships)...)
 	if u.InDirectory || slices.ContainsFunc(from, isDirectory) {
-		// Fewer groups only give fewer rights, so an error needs no care.
+		// The error can be ignored: recall still returns the last answer, and fewer groups only give fewer rights.
 		list, _ := recall(ctx, env, question{db: memberships, key: u.Name, sources: from}, keep,
 			func() (string, error) { return askID(ctx, env.Runner, Limit, "-G", u.Name) })
 		ids = append(ids, strings.Fields(list)...)
@@ -83,8 +91,8 @@ func Rights(ctx context.Context, env platform.Env, u User, keep Keep) (platform.
 // selves has the result of Self for each ID, because a process may give up root.
 var selves sync.Map
 
-// Self returns the user of this machine as whom this process runs. It asks once. If it finds none, Name is the ID, and
-// Home is "".
+// Self returns the user as whom this process runs, and looks it up only once. If there is no such user, Name is the
+// numeric ID, and Home is "".
 func Self() User {
 	uid := os.Geteuid()
 	known, _ := selves.LoadOrStore(uid, sync.OnceValue(func() User { return describe(uid) }))
@@ -96,7 +104,7 @@ func describe(uid int) User {
 	text, _ := os.ReadFile("/etc/" + string(Passwd)) // Without it, getent answers.
 	e := search(parseAll(text), id)
 	if e == nil {
-		e, _ = Ask(context.Background(), proc.Runner{}, Passwd, id, Limit) // The ID will do.
+		e, _ = Ask(context.Background(), proc.Runner{}, Passwd, id, Limit) // After an error, the ID is the name.
 	}
 	if e != nil {
 		if u, err := userOf(e); err == nil {

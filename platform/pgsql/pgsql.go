@@ -41,8 +41,9 @@ type Conn struct {
 	prepared map[string]string
 }
 
-// Dial connects to a unix socket from the calling goroutine, and logs in. settings has "user", "database" and any
-// settings of the session.
+// Dial connects to a unix socket, and logs in. It connects from the calling goroutine, so that "peer" authentication
+// sees the user that the caller's thread has switched to. settings has "user", "database" and any settings of the
+// session.
 func Dial(ctx context.Context, socket string, settings map[string]string) (*Conn, error) {
 	s, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	if err != nil {
@@ -98,16 +99,19 @@ func Usable(err error) bool {
 	return errors.As(err, &refusal) && !refusal.Fatal
 }
 
+// exchange sends a request, and reads the replies until the server is ready for the next one. An error that only ends
+// the statement is therefore kept in err until then. If ctx ends, the socket is closed, which ends the session.
 func (c *Conn) exchange(ctx context.Context, request pgproto3.FrontendMessage) (rows [][]string, err error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	defer context.AfterFunc(ctx, func() { _ = c.socket.Close() })()
+	stopWatching := context.AfterFunc(ctx, func() { _ = c.socket.Close() })
+	defer stopWatching()
 	c.wire.Send(request)
-	broken := c.wire.Flush()
-	for broken == nil {
+	ioErr := c.wire.Flush()
+	for ioErr == nil {
 		var m pgproto3.BackendMessage
-		m, broken = c.wire.Receive()
+		m, ioErr = c.wire.Receive()
 		switch m := m.(type) {
 		case *pgproto3.ReadyForQuery:
 			return rows, err
@@ -131,9 +135,9 @@ func (c *Conn) exchange(ctx context.Context, request pgproto3.FrontendMessage) (
 		}
 	}
 	if ctx.Err() != nil {
-		broken = ctx.Err()
+		ioErr = ctx.Err()
 	}
-	return nil, fmt.Errorf("no answer from PostgreSQL: %w", broken)
+	return nil, fmt.Errorf("no answer from PostgreSQL: %w", ioErr)
 }
 
 // goodbyeLimit bounds the last message, which only spares the server's log a line. Our choice.

@@ -25,7 +25,7 @@ func Authenticates(ctx context.Context, server netip.AddrPort, settings map[stri
 	if refusal, refused := errors.AsType[*Error](err); refused {
 		return strings.HasPrefix(refusal.Code, "28") // The class is "invalid authorization specification".
 	}
-	return err == nil || errors.Is(err, ErrPassword)
+	return err == nil || errors.Is(err, ErrPassword) // ErrPassword means that the server has asked for one.
 }
 
 // Ping returns nil if the server has accepted a connection to a unix socket, and has started a process that answers.
@@ -46,7 +46,8 @@ func Ping(ctx context.Context, socket string) error {
 	if _, err := s.Read(answer[:]); err != nil {
 		return err
 	}
-	if answer[0] != 'N' { // A unix socket never has TLS. A postmaster that cannot fork sends an error.
+	// A working server answers 'N' for "no TLS", which a unix socket never has. One that cannot fork sends an error.
+	if answer[0] != 'N' {
 		return errors.New("the server has refused the connection")
 	}
 	return nil

@@ -57,12 +57,14 @@ func writerOf(file string) (pid int, held bool) {
 	if !trusted(f.Stat()) {
 		return 0, false
 	}
+	// F_GETLK takes no lock. It returns one that would block the given lock, and only a write lock blocks a read lock.
 	lock := syscall.Flock_t{Type: syscall.F_RDLCK}
 	err = syscall.FcntlFlock(f.Fd(), syscall.F_GETLK, &lock)
 	return int(lock.Pid), err == nil && lock.Type != syscall.F_UNLCK
 }
 
-// processOf reads a pid file.
+// processOf reads a pid file. The process counts as running only if it belongs to our user, because the number in a
+// stale file may have gone to somebody else's process.
 func processOf(files platform.FS, file string) (pid int, running bool) {
 	if !trusted(files.Stat(file)) {
 		return 0, false
@@ -72,7 +74,8 @@ func processOf(files platform.FS, file string) (pid int, running bool) {
 	return pid, err == nil && trusted(files.Stat(fmt.Sprint("/proc/", pid)))
 }
 
-// trusted takes the result of a Stat, and reports whether no user but ours can write to the file.
+// trusted takes the result of a Stat, and reports whether the file exists and no user but ours can write to it. With
+// any other file, another user could fake a transaction.
 func trusted(info fs.FileInfo, err error) bool {
 	if err != nil || info.Mode().Perm()&0o022 != 0 {
 		return false

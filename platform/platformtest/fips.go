@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// InFIPSMode runs the calling test again in a process with GODEBUG=fips140=only, and with it the other tests that
-// are named. It returns true in that process. A running program cannot enter the mode.
+// InFIPSMode runs the calling test again in a process with GODEBUG=fips140=only, because a running program cannot
+// enter that mode. The tests named in others run there too. It returns true in that process, where the test should go
+// on. In the original process it fails t unless all of them pass, and returns false; the test should then return.
 func InFIPSMode(t *testing.T, others ...string) bool {
 	t.Helper()
 	if fips140.Enforced() {

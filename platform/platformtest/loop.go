@@ -17,11 +17,12 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// attempts bounds the race for a free device with others: our choice.
+// attempts is how often Loop asks for a free device, which another process may take first. Our choice.
 const attempts = 100
 
 // Loop returns the path of a loop device of size bytes, all zero, and that of
-// the file behind it. Both go at the end of the test.
+// the file behind it. Both are removed at the end of the test. sector is the sector size in bytes. The test is
+// skipped if the kernel has no loop driver.
 func Loop(t testing.TB, size int64, sector int) (device, file string) {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -54,11 +55,12 @@ func Loop(t testing.TB, size int64, sector int) (device, file string) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// LoopConfig.Size is the kernel's block_size.
 		err = unix.IoctlLoopConfigure(int(loop.Fd()), &unix.LoopConfig{Fd: uint32(backing.Fd()), Size: uint32(sector)})
 		loop.Close()
 		switch {
 		case errors.Is(err, unix.EBUSY):
-			continue // somebody was faster
+			continue // Another process has taken the device.
 		case err != nil:
 			t.Fatalf("set up %s with sectors of %d: %v", device, sector, err)
 		}
@@ -69,7 +71,7 @@ func Loop(t testing.TB, size int64, sector int) (device, file string) {
 	return "", ""
 }
 
-// node makes the device's node where no udev does.
+// node creates the device file if it is missing, as on a machine without udev.
 func node(device string, minor int) error {
 	if _, err := os.Stat(device); !errors.Is(err, os.ErrNotExist) {
 		return err

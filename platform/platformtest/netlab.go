@@ -31,8 +31,8 @@ const NetHub = "hub"
 // thread goes from one to the other.
 type NetLab struct {
 	t          testing.TB
-	home       netns.NsHandle
-	namespaces []namespace
+	home       netns.NsHandle // The thread began in this namespace.
+	namespaces []namespace    // The first one is the hub.
 }
 
 type namespace struct {
@@ -41,9 +41,8 @@ type namespace struct {
 	h    *netlink.Handle
 }
 
-// NewNetLab builds a network with the nodes. Node i (from 1) has i and i+100 as host
-// parts of 192.0.2.0/24 and 2001:db8::/64 on eth0; the hub has 254 and fe.
-// The calling goroutine stays locked to its thread, which ends with it.
+// NewNetLab builds a network with the nodes. Node i, counted from 1, has 192.0.2.i/24 and 2001:db8::i/64 on eth0, and
+// the hub has 192.0.2.254 and 2001:db8::fe. The calling goroutine stays locked to its thread, which ends with it.
 func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -78,19 +77,19 @@ func NewNetLab(t testing.TB, nodes ...string) *NetLab {
 		l.must("plug "+port, l.Handle(NetHub).LinkSetMaster(l.link(NetHub, port), l.link(NetHub, "br0")))
 		l.Address(s.name, "eth0", fmt.Sprintf("192.0.2.%d/24", i+1), fmt.Sprintf("2001:db8::%x/64", i+1))
 	}
+	// netns.New has moved the thread into each new namespace. In ends by taking it back to its own.
 	l.In(NetHub, func() {})
 	return l
 }
 
-// Cable connects two interfaces, each end up in its namespace.
-func (l *NetLab) Cable(a, ifa, b, ifb string) {
+// Cable connects two nodes by a new pair of veth interfaces with these names, and sets both up.
+func (l *NetLab) Cable(nodeA, nameA, nodeB, nameB string) {
 	l.t.Helper()
-	l.Add(a,
-		&netlink.Veth{
-			LinkAttrs: netlink.LinkAttrs{Name: ifa}, PeerName: ifb, PeerNamespace: netlink.NsFd(l.namespace(b).ns),
-		})
-	l.Up(b, ifb)
-	l.Up(a, ifa)
+	l.Add(nodeA, &netlink.Veth{
+		LinkAttrs: netlink.LinkAttrs{Name: nameA}, PeerName: nameB, PeerNamespace: netlink.NsFd(l.namespace(nodeB).ns),
+	})
+	l.Up(nodeB, nameB)
+	l.Up(nodeA, nameA)
 }
 
 // Add makes an interface and sets it up. A kernel that cannot make this kind
@@ -117,7 +116,7 @@ func module(kind string) string {
 	return kind
 }
 
-// Handle is netlink inside a node.
+// Handle returns a netlink connection that acts in the namespace of a node.
 func (l *NetLab) Handle(node string) *netlink.Handle { return l.namespace(node).h }
 
 // In runs f with the thread inside a node.
@@ -134,8 +133,8 @@ func (l *NetLab) HW(node, name string) string {
 	return l.link(node, name).Attrs().HardwareAddr.String()
 }
 
-// Learn makes the hub believe that an address is at a link-layer address, as
-// if it had just been told so.
+// Learn puts the IP address a with the link-layer address hw into the hub's neighbour table, as if it had just been
+// announced.
 func (l *NetLab) Learn(a, hw string) {
 	l.t.Helper()
 	mac, err := net.ParseMAC(hw)
@@ -147,7 +146,7 @@ func (l *NetLab) Learn(a, hw string) {
 		}))
 }
 
-// Neighbour is where the hub believes an address to be, or "".
+// Neighbour returns the link-layer address that the hub's neighbour table has for the IP address a, or "".
 func (l *NetLab) Neighbour(a string) string {
 	l.t.Helper()
 	list, err := l.namespaces[0].h.NeighList(l.link(NetHub, "br0").Attrs().Index, netlink.FAMILY_ALL)
@@ -175,7 +174,7 @@ func (l *NetLab) Addresses(node, name string) string {
 	return strings.Join(out, " ")
 }
 
-// Down takes an interface down, Up sets it up.
+// Down takes an interface down.
 func (l *NetLab) Down(node, name string) {
 	l.t.Helper()
 	l.must("take "+name+" down", l.namespace(node).h.LinkSetDown(l.link(node, name)))
@@ -187,7 +186,7 @@ func (l *NetLab) Up(node, name string) {
 	l.must("set "+name+" up", l.Handle(node).LinkSetUp(l.link(node, name)))
 }
 
-// Address adds addresses that are valid at once.
+// Address adds addresses to an interface. They are valid at once, because IPv6 skips duplicate address detection.
 func (l *NetLab) Address(node, name string, prefixes ...string) {
 	l.t.Helper()
 	for _, p := range prefixes {

@@ -67,7 +67,7 @@ func (e *Env) environ() []string {
 	return out
 }
 
-// Epoch is where the fake clock starts: the day of the manual's figure 20.
+// Epoch is where the fake clock starts: the day of the sample log of fenced in the HAO manual (figure 20).
 var Epoch = time.Date(2013, 12, 31, 14, 38, 18, 0, time.UTC)
 
 // Buffer is a bytes.Buffer for several goroutines, with an optional fault.
@@ -97,9 +97,8 @@ func (b *Buffer) String() string {
 
 var _ io.Writer = (*Buffer)(nil)
 
-// ShortDir is a folder for the length of the test whose path is short: a
-// socket's has 107 bytes at the most (unix(7)), and t.TempDir takes the test's
-// name into it.
+// ShortDir returns a temporary folder with a short path, which is removed after the test. The path of a socket has at
+// most 107 bytes (unix(7)), and t.TempDir spends many of them on the name of the test.
 func ShortDir(t testing.TB) string {
 	t.Helper()
 	// Below a longer TMPDIR, the sockets of a node would not fit.
@@ -112,7 +111,7 @@ func ShortDir(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// What a process of the test that still ends writes there is no fault.
+	// The removal may fail if a process of the test is still exiting and writes there. That must not fail the test.
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
 }

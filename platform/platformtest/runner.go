@@ -79,7 +79,8 @@ func (r *Runner) run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	return p.Result, nil
 }
 
-// Start runs the program in a goroutine; Wait gives its result.
+// Start runs the program in a goroutine; Wait gives its result. Start itself never fails: even the error for a missing
+// program comes from Wait.
 func (r *Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, error) {
 	r.note(cmd)
 	p := &process{done: make(chan struct{})}
@@ -98,6 +99,7 @@ type process struct {
 	err    error
 }
 
+// PID returns the same arbitrary number for all processes.
 func (p *process) PID() int { return 4711 }
 
 // Signal ends the program's context, whatever the signal.

@@ -1,3 +1,5 @@
+// This file has helpers that test how a listener copes with strangers: clients that connect but never log in.
+
 package platformtest
 
 import (
@@ -10,18 +12,21 @@ import (
 	"time"
 )
 
-// Crowd is the number of strangers that each listener must stand.
+// Crowd is the number of strangers that each listener must withstand.
 const Crowd = 5000
 
-// Strangers opens Crowd connections with dial. In turn they send one of says, which may be
-// empty, and then stay silent. After each 1,000 it calls client, which must be served. If
-// descriptors are short, the oldest strangers leave.
-func Strangers(t testing.TB, dial func() (net.Conn, error), says []string, client func()) {
+// Strangers opens Crowd connections with dial. Each sends the next of greetings, and then stays silent. There must be
+// at least one greeting; "" sends nothing. After every 1,000 connections it calls checkServed, which must fail the
+// test unless a real client is still served.
+func Strangers(t testing.TB, dial func() (net.Conn, error), greetings []string, checkServed func()) {
 	t.Helper()
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
 	}
+	// The listener may be in this process too, so most descriptors are left to it. Beyond maxOpen, the oldest
+	// stranger disconnects.
+	maxOpen := limit.Cur / 4
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {
@@ -33,25 +38,27 @@ func Strangers(t testing.TB, dial func() (net.Conn, error), says []string, clien
 		if err != nil {
 			t.Fatalf("stranger %d: %v", i, err)
 		}
-		if tcp, is := c.(*net.TCPConn); is {
-			_ = tcp.SetLinger(0) // it leaves no port in TIME_WAIT
+		if tcp, ok := c.(*net.TCPConn); ok {
+			_ = tcp.SetLinger(0) // The close then leaves no port in TIME_WAIT.
 		}
-		if text := says[i%len(says)]; text != "" {
-			_, _ = io.WriteString(c, text) // it may have been sent away
+		greeting := greetings[i%len(greetings)]
+		if greeting != "" {
+			_, _ = io.WriteString(c, greeting) // The listener may have closed the connection already.
 		}
 		open = append(open, c)
-		if uint64(len(open)) > limit.Cur/4 {
+		if uint64(len(open)) > maxOpen {
 			open[0].Close()
 			open = open[1:]
 		}
 		if i%1000 == 999 {
-			client()
+			checkServed()
 		}
 	}
 }
 
 // Feed sends data on conn, ends the sending side, and returns the answer. The test fails if the
-// listener does not end the connection then. It is for fuzz tests.
+// listener does not end the connection then. It is for fuzz tests. conn must have CloseWrite, as TCP and Unix
+// connections do.
 func Feed(t testing.TB, conn net.Conn, data []byte) []byte {
 	t.Helper()
 	defer conn.Close()
@@ -61,7 +68,7 @@ func Feed(t testing.TB, conn net.Conn, data []byte) []byte {
 		_ = conn.(interface{ CloseWrite() error }).CloseWrite()
 	}()
 	answer, err := io.ReadAll(conn)
-	if errors.Is(err, os.ErrDeadlineExceeded) {
+	if errors.Is(err, os.ErrDeadlineExceeded) { // Any other error, such as a reset, also ends the connection.
 		TimedOut(t, "the listener keeps the connection after %q", data)
 	}
 	return answer

@@ -21,6 +21,7 @@ const (
 // DroppedMTU returns the MTU of the route to an address if packets of that size do not get there and back, although
 // small ones do. It returns 0 otherwise, also if pings get no answer at all. It needs CAP_NET_RAW.
 func DroppedMTU(ctx context.Context, to netip.Addr) (mtu int) {
+	const small = 0 // Pinger then chooses the size.
 	answered := func(size int) bool {
 		ctx, cancel := context.WithTimeout(ctx, echoLimit)
 		defer cancel()
@@ -32,7 +33,7 @@ func DroppedMTU(ctx context.Context, to netip.Addr) (mtu int) {
 		if err != nil {
 			return 0
 		}
-		onlyLargeLost := !answered(mtu) && answered(0)
+		onlyLargeLost := !answered(mtu) && answered(small)
 		if !onlyLargeLost {
 			return 0
 		}
@@ -42,7 +43,7 @@ func DroppedMTU(ctx context.Context, to netip.Addr) (mtu int) {
 
 // pathMTU returns the size of the largest packet that the kernel sends to an address: see IP_MTU in ip(7).
 func pathMTU(to netip.Addr) (mtu int, err error) {
-	const anyPort = 9
+	const anyPort = 9 // Nothing is sent: connecting a UDP socket only selects the route.
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, anyPort)))
 	if err != nil {
 		return 0, fmt.Errorf("find the route to %s: %w", to, err)
@@ -54,7 +55,8 @@ func pathMTU(to netip.Addr) (mtu int, err error) {
 	}
 	raw, err := conn.SyscallConn()
 	if err == nil {
-		_ = raw.Control(func(fd uintptr) { mtu, err = unix.GetsockoptInt(int(fd), level, option) }) // It is open.
+		// Control itself fails only for a closed socket.
+		_ = raw.Control(func(fd uintptr) { mtu, err = unix.GetsockoptInt(int(fd), level, option) })
 	}
 	return mtu, err
 }

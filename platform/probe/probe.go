@@ -1,7 +1,9 @@
-// Package probe asks servers whether they answer. Of a web server it reads the status line of one answer to HTTP/1.0
-// (RFC 1945): a port that speaks TLS answers that with status 400 (Apache, nginx), so there is no TLS here. It follows
-// no redirects and keeps no connections open, and it does without net/http, whose start would cost a resource agent
-// more than the request. Of any other server it reads the first bytes.
+// Package probe asks servers whether they answer. From a web server it reads the status line of one HTTP/1.0 response
+// (RFC 1945), and from any other server the first bytes.
+//
+// It needs no TLS: Apache and nginx answer a plain request on a TLS port with status 400, which shows that they are
+// running. It follows no redirects and keeps no connections open. It does without net/http, whose initialisation would
+// cost a resource agent more than the request.
 package probe
 
 import (
@@ -17,7 +19,7 @@ import (
 	"time"
 )
 
-// ErrNotHTTP is an answer that is not one of HTTP.
+// ErrNotHTTP means that the answer does not begin with an HTTP status line.
 var ErrNotHTTP = errors.New("answer is not HTTP")
 
 // maxStatusLine is the longest status line that is read, in bytes. Our choice.
@@ -54,7 +56,7 @@ func (Client) Get(ctx context.Context, at netip.AddrPort, page string) (int, err
 }
 
 // Ask connects to a server, by "tcp" or "unix", sends the question and returns the
-// first bytes of the answer. A server that speaks first gets "". ctx bounds it all.
+// first bytes of the answer. For a server that speaks first, pass "" as the question. ctx bounds it all.
 func (Client) Ask(ctx context.Context, network, address, question string) ([]byte, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
 	if err != nil {
@@ -62,7 +64,8 @@ func (Client) Ask(ctx context.Context, network, address, question string) ([]byt
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
-	_, _ = io.WriteString(conn, question) // one that has refused us may have said so first
+	// A server that refuses us may say why and close at once. The write then fails, but the answer can still be read.
+	_, _ = io.WriteString(conn, question)
 	buf := make([]byte, maxAnswer)
 	n, err := conn.Read(buf)
 	if n > 0 {

@@ -8,15 +8,16 @@ import (
 	"syscall"
 )
 
-// detachedVariable tells a process that it is the daemon that Detach started;
-// its file descriptor 3 is the pipe to say so.
+// detachedVariable tells a process that it is the daemon that Detach started. It reports that it is ready by writing
+// one byte to the pipe detachedFD.
 const detachedVariable = "HAOBOX_DETACHED"
 
+// detachedFD is the descriptor that the first of exec.Cmd.ExtraFiles gets.
 const detachedFD = 3
 
 // Detach starts this program again with the same arguments as a daemon: in a
-// session of its own, without a terminal. It waits until that calls the
-// function of Detached, or ends: then code is its exit status.
+// session of its own, without a terminal. It returns 0 as soon as the daemon calls the function ready that Detached
+// has given it. If the daemon exits before that, code is its exit status.
 func Detach(args []string) (code int, err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -34,22 +35,25 @@ func Detach(args []string) (code int, err error) {
 	if err != nil {
 		return 1, fmt.Errorf("start the daemon: %w", err)
 	}
-	if n, _ := r.Read(make([]byte, 1)); n == 1 {
-		return 0, nil
+	n, _ := r.Read(make([]byte, 1)) // If the daemon exits first, the pipe is closed, and nothing is read.
+	if n == 1 {
+		return 0, nil // The daemon outlives this process, so it is not waited for.
 	}
+	err = c.Wait()
 	var exit *exec.ExitError
-	if err := c.Wait(); errors.As(err, &exit) && exit.ExitCode() > 0 {
+	if errors.As(err, &exit) && exit.ExitCode() > 0 { // It is -1 if a signal has ended the daemon.
 		return exit.ExitCode(), nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return 1, err
 	}
 	return 0, nil
 }
 
 // Detached reports whether this process was started by Detach. ready, which is
-// never nil, lets Detach return and takes standard input, output and error away,
-// and the files that are copies of them. Otherwise a caller that reads the starter's
-// output to its end would wait until the daemon exits.
+// never nil, lets Detach return. It also redirects standard input, output and error to /dev/null, together with the
+// given copies of them. Otherwise a caller that reads the starter's output to its end would wait until the daemon
+// exits.
 func Detached() (is bool, ready func(copies ...*os.File)) {
 	if os.Getenv(detachedVariable) != "1" {
 		return false, func(...*os.File) {}
@@ -57,6 +61,7 @@ func Detached() (is bool, ready func(copies ...*os.File)) {
 	_ = os.Unsetenv(detachedVariable) // not for our children
 	syscall.CloseOnExec(detachedFD)
 	return true, func(copies ...*os.File) {
+		// All of this is best effort: the daemon can do its work even if a step fails.
 		pipe := os.NewFile(detachedFD, "ready")
 		_, _ = pipe.Write([]byte{1})
 		pipe.Close()

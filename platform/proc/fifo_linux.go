@@ -1,5 +1,4 @@
-// This file makes a named pipe that root may write lines to, as the manual
-// override of fenced(8) wants it.
+// This file makes a named pipe to which only its owner may write. fenced(8) uses it for its manual override.
 
 package proc
 
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	// maxWord is the longest word: what fenced(8) reads.
+	// maxWord is the length of the longest word, in bytes. It is the limit of fenced(8).
 	maxWord = 127
 	// maxRead is what is read at once: all that a pipe holds, see pipe(7), so
 	// that a writer that floods it cannot keep out the words of others.
@@ -67,16 +66,15 @@ func isOwnFIFO(info fs.FileInfo) bool {
 	return ok && info.Mode().Type() == fs.ModeNamedPipe && int(st.Uid) == os.Geteuid()
 }
 
-// Next waits for something to be written and returns its words: what stands
-// between control characters, at most 127 bytes each. It ends with an error when
-// Close is called.
+// Next waits for something to be written and returns its words, which are separated by control characters such
+// as newlines. Words longer than maxWord are dropped, so the result may be empty. Close makes it return an error.
 func (f *FIFO) Next() ([]string, error) {
 	b := make([]byte, maxRead)
 	n, err := f.f.Read(b)
 	if err != nil {
 		return nil, err
 	}
-	words := strings.FieldsFunc(string(b[:n]), func(r rune) bool { return r < ' ' || r == 0x7F })
+	words := strings.FieldsFunc(string(b[:n]), func(r rune) bool { return r < ' ' || r == '\x7f' })
 	words = slices.DeleteFunc(words, func(w string) bool { return len(w) > maxWord })
 	return words[max(0, len(words)-maxWords):], nil
 }

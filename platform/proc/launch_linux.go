@@ -27,7 +27,7 @@ const firstExtraFile = 3
 
 // Launching is how a daemon starts its programs.
 type Launching struct {
-	// Unprotected makes each program platform.Cmd.Unprotected.
+	// Unprotected takes the daemon's protection from the OOM killer away from every program that it starts.
 	Unprotected bool
 }
 
@@ -41,18 +41,20 @@ func UseLauncher(how Launching) { launching.Store(&how) }
 
 // launch is a program on its way through a launcher. A nil launch is one that was started directly.
 type launch struct {
-	path   string
+	path string
+	// report is the reading end of the launcher's pipe, and heard has the bytes that were read from it so far.
 	report *os.File
 	heard  []byte
 }
 
-// errLauncherDied is what a lack of threads or memory does to a launcher.
+// errLauncherDied means that a launcher has ended without a report, as it does when threads or memory run out.
 var errLauncherDied = errors.New("the process ended before it could load the program")
 
-// startCommand is c.Start, through a launcher if this process uses one. c.Env must be set.
+// startCommand is c.Start, through a launcher if this process uses one. c.Env must be set. The launcher reads the
+// descriptor of its pipe as one digit, so c may have six ExtraFiles at most.
 func startCommand(c *exec.Cmd, unprotected bool) (*launch, error) {
 	how := launching.Load()
-	if how == nil || c.Path == "" {
+	if how == nil || c.Path == "" { // An empty path would not start a launcher, so c.Start is left to refuse it.
 		return nil, c.Start()
 	}
 	r, w, err := os.Pipe()
@@ -85,16 +87,21 @@ func (l *launch) failure() error {
 	_ = l.report.SetReadDeadline(time.Now().Add(launchLimit)) // It is a pipe, and open.
 	more, err := io.ReadAll(l.report)
 	l.heard = append(l.heard, more...)
-	if len(l.heard) == 0 && err == nil {
-		return platform.NoAnswer(errLauncherDied)
+	if len(l.heard) == 0 {
+		if err == nil { // The pipe was closed without a report.
+			return platform.NoAnswer(errLauncherDied)
+		}
+		return nil // The deadline has passed, and the launcher is still at work.
 	}
-	if len(l.heard) == 0 || l.heard[len(l.heard)-1] == launcher.Executing {
+	last := l.heard[len(l.heard)-1] // If the exec fails, an error number follows launcher.Executing.
+	if last == launcher.Executing {
 		return nil
 	}
-	return &os.PathError{Op: "fork/exec", Path: l.path, Err: syscall.Errno(l.heard[len(l.heard)-1])}
+	return &os.PathError{Op: "fork/exec", Path: l.path, Err: syscall.Errno(last)}
 }
 
-// finish is failure after the process has ended. Call it once.
+// finish returns a failure that has come after launchLimit, and closes the pipe. Call it once, after the process has
+// ended.
 func (l *launch) finish() error {
 	if l == nil {
 		return nil

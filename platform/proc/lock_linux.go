@@ -38,7 +38,7 @@ func Lock(path string) (release func(), holder int, err error) {
 }
 
 // LockHolder returns the process that holds the lock of a file, 0 if none does or
-// there is no such file. The holder itself must not call it.
+// there is no such file. The holder itself must not call it, because closing the file would end its lock.
 func LockHolder(path string) (int, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -62,12 +62,13 @@ func lockOwner(f *os.File) (int, error) {
 	return int(lock.Pid), nil
 }
 
-// Hold locks a file that is always replaced as a whole, such as cluster.conf. It
-// returns ErrLocked at once if another process holds the lock. The holder reads the
-// file, replaces it, and releases the lock.
+// Hold locks a file that is always replaced as a whole, such as cluster.conf. Unlike Lock, it uses flock(2), whose
+// lock survives when the process opens and closes the same file again. It returns ErrLocked at once if another process
+// holds the lock. The holder reads the file, replaces it, and releases the lock.
 func Hold(path string) (release func(), err error) {
 	for {
-		f, err := os.OpenFile(path, os.O_RDWR, 0) // NFS locks for writing only what is open for it
+		// NFS gives an exclusive lock only on a file that is open for writing. Elsewhere, read access is enough.
+		f, err := os.OpenFile(path, os.O_RDWR, 0)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			f, err = os.Open(path)
 		}
@@ -83,21 +84,30 @@ func Hold(path string) (release func(), err error) {
 		}
 		// The previous holder may have replaced the file between our open and our lock. The lock would then be on a
 		// file that nobody else opens, so try again.
-		mine, err := f.Stat()
-		if err == nil {
-			var now os.FileInfo
-			now, err = os.Stat(path)
-			if err == nil && os.SameFile(mine, now) {
-				return func() {
-					// Closing is not enough: a child that is being started has a copy of the descriptor.
-					_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // it fails only after an earlier release
-					f.Close()
-				}, nil
-			}
+		current, err := isStillAt(f, path)
+		if current {
+			return func() {
+				// Closing is not enough: a child that is being started has a copy of the descriptor.
+				_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // It fails only after an earlier release.
+				f.Close()
+			}, nil
 		}
 		f.Close()
 		if err != nil {
 			return nil, err
 		}
 	}
+}
+
+// isStillAt reports whether path still names the open file f.
+func isStillAt(f *os.File, path string) (bool, error) {
+	opened, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	named, err := os.Stat(path)
+	if err != nil {
+		return false, err
+	}
+	return os.SameFile(opened, named), nil
 }

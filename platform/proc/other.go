@@ -1,6 +1,6 @@
 //go:build !linux
 
-// This file stands in for what only Linux has.
+// This file has stubs for the parts of this package that need Linux, so that it also builds for AIX and other systems.
 
 package proc
 
@@ -24,17 +24,17 @@ func (*cgroup) kill() error { return nil }
 
 func (*cgroup) release(bool) {}
 
-// ErrLocked is for Linux.
+// ErrLocked means that another process holds the lock. Only Hold on Linux returns it.
 var ErrLocked = errors.New("another process holds the lock")
 
 // Hold does nothing: AIX has no flock(2), and cluster.conf is edited there only for
 // tests.
 func Hold(string) (release func(), err error) { return func() {}, nil }
 
-// HideInput is for Linux.
+// HideInput cannot turn off a terminal's echo here, so ok is always false.
 func HideInput(*os.File) (restore func(), ok bool) { return nil, false }
 
-// launch is for daemons, which run on Linux only.
+// launch is a start through a launcher process. Only daemons use that, and they run on Linux only.
 type launch struct{}
 
 func startCommand(c *exec.Cmd, _ bool) (*launch, error) { return nil, c.Start() }
@@ -53,5 +53,5 @@ func KillTree(leader int) error { return syscall.Kill(-leader, syscall.SIGKILL) 
 // process was started with.
 func KillMarked(string) {}
 
-// As calls f with the rights of a user. Only Linux keeps rights for each thread.
+// As always fails. Calling a function with another user's rights needs credentials for each thread, as Linux has.
 func As(platform.Rights, func() error) error { return errors.ErrUnsupported }

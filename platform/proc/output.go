@@ -16,12 +16,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// drain copies descriptor 3 to its output until the last writer has gone. It runs in
-// the background, so that it is nobody's child. Unlike cat, tee goes on reading when
-// the disk is full.
+// drain is a shell script that copies descriptor 3 to its output until the last writer has gone. It runs tee in
+// the background, so that the shell exits at once, and tee is not a child of this process. Unlike cat, tee goes on
+// reading when the disk is full.
 const drain = "exec tee /dev/null <&3 3<&- &"
 
-// outputBuffer is how many bytes are read from a program at a time. Ours: most print a line or nothing.
+// outputBuffer is how many bytes are read from a program at a time. Our choice: most print a line or nothing.
 const outputBuffer = 4096
 
 // pipeCapacity is the most bytes that a pipe holds: 16 pages of 64 KiB, see pipe(7).
@@ -80,8 +80,11 @@ func (o outputPipe) copyRest(to io.Writer) error {
 // outputPipes are the pipes of one program. Those of os/exec would drop what is unread after WaitDelay.
 type outputPipes []outputPipe
 
-// connect puts pipes in the place of the command's writers.
+// connect puts pipes in the place of the command's writers, and starts a goroutine that copies each. A writer that is
+// nil or a file needs no pipe. The caller must call started after the attempt to start the command, and close after
+// the command has ended.
 func connect(c *exec.Cmd) (list outputPipes, err error) {
+	// One writer for both streams gets one pipe, which keeps their order. Without Comparable, == could panic.
 	same := reflect.ValueOf(c.Stdout).Comparable() && c.Stdout == c.Stderr
 	for _, to := range []*io.Writer{&c.Stdout, &c.Stderr} {
 		if _, file := (*to).(*os.File); file || *to == nil {
@@ -96,7 +99,7 @@ func connect(c *exec.Cmd) (list outputPipes, err error) {
 		go func(to io.Writer) { o.done <- o.copyTo(to) }(*to)
 		*to, list = o.w, append(list, o)
 		if same {
-			c.Stderr = o.w
+			c.Stderr = o.w // That is a file, so the next round skips it.
 		}
 	}
 	return list, nil
@@ -129,7 +132,8 @@ func (list outputPipes) close(later func() platform.File) (err error) {
 	return err
 }
 
-// handOver starts the process that reads a pipe from now on. log may be nil.
+// handOver starts the process that reads a pipe from now on. If log is nil or not a file of the operating system,
+// the output is discarded.
 func handOver(pipe *os.File, log platform.File) error {
 	c := exec.Command(shell, "-c", drain)
 	c.Env, c.Dir, c.ExtraFiles = []string{"PATH=/usr/bin:/bin"}, "/", []*os.File{pipe}
@@ -137,13 +141,13 @@ func handOver(pipe *os.File, log platform.File) error {
 	if log != nil {
 		defer log.Close()
 	}
-	if f, real := log.(*os.File); real {
+	if f, ok := log.(*os.File); ok {
 		c.Stdout = f
 	}
-	const unprotected = false
-	l, err := startCommand(c, unprotected)
+	const unprotected = false // It does not ask to give up this process's protection from the OOM killer.
+	launched, err := startCommand(c, unprotected)
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.Wait(), l.finish())
+	return errors.Join(c.Wait(), launched.finish())
 }

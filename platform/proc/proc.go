@@ -35,27 +35,30 @@ func (r Runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, err
 	return p.Wait()
 }
 
-// Start starts cmd.
+// Start starts cmd. After a success, the caller must call Wait, which frees its pipes and its control group.
 func (Runner) Start(ctx context.Context, cmd platform.Cmd) (platform.Process, error) {
 	cancel := context.CancelFunc(func() {})
 	if cmd.Limit > 0 {
 		ctx, cancel = platform.WithLimit(ctx, cmd.Limit)
 	}
 	p := &process{cancel: cancel, grace: cmd.Grace}
-	// If this process has run out of descriptors, spare frees some and calls begin again.
+	// spare is a reserve of file descriptors. If this process has run out of them, it frees some and retries.
 	err := spare.start(func() error { return p.begin(ctx, cmd) })
 	if err != nil {
 		cancel()
 		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}
-	if err := p.launch.failure(); err != nil && ctx.Err() == nil { // Otherwise Wait says that it has timed out.
+	// Ask the launcher whether the program could be loaded. If ctx has ended, that may have killed the launcher, so it
+	// is left to Wait to report a timeout.
+	if err := p.launch.failure(); err != nil && ctx.Err() == nil {
 		_, _ = p.Wait() // It can add nothing to err.
 		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}
 	return p, nil
 }
 
-// begin starts cmd in a control group of its own, if it is to have one.
+// begin starts cmd in a control group of its own, if it asks for one and the machine allows it. Otherwise it starts
+// cmd without one.
 func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 	if cmd.Contained || cmd.Group != "" {
 		p.group = newCgroup(cmd.Group, cmd.StartInGroup)
@@ -68,7 +71,7 @@ func (p *process) begin(ctx context.Context, cmd platform.Cmd) error {
 		if platform.Unknown(err) { // The machine lacks resources, which is not the fault of the group.
 			return err
 		}
-		// Kernels before 5.7 and emulators cannot start it there.
+		// Kernels before 5.7 and emulators cannot start a process in a control group, so try again without it.
 		err = p.start(ctx, cmd)
 	}
 	return err
@@ -90,6 +93,7 @@ func (p *process) start(ctx context.Context, cmd platform.Cmd) error {
 	return p.exec(ctx, cmd)
 }
 
+// exec makes one attempt to start cmd, and fills in p.
 func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	c := exec.CommandContext(ctx, cmd.Path)
 	if len(cmd.Args) > 0 {
@@ -116,10 +120,12 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	if p.outputs, err = connect(c); err != nil {
 		return err
 	}
-	p.launch, err = startCommand(c, cmd.Unprotected || cmd.Group != "")
+	// A daemon is protected from the OOM killer. A program that may leave servers running must not inherit that.
+	unprotected := cmd.Unprotected || cmd.Group != ""
+	p.launch, err = startCommand(c, unprotected)
 	p.outputs.started()
 	if err != nil {
-		_ = p.outputs.close(nil) // nothing was written
+		_ = p.outputs.close(nil) // No output can have been lost.
 		return err
 	}
 	p.started = time.Now()
@@ -131,12 +137,12 @@ type process struct {
 	cmd     *exec.Cmd
 	path    string // of the program, while that of cmd may be the launcher's
 	cancel  context.CancelFunc
-	grace   time.Duration
+	grace   time.Duration // between SIGTERM and SIGKILL
 	started time.Time
 	group   *cgroup // or nil
 	launch  *launch // nil without a launcher; its methods then return nil
 	outputs outputPipes
-	later   func() platform.File // platform.Cmd.LateOutput
+	later   func() platform.File // It opens the file for the output of what the program leaves running, or is nil.
 	killed  atomic.Bool          // It was sent SIGKILL.
 	// ended says that the context or the limit has ended the program. os/exec calls end, which sets it, before
 	// cmd.Wait returns.
@@ -145,6 +151,7 @@ type process struct {
 
 func (p *process) PID() int { return p.cmd.Process.Pid }
 
+// Signal sends sig to the program's process group. SIGKILL also goes to its descendants and to its control group.
 func (p *process) Signal(sig os.Signal) error {
 	s, ok := sig.(syscall.Signal)
 	if !ok {
@@ -188,14 +195,16 @@ func (p *process) end() error {
 	return err
 }
 
+// Wait waits for the program's end. A bad exit status, a signal or a timeout is in the Result, and is not an error.
 func (p *process) Wait() (platform.Result, error) {
 	defer p.cancel()
 	err := p.cmd.Wait()
 	if p.killed.Load() {
 		p.later = nil // The remaining processes were killed too, so nobody needs their output.
 	}
-	if lost := p.outputs.close(p.later); err == nil {
-		err = lost
+	outputErr := p.outputs.close(p.later)
+	if err == nil {
+		err = outputErr
 	}
 	endReleasesGroup := p.ended && p.grace > 0 // The timer of end still needs the group for its SIGKILL.
 	if p.group != nil && !endReleasesGroup {

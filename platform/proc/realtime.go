@@ -33,12 +33,13 @@ func LockMemory() error {
 	return nil
 }
 
-// TrimMemory gives back the memory that the start needed and the work does not: free
-// memory of the heap, and pages of the program that come back from its file when
-// they are touched. Call it before LockMemory.
+// TrimMemory returns memory to the kernel that was needed only during startup: the free part of the heap, and the
+// read-only pages of the program, which are loaded from its file again when they are touched. Call it before
+// LockMemory.
 func TrimMemory() error {
 	debug.FreeOSMemory()
-	if fixed, err := fixedAddress(); err != nil || !fixed {
+	fixed, err := fixedAddress()
+	if err != nil || !fixed {
 		return err
 	}
 	return forProgramPages("give back pages of the program", "r-", unix.SYS_MADVISE, unix.MADV_DONTNEED)
@@ -50,7 +51,8 @@ func LockProgram() error {
 	return forProgramPages("lock the program in memory", "r", unix.SYS_MLOCK, 0)
 }
 
-// forProgramPages makes a system call for each mapping of the program whose permissions begin with mode.
+// forProgramPages makes the system call call(address, length, argument) for each mapping of the program whose
+// permissions begin with mode. what describes the purpose in an error.
 func forProgramPages(what, mode string, call, argument uintptr) error {
 	text, err := os.ReadFile("/proc/self/maps")
 	if err != nil {
@@ -78,27 +80,27 @@ func forProgramPages(what, mode string, call, argument uintptr) error {
 	return nil
 }
 
-// fixedAddress reports whether the program was linked for one address (ET_EXEC
-// of elf(5)). Otherwise pages that look like those of the file were changed when
-// it was loaded, and would not come back.
+// fixedAddress reports whether the program was linked for a fixed address (ET_EXEC in elf(5)). Otherwise the loader
+// has applied relocations to some read-only pages, and discarding those pages would lose them.
 func fixedAddress() (bool, error) {
 	f, err := os.Open("/proc/self/exe")
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
-	var head [18]byte
+	const typeOffset = 16 // The field e_type of the ELF header is here, and has two bytes.
+	var head [typeOffset + 2]byte
 	if _, err := io.ReadFull(f, head[:]); err != nil {
 		return false, err
 	}
 	const etExec = 2
-	return binary.NativeEndian.Uint16(head[16:]) == etExec, nil
+	return binary.NativeEndian.Uint16(head[typeOffset:]) == etExec, nil
 }
 
 // Policy is a class of scheduling (sched(7)).
 type Policy int
 
-// Policies.
+// These are SCHED_OTHER, which is the default, and the real-time policies SCHED_RR and SCHED_FIFO.
 const (
 	SchedOther Policy = iota
 	SchedRR

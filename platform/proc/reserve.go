@@ -11,15 +11,14 @@ import (
 	"syscall"
 )
 
-// What Reserve keeps, ours: a program that is started needs some ten descriptors
-// for a moment and three while it runs; Go needs a thread for each system call
-// that blocks, and ends the process when it gets none.
+// The sizes of the reserve are our choice. Starting a program takes about ten descriptors for a moment, and three
+// while it runs. Go needs a thread for each system call that blocks, and ends the process if it cannot create one.
 const (
 	spareFiles   = 32
 	spareThreads = 8
 )
 
-// reserve are descriptors that nobody uses until there are no others.
+// reserve holds descriptors that are released only when the process has no others.
 type reserve struct {
 	mu    sync.Mutex
 	files []*os.File
@@ -36,17 +35,17 @@ func Reserve() {
 	spare.fill()
 	spare.mu.Unlock()
 	// Go never ends an idle thread. So force it to create some now: each goroutine holds one until all have one.
-	var all, over sync.WaitGroup
-	all.Add(spareThreads)
+	var locked, ended sync.WaitGroup
+	locked.Add(spareThreads)
 	for range spareThreads {
-		over.Go(func() {
+		ended.Go(func() {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
-			all.Done()
-			all.Wait()
+			locked.Done()
+			locked.Wait()
 		})
 	}
-	over.Wait()
+	ended.Wait()
 }
 
 // fill opens what is missing, as far as possible.
@@ -60,7 +59,8 @@ func (r *reserve) fill() {
 	}
 }
 
-// start calls do, and once more with the reserve if there were no descriptors.
+// start calls do, and once more with the reserve if there were no descriptors. The second call holds the lock, so
+// that no other start refills the reserve meanwhile.
 func (r *reserve) start(do func() error) error {
 	err := do()
 	if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {

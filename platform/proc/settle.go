@@ -11,10 +11,12 @@ import (
 )
 
 // umask is that of this process and its children. It is systemd's default, which agents, scripts and applications
-// expect. It takes nothing from the modes that we name, so a file that needs protection must name a strict one.
+// expect. It does not keep others from reading, so code that creates a confidential file must pass a strict mode
+// itself.
 const umask = 0o022
 
-// callersUmask is the umask with which this process was started.
+// callersUmask is the umask with which this process was started. It is restored for a command that the user runs
+// interactively.
 var callersUmask = umask
 
 // SetUmask gives the process its umask for good. Call it once, before any file is created or any program is started.

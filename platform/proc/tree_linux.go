@@ -12,12 +12,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// treeRounds bounds how often KillTree looks for new descendants: one that is
-// stopped makes none, so each round goes one generation further.
+// treeRounds bounds how often stopTree and KillMarked look for new processes. A process that is stopped cannot fork,
+// so each round gets at least one generation further.
 const treeRounds = 64
 
-// Tree lists a process and all its descendants, also those in groups and
-// sessions of their own. It may be old when it returns; see StopTree.
+// Tree lists a process, first, and then all its descendants, including those in groups and sessions of their own. The
+// list may be outdated when it is returned. StopTree prevents that.
 func Tree(leader int) []int { return append([]int{leader}, descendants(leader)...) }
 
 // StopTree stops a process and all its descendants (SIGSTOP), so that none can
@@ -47,15 +47,13 @@ func stopTree(leader int, list func(leader int) []int, stop func(pid int)) []int
 	return found
 }
 
-// KillTree kills a process group and all descendants of its leader, also those
-// in groups and sessions of their own (setsid, timeout, su). They are stopped
-// first: a process whose parent is gone could no longer be found. What was
-// a daemon before, with init as its parent, is none of the program's
-// descendants and stays.
+// KillTree kills a process group and all descendants of its leader, including those in groups and sessions of their
+// own (setsid, timeout, su). They are stopped first, because a process whose parent is gone could no longer be found.
+// A process that has already left the group and become a child of init is not a descendant, and survives.
 func KillTree(leader int) error {
 	found := StopTree(leader)
 	err := syscall.Kill(-leader, syscall.SIGKILL)
-	for _, pid := range found[1:] {
+	for _, pid := range found[1:] { // found[0] is the leader, which is killed with its group.
 		killErr := syscall.Kill(pid, syscall.SIGKILL)
 		if err == nil && !errors.Is(killErr, syscall.ESRCH) {
 			err = killErr
@@ -102,7 +100,7 @@ func descendants(leader int) []int {
 
 // KillMarked kills all processes that were started with the variable mark
 // (KEY=value) in their environment, stopped or not, with all their descendants.
-// It leaves this process alone, and those of other users.
+// It leaves this process alone, and those whose environment it may not read.
 func KillMarked(mark string) {
 	for range treeRounds {
 		found := markedProcesses(mark)
@@ -114,12 +112,12 @@ func KillMarked(mark string) {
 				_ = syscall.Kill(p, syscall.SIGKILL) // it may have ended meanwhile
 			}
 		}
-		time.Sleep(killedPause) // what is killed is there for a moment
+		time.Sleep(killedPause) // A killed process stays in /proc for a moment.
 	}
 }
 
-// markedProcesses lists the processes with a variable in the environment that they were
-// started with (proc(5)), but this one. Those that have ended have none.
+// markedProcesses lists the other processes that were started with the variable mark in their environment. A zombie
+// has no environment (proc(5)), so it is not listed.
 func markedProcesses(mark string) (out []int) {
 	eachProcess("environ", func(pid int, environ string) {
 		if pid != os.Getpid() && slices.Contains(strings.Split(environ, "\x00"), mark) {

@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file keeps programs in a folder where there are no namespaces.
+// This file is the fallback for systems on which namespaces cannot be used. It runs programs without root, and uses
+// Landlock to limit their writes to one folder.
 
 package sandbox
 
@@ -19,7 +20,8 @@ import (
 // Nobody is the ID of the user and of the group that own no files.
 const Nobody = 65534
 
-// LeaveRoot makes this process that of Nobody, if it is root's. The root of an ordinary user's namespace stays.
+// LeaveRoot switches this process to the user Nobody if it runs as root, and reports whether it has. It does nothing
+// for the root of a user namespace who is an ordinary user outside.
 func LeaveRoot() (left bool, err error) {
 	if os.Geteuid() != 0 || isMappedUser() {
 		return false, nil
@@ -32,21 +34,27 @@ func LeaveRoot() (left bool, err error) {
 
 // isMappedUser reports whether this process is what "unshare -Ur" makes of an ordinary user, user_namespaces(7).
 func isMappedUser() bool {
-	text, _ := os.ReadFile("/proc/self/uid_map") // Without it, root is root.
+	text, _ := os.ReadFile("/proc/self/uid_map") // If it is unreadable, the process counts as the real root.
 	ids := strings.Fields(string(text))
-	return len(ids) == 3 && ids[1] != "0" && ids[2] == "1"
+	if len(ids) != 3 { // Such a user has one line: the ID inside, the ID outside, and the length of the range.
+		return false
+	}
+	outside, length := ids[1], ids[2]
+	return outside != "0" && length == "1"
 }
 
 // Confined calls start. The programs that it starts can gain no privileges, not even by sudo. Where the kernel has
 // Landlock, they can write only below dir; since Linux 6.12, they also reach no other process by a signal or an
-// abstract socket. Confined refuses to work for root, whom that would not keep from the sockets of daemons.
+// abstract socket. Confined refuses to work for root, who could still reach the sockets of daemons.
 func Confined(dir string, start func()) error {
 	if os.Geteuid() == 0 && !isMappedUser() {
 		return fmt.Errorf("confine root to %s: %w", dir, os.ErrInvalid)
 	}
 	done := make(chan error)
 	go func() {
-		runtime.LockOSThread() // The limits are those of this thread, which ends with the goroutine.
+		// The limits apply to this thread and its children, and cannot be lifted. The thread is never unlocked, so
+		// that no other goroutine runs on it.
+		runtime.LockOSThread()
 		err := restrict(dir)
 		if err == nil {
 			start()
@@ -78,6 +86,8 @@ func landlockVersion() int {
 	return int(version)
 }
 
+// restrict puts the limits that Confined describes on the calling thread. Without a usable Landlock it only forbids
+// new privileges, and succeeds.
 func restrict(dir string) error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("forbid new privileges: %w", err)
@@ -110,6 +120,7 @@ func restrict(dir string) error {
 	return nil
 }
 
+// allow adds a rule to a Landlock rule set, which grants rights to a file, or to a folder and all that is below it.
 func allow(rules uintptr, name string, rights uint64) error {
 	fd, err := unix.Open(name, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {

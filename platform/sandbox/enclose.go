@@ -19,9 +19,10 @@ import (
 )
 
 const (
-	// newRoot is where Enclose builds the new root. Every Linux has it, and nothing is needed from there.
+	// newRoot is where Enclose builds the new root. Any existing directory would do whose content is not needed,
+	// and every Linux has this one.
 	newRoot = "/sys"
-	// ProgramDir comes before the path of the program that Enclose takes along.
+	// ProgramDir is the prefix of the program's path in the enclosure: /opt/x becomes /program/opt/x.
 	ProgramDir = "/program"
 )
 
@@ -75,9 +76,9 @@ func furnish(program string) error {
 		errs = append(errs, os.Symlink(target, newRoot+name))
 	}
 	for _, name := range slices.Concat(systemFolders, devices) {
-		errs = append(errs, show(name, newRoot+name))
+		errs = append(errs, bindReadOnly(name, newRoot+name))
 	}
-	errs = append(errs, show(program, newRoot+ProgramDir+program), mountProc(newRoot+"/proc", readOnly),
+	errs = append(errs, bindReadOnly(program, newRoot+ProgramDir+program), mountProc(newRoot+"/proc", readOnly),
 		mount("sysfs", newRoot+"/sys", "sysfs", unix.MS_RDONLY|kernelFlags, ""))
 	for _, err := range errs {
 		if err != nil {
@@ -87,8 +88,9 @@ func furnish(program string) error {
 	return nil
 }
 
-// show makes a file or folder of the machine readable at another path, if there is one.
-func show(name, at string) error {
+// bindReadOnly makes the file or folder name of the machine readable at the path at. It copies a symbolic link, and
+// skips what does not exist.
+func bindReadOnly(name, at string) error {
 	info, err := os.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -113,7 +115,8 @@ func show(name, at string) error {
 	if err := mount(name, at, "", unix.MS_BIND|unix.MS_REC, ""); err != nil {
 		return err
 	}
-	// mount_setattr(2) would do this in one call, but only since Linux 5.12.
+	// Each mount below the new one must be made read-only by itself. mount_setattr(2) would do this in one call, but
+	// only since Linux 5.12.
 	below, err := mountinfo.GetMounts(mountinfo.PrefixFilter(at))
 	for _, m := range below {
 		if err == nil {
@@ -141,6 +144,7 @@ func mountProc(at string, readOnly bool) error {
 	if err := mount("proc", at, "proc", kernelFlags, ""); err != nil || !readOnly {
 		return err
 	}
+	// This makes the network settings a mount of their own, which stays writable.
 	if err := mount(at+"/sys/net", at+"/sys/net", "", unix.MS_BIND, ""); err != nil {
 		return err
 	}
@@ -167,13 +171,14 @@ func LimitRoot() error {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	runtime.LockOSThread() // The kernel keeps them for each thread.
+	// Capabilities belong to a thread. It is never unlocked, so that no other goroutine runs with the reduced set.
+	runtime.LockOSThread()
 	for c := uintptr(0); ; c++ {
 		if slices.Contains(nodeCapabilities, c) {
 			continue
 		}
 		err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0)
-		if errors.Is(err, unix.EINVAL) { // The kernel has no more.
+		if errors.Is(err, unix.EINVAL) { // c is past the last capability that this kernel knows.
 			return nil
 		}
 		if err != nil {

@@ -35,10 +35,12 @@ const (
 	bridge = "br0"
 	// cable is the interface of a node.
 	cable = "eth0"
-	// tick is the time between two looks at what has no event. Our choice.
-	tick = 10 * time.Millisecond
+	// cablePause is how often a node checks whether its interface has appeared. Our choice.
+	cablePause = 10 * time.Millisecond
 	// reapEvery finds a child whose SIGCHLD came together with another's. Our choice.
 	reapEvery = time.Second
+	// loopTries is how many free loop devices are tried, because another program may take one first.
+	loopTries = 16
 )
 
 // Stage makes this process's namespaces a place for nodes: an empty folder in
@@ -84,6 +86,7 @@ func isolate() error {
 	if err := separateMounts(); err != nil {
 		return err
 	}
+	// Enclose may have made /proc read-only to protect the machine. The new /proc must not undo that.
 	var old unix.Statfs_t
 	wasReadOnly := unix.Statfs("/proc", &old) == nil && old.Flags&unix.ST_RDONLY != 0
 	if err := mountProc("/proc", wasReadOnly); err != nil {
@@ -202,7 +205,7 @@ func Node(ctx context.Context, at netip.Prefix, binds []Bind) error {
 			return configure(cable, at)
 		}
 		select {
-		case <-time.After(tick):
+		case <-time.After(cablePause):
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the interface %s: %w", cable, ctx.Err())
 		}
@@ -220,9 +223,8 @@ type Program struct {
 	Once bool
 }
 
-// Init starts programs and reaps orphans, like process 1. It returns when a program
-// exits, or nil when ctx ends. It reaps all children, so no other code may wait for
-// one.
+// Init starts programs and reaps orphans, like process 1. It returns an error when a program without Once exits, and
+// nil when ctx ends. It reaps all children, so no other code may wait for one.
 func Init(ctx context.Context, programs []Program) error {
 	// Outside a process namespace of its own, too, orphans come here.
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
@@ -265,14 +267,14 @@ func Init(ctx context.Context, programs []Program) error {
 			}
 			if name, ok := names[pid]; ok {
 				return fmt.Errorf("%s has exited: exit status %d, signal %d",
-					name, status.ExitStatus(), max(status.Signal(), 0))
+					name, status.ExitStatus(), max(status.Signal(), 0)) // Signal is -1 after a normal exit.
 			}
 		}
 	}
 }
 
-// Fits reports why a folder cannot hold files of so many bytes, among them
-// programs (mount(8), "noexec"); nil means that it can.
+// Fits returns an error if a folder has less than bytes of free space, or if no program may be run there (mount(8),
+// "noexec").
 func Fits(dir string, bytes uint64) error {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
@@ -300,8 +302,7 @@ func Loop(path string) (*os.File, error) {
 		return nil, err
 	}
 	defer back.Close()
-	// Another program may take the free one first.
-	for range 16 {
+	for range loopTries {
 		var n int
 		if n, err = unix.IoctlRetInt(int(control.Fd()), unix.LOOP_CTL_GET_FREE); err != nil {
 			return nil, fmt.Errorf("find a free loop device: %w", err)
@@ -324,7 +325,7 @@ func Loop(path string) (*os.File, error) {
 	return nil, fmt.Errorf("make %s a loop device: %w", path, err)
 }
 
-// openLoop opens a loop device. In an enclosure, it first makes the device file.
+// openLoop opens a loop device. It first tries to make the device file, which is missing after Enclose.
 func openLoop(name string) (*os.File, error) {
 	var major, minor uint32
 	text, _ := os.ReadFile("/sys/block/" + name + "/dev") // The open says what is missing.

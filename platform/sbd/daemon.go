@@ -47,8 +47,8 @@ func title(files platform.FS, pid string) string {
 	return first
 }
 
-// Guards returns nil if a message to a slot of these devices ends this machine, whether it can read it or not. It
-// needs the rights of root.
+// Guards returns nil if a poison pill in the named slot of these devices is sure to reset this machine in time: sbd
+// either reads the pill, or loses the disks and lets the watchdog expire. It needs the rights of root.
 func (c Client) Guards(ctx context.Context, devices []string, slot string) error {
 	files := c.Env.FS
 	pid := Daemon(files)
@@ -68,20 +68,21 @@ func (c Client) Guards(ctx context.Context, devices []string, slot string) error
 		return err
 	}
 	// If sbd has more disks than the fence device, it could lose those with the pill and keep running on the others.
-	for _, own := range Configured(files) {
-		if !slices.ContainsFunc(devices, func(d string) bool { return sameDevice(files, d, own) }) {
-			return fmt.Errorf("SBD_DEVICE has %s, but the fence device does not", own)
+	for _, configured := range Configured(files) {
+		if !slices.ContainsFunc(devices, func(d string) bool { return sameDevice(files, d, configured) }) {
+			return fmt.Errorf("SBD_DEVICE has %s, but the fence device does not", configured)
 		}
 	}
 	for _, d := range disks {
 		own, err := d.Slot(slot)
+		if err != nil {
+			return err
+		}
 		reads := func(w watcher) bool { return w.slot == own.Number && sameDevice(files, w.device, d.Path) }
 		switch {
-		case err != nil:
-			return err
 		case !slices.ContainsFunc(watched, reads):
 			return fmt.Errorf("sbd is not watching the slot %s on %s", slot, d.Path)
-		case timeout >= d.Delivery():
+		case timeout >= d.Delivery(): // After Delivery, the node that wrote the pill regards this one as off.
 			return fmt.Errorf("the watchdog takes %g s, but %s lets the others wait only %g s",
 				timeout.Seconds(), d.Path, d.Delivery().Seconds())
 		}
@@ -104,7 +105,7 @@ func watchdogOf(files platform.FS, pid string) (time.Duration, error) {
 		if !is {
 			continue
 		}
-		if number == "" {
+		if number == "" { // /dev/watchdog is the old name of /dev/watchdog0.
 			number = "0"
 		}
 		text, err := files.ReadFile("/sys/class/watchdog/watchdog" + number + "/timeout")
@@ -123,7 +124,8 @@ type watcher struct {
 	slot   int
 }
 
-// watchers looks only at the children of the daemon: any user can give a process such a title.
+// watchers finds the watchers by their titles. Only children of the daemon count, because any user can give a process
+// such a title.
 func watchers(files platform.FS, daemon string) (all []watcher, err error) {
 	processes, err := files.ReadDir("/proc")
 	if err != nil {

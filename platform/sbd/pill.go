@@ -17,23 +17,25 @@ import (
 )
 
 const (
-	// writeLimit bounds the wait for a poison pill to appear on a disk. Ours: sbd gives up on a write after 3 s, and
-	// does not tell.
+	// writeLimit bounds the wait for a poison pill to appear on a disk. Our choice: sbd gives up on a write after
+	// 3 s, and does not report that.
 	writeLimit = 30 * time.Second
-	// readBackInterval is the pause between two looks at a disk. Ours: far less than a node needs to boot, after which
-	// it clears its slot.
+	// readBackInterval is the pause between two looks at a disk. Our choice: far less than a node needs to boot, after
+	// which it clears its slot.
 	readBackInterval = 100 * time.Millisecond
 )
 
 // pills are the messages that end a node.
 var pills = []string{"reset", "off", "crashdump"}
 
-// Send writes a poison pill, "reset" or "off", to a slot. It returns nil when the receiver is gone, if it has run sbd
-// with a watchdog.
+// Send writes a poison pill, "reset" or "off", to a slot, and waits for the longest delivery time of the disks. After
+// a nil result the receiver is gone, provided that it runs sbd with a watchdog.
 //
 // The exit status of "sbd message" proves nothing, because it is 0 after a failed write. So Send reads the pill back
 // from a majority of the devices while sbd is still waiting, and its own wait begins only then.
 func (c Client) Send(ctx context.Context, devices []string, slot, message string) error {
+	// Reach returns the readable disks with their present slots, and fails unless they are a majority of devices. So
+	// if the pill misses the majority below, at least one of them has reported a fault.
 	disks, err := c.Reach(ctx, devices, slot)
 	if err != nil {
 		return err
@@ -43,7 +45,7 @@ func (c Client) Send(ctx context.Context, devices []string, slot, message string
 		delivery = max(delivery, d.Delivery())
 	}
 	var running sync.WaitGroup
-	defer running.Wait()
+	defer running.Wait() // It runs after cancel, which ends sbd and the remaining reads.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -60,7 +62,8 @@ func (c Client) Send(ctx context.Context, devices []string, slot, message string
 	var fault error
 	written := 0
 	for range disks {
-		switch err := <-results; {
+		err := <-results
+		switch {
 		case err == nil:
 			written++
 		case fault == nil:
@@ -107,14 +110,16 @@ func (c Client) readBack(ctx context.Context, before Disk, slot string, w *write
 		return err
 	}
 	for range platform.Poll(ctx, c.Env.Clock, readBackInterval, writeLimit) {
-		ended, failed := w.result()
+		// Ask before reading the disk. If sbd had ended by then, this read is sure to see all that it has written.
+		ended, writeErr := w.result()
 		var slots map[string]Slot
 		slots, err = c.list(ctx, before.Path)
-		if now := slots[strings.ToLower(slot)]; now != old && slices.Contains(pills, now.Message) {
+		current := slots[strings.ToLower(slot)] // If the read has missed it, the next round tries again.
+		if current != old && slices.Contains(pills, current.Message) {
 			return nil
 		}
 		if ended {
-			err = cmp.Or(failed, err)
+			err = cmp.Or(writeErr, err)
 			break
 		}
 	}

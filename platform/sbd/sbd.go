@@ -1,5 +1,8 @@
 // Package sbd talks to the program sbd(8), and looks at its daemon. It knows sbd only from its manual page and from
 // runs of version 1.5.2, and never touches a disk itself.
+//
+// sbd fences through shared disks, on which each node has a slot. A node that finds a "poison pill" in its slot resets
+// itself, and its watchdog does so if it hangs. msgwait is the time after which a message counts as delivered.
 package sbd
 
 import (
@@ -63,6 +66,7 @@ func Configured(files platform.FS) []string {
 		text, _ := files.ReadFile(name) // The next one may be there.
 		all := regexp.MustCompile(`(?m)^[ \t]*SBD_DEVICE=(.*)$`).FindAllSubmatch(text, -1)
 		if all != nil {
+			// The file is a shell script, so the last assignment counts. Semicolons separate the devices.
 			separates := func(r rune) bool { return strings.ContainsRune("; \t\r\"'", r) }
 			return strings.FieldsFunc(string(all[len(all)-1][1]), separates)
 		}
@@ -70,7 +74,7 @@ func Configured(files platform.FS) []string {
 	return nil
 }
 
-// Read returns the disks that can be read. It fails unless they are a majority, as a message does.
+// Read returns the disks that can be read. It fails unless they are a majority, because a message needs a majority.
 func (c Client) Read(ctx context.Context, devices []string) ([]Disk, error) {
 	if len(devices) == 0 {
 		return nil, errors.New("no disk is named, neither by devices nor by SBD_DEVICE")
@@ -129,7 +133,7 @@ func (c Client) list(ctx context.Context, device string) (map[string]Slot, error
 func (d Disk) Slot(name string) (Slot, error) {
 	slot, has := d.Slots[strings.ToLower(name)]
 	switch {
-	case len(name) > maxName: // A message would go to whoever has the slot of its beginning.
+	case len(name) > maxName: // sbd would cut the name, and might then find another node's slot.
 		return Slot{}, fmt.Errorf("the slot %s has more than %d characters, so another node could share it: "+
 			`give sbd a shorter name with -n in SBD_OPTS, and the device that as its port`, name, maxName)
 	case !has:
@@ -146,7 +150,8 @@ func (c Client) writable(device string) error {
 	if err != nil {
 		target = device
 	}
-	flag, _ := c.Env.FS.ReadFile(path.Join("/sys/class/block", path.Base(target), "ro")) // Send reads its pill back.
+	// A device whose flag cannot be read counts as writable. That is safe, because Send checks that its pill arrived.
+	flag, _ := c.Env.FS.ReadFile(path.Join("/sys/class/block", path.Base(target), "ro"))
 	if strings.TrimSpace(string(flag)) == "1" {
 		return fmt.Errorf("%s is read-only on this node: attach it for writing, or run blockdev --setrw", device)
 	}
@@ -170,9 +175,10 @@ func (c Client) Reach(ctx context.Context, devices []string, slot string) ([]Dis
 	if 2*found > len(devices) {
 		return disks, nil
 	}
-	return nil, err
+	return nil, err // It is not nil: either Read has failed, or one of the majority that it returned has a fault.
 }
 
+// run runs sbd with a command for some devices, and returns its standard output.
 func (c Client) run(ctx context.Context, limit time.Duration, devices []string, words ...string) (string, error) {
 	program := cmp.Or(c.Program, "sbd")
 	args := []string{program}

@@ -66,9 +66,9 @@ type Dir struct {
 	uid  uint32
 }
 
-// Open opens the folder, making it with mode 0700 if it is missing. It is
-// refused when it is a symbolic link, belongs to another user, is writable by
-// others, or when others could replace one of its parents.
+// Open opens the folder, making it with mode 0700 if it is missing. It is refused if it is a symbolic link, belongs to
+// another user, or is writable by its group or by others. It is also refused if one of its parents is world-writable
+// without the sticky bit, because anybody could then replace it.
 func Open(path string) (*Dir, error) {
 	if !filepath.IsAbs(path) {
 		return nil, unsafef("state directory %s: the path is not absolute", path)
@@ -97,6 +97,7 @@ func Open(path string) (*Dir, error) {
 	return d, nil
 }
 
+// check returns an error unless the open folder and its parents are as Open requires.
 func (d *Dir) check(fd int) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
@@ -150,6 +151,8 @@ func (d *Dir) Read(name string) ([]byte, time.Time, error) {
 	return data, st.ModTime(), err
 }
 
+// checkFile returns an error unless an open file is as Read requires. A second hard link is refused because it could
+// make a file outside the folder pass for a state file.
 func (d *Dir) checkFile(f *os.File) (fs.FileInfo, error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -201,7 +204,7 @@ func (d *Dir) Replace(name string, data []byte) error {
 		if !errors.Is(err, fs.ErrExist) {
 			break
 		}
-		// A file of a process that had our number and was killed.
+		// The file was left by a killed process that had the same process ID.
 		_ = d.Remove(tmp)
 	}
 	if err != nil {
@@ -256,8 +259,8 @@ func (d *Dir) Lock(name, note string) (release func(), err error) {
 		}
 		return nil, &fs.PathError{Op: "lock", Path: d.Path(name), Err: err}
 	}
-	// The note serves people and the monitor's age limit; a full disk must
-	// not keep the holder from its work.
+	// The note only tells others who holds the lock, and since when. Errors are ignored, because a full disk must not
+	// keep the holder from its work.
 	if f.Truncate(0) == nil {
 		_, _ = f.WriteAt([]byte(note), 0)
 	}
@@ -304,7 +307,7 @@ func (d *Dir) open(name string, flag int) (*os.File, error) {
 	switch {
 	case errors.Is(err, unix.ELOOP):
 		return nil, unsafef("state file %s: is a symbolic link", d.Path(name))
-	case errors.Is(err, unix.ENXIO), errors.Is(err, unix.EISDIR):
+	case errors.Is(err, unix.ENXIO), errors.Is(err, unix.EISDIR): // ENXIO is a socket, or a FIFO without a reader.
 		return nil, unsafef("state file %s: is not a regular file", d.Path(name))
 	case err != nil:
 		return nil, &fs.PathError{Op: "open", Path: d.Path(name), Err: err}
@@ -322,9 +325,8 @@ func retry(open func() (int, error)) (int, error) {
 	}
 }
 
-// AppendRotated appends a line to a log file that is not a link, with mode 0640.
-// A file that has reached limit bytes is renamed to path.1 first, path.1 to
-// path.2 and so on; keep old ones stay.
+// AppendRotated appends a line to a log file that is not a link, with mode 0640. A file that has reached limit bytes
+// is renamed to path.1 first, path.1 to path.2 and so on, up to the number keep.
 func AppendRotated(path, line string, limit int64, keep int) error {
 	old, err := os.Lstat(path)
 	full := err == nil && old.Mode().IsRegular() && old.Size() >= limit

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// maxQueue is how many lines wait for a log that does not take them, ours:
-// what a daemon says in minutes of trouble, and at most some MiB.
+// maxQueue is how many lines may wait for a log that does not take them. Our choice: it holds what a daemon writes
+// during some minutes of trouble, and takes a few MiB at most.
 const maxQueue = 2048
 
 // Queue passes lines to a log that may hang, without blocking the caller. One
 // goroutine writes; it runs only while there are lines. Safe for concurrent use.
 type Queue[T any] struct {
-	// Write writes a line and takes as long as it takes.
+	// Write writes a line. It may block.
 	Write func(T)
 	// Lost makes the line that says how many were dropped, because the queue was
-	// full. It is written as soon as the log takes lines again.
+	// full. It is written as soon as the log takes lines again. Lost is called with the queue locked.
 	Lost func(n int) T
 
 	mu    sync.Mutex
@@ -48,6 +48,7 @@ func (q *Queue[T]) reportLost() {
 	}
 }
 
+// run is the goroutine that writes. Put starts it, and it ends when the queue is empty.
 func (q *Queue[T]) run(done chan struct{}) {
 	defer close(done)
 	for {
@@ -74,7 +75,7 @@ func (q *Queue[T]) Idle() bool {
 	return q.done == nil
 }
 
-// Flush waits until everything is written, but no longer than limit.
+// Flush waits until everything is written, but no longer than limit. It reports whether everything is written.
 func (q *Queue[T]) Flush(limit time.Duration) bool {
 	q.mu.Lock()
 	done := q.done

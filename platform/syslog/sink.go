@@ -114,17 +114,22 @@ func fieldName(key string) string {
 // sink is what all handlers of a process share.
 type sink struct {
 	stderr *os.File
-	// The sockets of the journal and of syslog(3).
+	// These are the paths of the journal's datagram socket, of its stream socket, and of the socket of syslog(3).
 	journal, streams, devLog string
 	queue                    Queue[record]
 	ending                   chan struct{} // closed by close
 	end                      sync.Once
 
-	mu            sync.Mutex // held for one try at most, which does not wait
-	conn          *socket
-	everConnected bool    // there was a log once: it will come back
-	last          *socket // the journal's stream, at the end
-	tag           string  // the tag that was announced on last
+	// mu guards the fields below. It is held for one attempt to write at most, which does not wait.
+	mu sync.Mutex
+	// conn is the connection to the log, or nil.
+	conn *socket
+	// everConnected says that there was a log once. It is then expected to come back, so records wait for it.
+	everConnected bool
+	// exitStream is the journal's stream for the records that are left when the process ends, or nil. exitTag is the
+	// tag in its header.
+	exitStream *socket
+	exitTag    string
 }
 
 func newSink(stderr *os.File, root string) *sink {
@@ -151,8 +156,9 @@ func (s *sink) send(r record) {
 	}
 }
 
-// write is the queue's: it tries until the log takes the record. Once the sink is closed, it also tries the journal's
-// stream. If neither takes the record, write goes on until the process ends, but close waits only for endLimit.
+// write runs in the queue's goroutine. It tries until the log takes the record. Once the sink is closed, it also tries
+// the journal's stream. If neither takes the record, write goes on until the process ends, but close waits only for
+// endLimit.
 func (s *sink) write(r record) {
 	for pause := firstRetry; !s.try(r); pause = min(2*pause, lastRetry) {
 		t := time.NewTimer(pause)
@@ -181,11 +187,11 @@ func (s *sink) try(r record) bool {
 			}
 			s.everConnected = true
 		}
-		b := r.bsd
+		encode := r.bsd
 		if s.conn.native {
-			b = r.native
+			encode = r.native
 		}
-		err := s.conn.write(b())
+		err := s.conn.write(encode())
 		if err == nil || err == syscall.EMSGSIZE {
 			return true
 		}
@@ -198,6 +204,8 @@ func (s *sink) try(r record) bool {
 	return false
 }
 
+// dial connects to the log, or returns nil. A process whose standard error goes to the journal uses the journal's own
+// protocol. Any other uses /dev/log, which may be a datagram or a stream socket.
 func (s *sink) dial() *socket {
 	if s.stderr != nil && stderrIsJournal(s.stderr) {
 		if c := dial("unixgram", s.journal); c != nil {
@@ -220,23 +228,24 @@ func (s *sink) dial() *socket {
 func (s *sink) writeToStream(r record) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.last == nil || s.tag != r.tag {
-		if s.last != nil {
-			s.last.Close()
+	if s.exitStream == nil || s.exitTag != r.tag {
+		if s.exitStream != nil {
+			s.exitStream.Close()
 		}
-		s.last = dial("unix", s.streams)
-		if s.last == nil {
+		s.exitStream = dial("unix", s.streams)
+		if s.exitStream == nil {
 			return false
 		}
-		s.tag = r.tag
-		// Identifier, unit, priority, whether lines have a level in front, and
-		// three times whether to pass them on. A new socket has room for this header, so the write fails only if the
-		// journal has hung up. The later writes to this socket then fail too.
-		if s.last.write(fmt.Appendf(nil, "%s\n\n%d\n1\n0\n0\n0", r.tag, r.priority())) != nil {
+		s.exitTag = r.tag
+		// The header has one line each for the identifier, the unit (empty), the default priority, whether lines begin
+		// with their level (1), and whether to forward them to syslog, the kernel's log and the console (0, 0, 0).
+		// A new socket has room for it, so the write fails only if the journal has hung up. The later writes to this
+		// socket then fail too.
+		if s.exitStream.write(fmt.Appendf(nil, "%s\n\n%d\n1\n0\n0\n0", r.tag, r.priority())) != nil {
 			return false
 		}
 	}
-	return s.last.write(
+	return s.exitStream.write(
 		fmt.Appendf(nil, "<%d>%s", platform.Severity(r.level), strings.ReplaceAll(r.text, "\n", " "))) == nil
 }
 
@@ -252,7 +261,7 @@ type socket struct {
 	raw    syscall.RawConn
 	stream bool   // It is a stream of lines, and not one datagram for each record.
 	native bool   // It takes the journal's own protocol, and not that of syslog.
-	rest   []byte // of a line that a stream took in part
+	rest   []byte // It is the unwritten end of a line that a stream took in part.
 }
 
 // dial connects to a local socket, or returns nil. It has no time limit, because the kernel accepts or refuses such a
@@ -271,7 +280,8 @@ func dial(network, path string) *socket {
 	return &socket{Conn: c, raw: raw, stream: network == "unix"}
 }
 
-// write writes one line, whole or not at all.
+// write writes one line. After an error, nothing of it was written. If a stream takes only a part, that counts as a
+// success, and the rest goes out before the next line.
 func (c *socket) write(line []byte) error {
 	if c.stream {
 		line = append(line, '\n')

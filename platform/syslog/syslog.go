@@ -21,10 +21,10 @@ import (
 type Handler struct {
 	sink     *sink
 	tag      string
-	facility string
+	facility string // "" means daemon
 	attrs    []slog.Attr
-	prefix   string
-	fields   bool
+	prefix   string // the open groups, which are put before each key
+	fields   bool   // the attributes are only fields of the journal, and are left out of the text
 }
 
 // NewHandler returns a handler; stderr decides between journal and syslog. Their
@@ -33,16 +33,14 @@ func NewHandler(stderr *os.File, root string) *Handler {
 	return &Handler{sink: newSink(stderr, root), tag: "haobox"}
 }
 
-// Close ends the log of a process. What still waits is handed over within
-// endLimit.
+// Close ends the log of a process. It waits for up to endLimit until the queued lines are delivered.
 func (h *Handler) Close() { h.sink.close() }
 
 // Enabled reports true from slog.LevelInfo on.
 func (h *Handler) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelInfo }
 
-// WithAttrs adds attributes; platform.AppletKey sets the tag,
-// platform.FacilityKey the facility, which is daemon without it, and
-// platform.FieldsKey keeps the attributes out of the text.
+// WithAttrs returns a handler with more attributes. Three keys configure the handler instead: platform.AppletKey sets
+// the tag, platform.FacilityKey sets the facility, and platform.FieldsKey keeps the attributes out of the text.
 func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	n := *h
 	n.attrs = append([]slog.Attr(nil), h.attrs...)
@@ -50,16 +48,14 @@ func (h *Handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 		switch a.Key {
 		case platform.AppletKey:
 			n.tag = a.Value.String()
-			continue
 		case platform.FacilityKey:
 			n.facility = a.Value.String()
-			continue
 		case platform.FieldsKey:
 			n.fields = true
-			continue
+		default:
+			a.Key = h.prefix + a.Key
+			n.attrs = append(n.attrs, a)
 		}
-		a.Key = h.prefix + a.Key
-		n.attrs = append(n.attrs, a)
 	}
 	return &n
 }

@@ -30,13 +30,14 @@ const keepDescriptions = 10 * time.Minute
 // Describe and the jobs use neither its memory nor its connection.
 type Cache struct {
 	Manager
-	// turn has a value while a caller owns the fields below. A caller that gives up can thus close the connection.
+	// turn is the lock for the fields below. It is a channel, so that a caller can stop waiting when its context ends.
 	turn chan struct{}
 
 	// queries is the connection, which hangUp closes. Both are zero without one.
 	queries queries
 	hangUp  context.CancelFunc
-	files   unitFiles
+	// files watches the folders of the unit files for changes.
+	files unitFiles
 	// known has the descriptions that are newer than forgotAt, by the name that was asked for.
 	known    map[string]remembered
 	forgotAt time.Time
@@ -83,6 +84,7 @@ func (c *Cache) sameRun(ctx context.Context, u *platform.Unit) bool {
 		units, want = append(units, marker), append(want, u.Marker)
 	}
 	states, runs, err := c.queries.listWithRuns(ctx, []string{u.Name, marker}, units...)
+	// A marker that was active must still be so, and none may have become active since.
 	sameStates := states[u.Name] == stateOf(u) && states[marker].steady() == marked
 	return err == nil && sameStates && slices.Equal(runs, want)
 }
@@ -122,20 +124,24 @@ func (c *Cache) withTurn(ctx context.Context, ask func() error) error {
 	if err == nil {
 		err = ask()
 	}
-	if platform.Unknown(err) { // Unanswered calls must not pile up, and another way to systemd may work.
+	// Unknown means that no answer came, or that this process ran short of resources. Unanswered calls must not pile
+	// up, and another way to systemd may work, so the next caller connects again.
+	if platform.Unknown(err) {
 		c.disconnect()
 	}
 	return err
 }
 
-// connect opens a connection unless there is one. It outlasts ctx.
+// connect opens a connection unless there is one. ctx can interrupt the attempt, but does not end the connection once
+// connect has returned.
 func (c *Cache) connect(ctx context.Context) (err error) {
 	if c.hangUp != nil && c.queries.Connected() {
 		return nil
 	}
 	c.disconnect()
 	life, hangUp := context.WithCancel(context.Background())
-	defer context.AfterFunc(ctx, hangUp)()
+	detach := context.AfterFunc(ctx, hangUp)
+	defer detach()
 	c.queries, err = openQueries(life)
 	if err != nil {
 		hangUp()

@@ -35,11 +35,13 @@ func connect(ctx context.Context) (*conn, error) { return connectWith(ctx, dial)
 // dialer is a way to reach systemd.
 type dialer func(context.Context) (*godbus.Conn, error)
 
-func connectWith(ctx context.Context, dial dialer) (*conn, error) {
+// connectWith is connect by a given way.
+func connectWith(ctx context.Context, dialBus dialer) (*conn, error) {
 	c := &conn{}
 	var err error
+	// NewConnection dials twice, first for calls and then for signals. manager and closed belong to the first.
 	c.Conn, err = dbus.NewConnection(func() (*godbus.Conn, error) {
-		bus, err := dial(ctx)
+		bus, err := dialBus(ctx)
 		if err == nil && c.manager == nil {
 			c.manager, c.closed = bus.Object(busName, managerPath), bus.Context().Done()
 		}
@@ -98,4 +100,5 @@ func awaitAttention(ctx context.Context, bus *godbus.Conn) error {
 	}
 }
 
+// ownUser authenticates as the user of this process.
 func ownUser() godbus.Auth { return godbus.AuthExternal(strconv.Itoa(os.Getuid())) }

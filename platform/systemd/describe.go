@@ -30,7 +30,8 @@ func (Manager) Describe(ctx context.Context, names ...string) ([]platform.Unit, 
 	return describeEach(names, func(name string) (description, error) { return q.describe(ctx, name) })
 }
 
-// Check is Describe. Only a Cache can save anything.
+// Check is Describe for repeated status checks. A Manager remembers nothing, so the two are the same here. A Cache has
+// a cheaper Check.
 func (m Manager) Check(ctx context.Context, names ...string) ([]platform.Unit, error) {
 	return m.Describe(ctx, names...)
 }
@@ -62,7 +63,7 @@ type properties map[string]any
 
 func (p properties) text(name string) string { s, _ := p[name].(string); return s }
 
-// units joins lists of units.
+// units returns the units that any of the named properties lists, sorted and without duplicates.
 func (p properties) units(names ...string) (out []string) {
 	for _, name := range names {
 		list, _ := p[name].([]string)
@@ -72,7 +73,7 @@ func (p properties) units(names ...string) (out []string) {
 	return slices.Compact(out)
 }
 
-// failure returns platform.Unit.Failure. systemd.exec(5) lists the results.
+// failure says in words why the unit has failed, or returns "". systemd.exec(5) lists the results.
 func (p properties) failure() string {
 	status, _ := p["ExecMainStatus"].(int32) // It is 0 if another process has failed, such as that of ExecStartPre.
 	result := p.text("Result")
@@ -116,11 +117,13 @@ var setupFailures = map[int32]string{
 // childExited is CLD_EXITED of waitid(2).
 const childExited int32 = 1
 
+// describe reads the properties of one unit over D-Bus.
 func (q queries) describe(ctx context.Context, name string) (description, error) {
 	p, err := q.allProperties(ctx, name)
 	if err != nil {
 		return description{}, err
 	}
+	// ConditionResult is also false if the conditions have never been tested. The timestamp is 0 then.
 	tested, _ := p["ConditionTimestamp"].(uint64)
 	u := platform.Unit{
 		Name: p.text("Id"), Load: p.text("LoadState"), Active: p.text("ActiveState"), Sub: p.text("SubState"),
@@ -138,13 +141,18 @@ func (q queries) describe(ctx context.Context, name string) (description, error)
 	u.Setup = p.setup()
 	u.Invocation = invocationID(p["InvocationID"])
 	u.Restarts, _ = p["NRestarts"].(uint32)
-	if i := slices.Index(u.Parts, markerName(u.Name)); i >= 0 {
+	// The marker is an empty slice that Mark has tied to the unit with PartOf=, to see whether somebody stops or
+	// restarts the unit. It is not a real part.
+	i := slices.Index(u.Parts, markerName(u.Name))
+	if i >= 0 {
 		u.Parts = slices.Delete(u.Parts, i, i+1)
 		u.Marker, err = q.markerOf(ctx, u.Name)
 		if err != nil {
 			return description{}, err
 		}
 	}
+	// Both properties are arrays of D-Bus structs with fixed fields. Those of ExecStart begin with the program's path,
+	// and those of Listen are a type and an address.
 	commands, _ := p["ExecStart"].([][]any)
 	for _, command := range commands {
 		program, _ := command[0].(string)

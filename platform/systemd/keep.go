@@ -19,14 +19,17 @@ func KeepOpen(ctx context.Context, unit, description string, fd uintptr) error {
 	property := func(name string, value any) dbus.Property {
 		return dbus.Property{Name: name, Value: godbus.MakeVariant(value)}
 	}
+	// The library has no function for ExecStop, which has the same form as ExecStart.
 	stop := dbus.PropExecStart([]string{"/bin/true"}, false)
 	stop.Name = "ExecStop"
-	c, err := connectWith(ctx, dialPrivate) // A security policy may not let the bus daemon touch the file.
+	// Use systemd's private socket, because a security policy may not let the bus daemon pass the descriptor on.
+	c, err := connectWith(ctx, dialPrivate)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", unit, err)
 	}
 	defer c.Close()
 	done := make(chan string, 1)
+	// The job mode unordered lets the start run without waiting for any other job.
 	_, err = c.StartTransientUnitContext(ctx, unit, unordered, []dbus.Property{
 		dbus.PropDescription(description), dbus.PropType("oneshot"), dbus.PropRemainAfterExit(true), stop,
 		property("DefaultDependencies", false), property("IgnoreOnIsolate", true),

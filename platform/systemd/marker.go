@@ -31,7 +31,8 @@ func (Manager) Mark(ctx context.Context, unit string) error {
 	return job(ctx, "start", markerName(unit), "replace", start)
 }
 
-// markerOf returns platform.Unit.Marker.
+// markerOf returns the invocation ID of the marker of a unit, which changes with each requested restart. It returns ""
+// if the marker is missing, stopped or about to stop, as after a requested stop.
 func (q queries) markerOf(ctx context.Context, unit string) (string, error) {
 	marker := markerName(unit)
 	states, runs, err := q.listWithRuns(ctx, []string{marker}, marker)
@@ -41,5 +42,5 @@ func (q queries) markerOf(ctx context.Context, unit string) (string, error) {
 	if !states[marker].steady() {
 		return "", nil
 	}
-	return runs[0], nil
+	return runs[0], nil // runs has the invocation ID of each unit that was asked for.
 }

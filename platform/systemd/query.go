@@ -45,10 +45,11 @@ func managerProperty[T any](ctx context.Context, q queries, name string) (value 
 // allProperties returns the several hundred properties of a unit, as they were at one moment.
 func (q queries) allProperties(ctx context.Context, name string) (properties, error) {
 	var all map[string]godbus.Variant
-	err := q.unit(name).CallWithContext(ctx, getProperties, 0, "").Store(&all)
+	const allInterfaces = ""
+	err := q.unit(name).CallWithContext(ctx, getProperties, 0, allInterfaces).Store(&all)
 	p := make(properties, len(all))
-	for name, v := range all {
-		p[name] = v.Value()
+	for key, v := range all {
+		p[key] = v.Value()
 	}
 	return p, markNoAnswer(err)
 }
@@ -56,7 +57,7 @@ func (q queries) allProperties(ctx context.Context, name string) (properties, er
 // unitState has the fields of platform.Unit that systemd's list of units shows.
 type unitState struct {
 	load, active, sub string
-	job               bool
+	job               bool // A start, a stop or another job is queued or running.
 }
 
 func stateOf(u *platform.Unit) unitState { return unitState{u.Load, u.Active, u.Sub, u.Job} }
@@ -64,13 +65,15 @@ func stateOf(u *platform.Unit) unitState { return unitState{u.Load, u.Active, u.
 // steady reports whether the unit is active, and is not about to stop.
 func (s unitState) steady() bool { return s.active == "active" && !s.job }
 
-// listWithRuns returns the loaded units whose names match some patterns, and then platform.Unit.Invocation of some
-// units. It sends all questions before it waits for an answer.
+// listWithRuns asks two things in one round trip. states has the loaded units whose names match patterns. runs has the
+// invocation ID of each of units, in their order: it identifies the present or last run, and is "" if there was none.
 func (q queries) listWithRuns(
 	ctx context.Context, patterns []string, units ...string,
 ) (states map[string]unitState, runs []string, err error) {
 	manager := q.Object(busName, managerPath)
-	list := manager.GoWithContext(ctx, busName+".Manager.ListUnitsByPatterns", 0, nil, []string{}, patterns)
+	anyState := []string{}
+	// Given no flags (0) and no channel (nil), GoWithContext sends the call and makes a channel for its answer.
+	list := manager.GoWithContext(ctx, busName+".Manager.ListUnitsByPatterns", 0, nil, anyState, patterns)
 	var calls []*godbus.Call
 	for _, name := range units {
 		calls = append(calls, q.unit(name).GoWithContext(ctx, getProperty, 0, nil, busName+".Unit", "InvocationID"))
@@ -95,7 +98,7 @@ func (q queries) listWithRuns(
 	return states, runs, nil
 }
 
-// invocationID formats the property InvocationID.
+// invocationID returns the property InvocationID in hex, or "" if it is missing or empty.
 func invocationID(property any) string {
 	id, _ := property.([]byte)
 	return hex.EncodeToString(id)

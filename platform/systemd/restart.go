@@ -10,16 +10,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Restarting reports whether a unit is being restarted: its job is a restart, and
-// the unit that it depends on has no job. It waits for a slow systemd until ctx ends.
+// Restarting reports whether a unit is being restarted on its own: its job is a restart, and base has no job. base is
+// the unit that it depends on, such as corosync.service. It waits for a slow systemd until ctx ends.
 func Restarting(ctx context.Context, unit, base string) (bool, error) {
 	job, baseJob, err := jobsOf(ctx, unit, base)
 	restart := job == "restart" || job == "try-restart"
 	return restart && baseJob == "", err
 }
 
-// Stopping reports whether a unit is being stopped, and not only restarted: its job is
-// a stop, or the unit that it depends on has a job too. It waits for a slow systemd until ctx ends.
+// Stopping reports whether a unit is being stopped, and not only restarted. A restart counts as a stop if base, the
+// unit that it depends on, has a job too. It waits for a slow systemd until ctx ends.
 func Stopping(ctx context.Context, unit, base string) (bool, error) {
 	job, baseJob, err := jobsOf(ctx, unit, base)
 	followsBase := job != "" && baseJob != ""
@@ -40,7 +40,9 @@ func jobsOf(ctx context.Context, unit, base string) (job, baseJob string, err er
 		limited, cancel := context.WithTimeout(ctx, firstAskLimit<<attempt)
 		job, baseJob, err = askJobs(limited, []dialer{dial, dialPrivate}[attempt%2], unit, base)
 		if platform.Unknown(err) {
-			<-limited.Done() // systemd refuses connections while it executes itself again.
+			// There was no answer. systemd refuses connections at once during a daemon-reexec, so wait out the limit
+			// instead of spinning.
+			<-limited.Done()
 		}
 		cancel()
 		if err == nil {
@@ -52,8 +54,8 @@ func jobsOf(ctx context.Context, unit, base string) (job, baseJob string, err er
 	}
 }
 
-func askJobs(ctx context.Context, dial dialer, unit, base string) (job, baseJob string, err error) {
-	c, err := connectWith(ctx, dial)
+func askJobs(ctx context.Context, via dialer, unit, base string) (job, baseJob string, err error) {
+	c, err := connectWith(ctx, via)
 	if err != nil {
 		return "", "", err
 	}

@@ -36,9 +36,8 @@ func sliceName(purpose, unit string) string {
 	return fmt.Sprintf("haobox-%s%016x.slice", purpose, h.Sum64())
 }
 
-// Hold keeps a shutdown from stopping a unit and its parts until Release is called, or
-// until the cluster's manager has ended. It returns the units that cannot be held,
-// because they are ordered after the manager.
+// Hold keeps a shutdown from stopping a unit, and the further units in parts, until Release is called or the cluster's
+// manager has ended. loose are those that cannot be held, because they are ordered after the manager.
 func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []string, err error) {
 	defer func() {
 		if err != nil {
@@ -53,7 +52,7 @@ func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []s
 	// systemd unloads a stopped unit, and forgets its order. RefUnit keeps it loaded with its dependencies. That
 	// works only over the system bus, so its error is ignored.
 	c.manager.CallWithContext(ctx, busName+".Manager.RefUnit", 0, unit)
-	later, err := c.afterManagers(ctx)
+	afterManagers, err := c.afterManagers(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +62,8 @@ func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []s
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(append(after, name), func(n string) bool { return slices.Contains(later, n) }) {
+		followsManager := func(n string) bool { return slices.Contains(afterManagers, n) }
+		if slices.ContainsFunc(append(after, name), followsManager) {
 			loose = append(loose, name) // A hold would make a cycle, and systemd would drop one of its stop jobs.
 		} else {
 			held = append(held, name)
@@ -76,13 +76,13 @@ func (Manager) Hold(ctx context.Context, unit string, parts []string) (loose []s
 		dbus.PropDescription("Order at shutdown: the cluster stops " + unit), dbus.PropAfter(held...),
 		dbus.PropBefore(managers...),
 	}, nil)
-	if isSystemdError(err, "UnitExists") {
+	if isSystemdError(err, "UnitExists") { // An earlier Hold has left the slice loaded.
 		_, err = c.StartUnitContext(ctx, holdName(unit), unordered, nil)
 	}
 	return loose, markNoAnswer(err)
 }
 
-// afterManagers lists the units that are ordered after a manager, directly or not.
+// afterManagers lists the managers, and the units that are ordered after a manager, directly or not.
 func (c *conn) afterManagers(ctx context.Context) ([]string, error) {
 	all := slices.Clone(managers)
 	for i := 0; i < len(all); i++ {
@@ -105,7 +105,7 @@ func (c *conn) ordered(ctx context.Context, unit, property string) ([]string, er
 	if err != nil {
 		return nil, markNoAnswer(err)
 	}
-	units, _ := p.Value.Value().([]string)
+	units, _ := p.Value.Value().([]string) // Both properties are lists of unit names.
 	return units, nil
 }
 
@@ -143,6 +143,7 @@ func (Manager) ShuttingDown(ctx context.Context) (bool, error) {
 // directly or not. If that manager waits for the job in turn, neither ever ends.
 func (c *conn) waitsForManager(ctx context.Context, id uint32) bool {
 	found := false
+	// Follow the queued jobs that it waits for, until each path ends at a running one. That must be a manager's.
 	for i, ids := 0, []uint32{id}; i < len(ids); i++ {
 		var before []dbus.JobStatus
 		if c.manager.CallWithContext(ctx, busName+".Manager.GetJobBefore", 0, ids[i]).Store(&before) != nil {

@@ -10,13 +10,13 @@ import (
 	"github.com/godbus/dbus/v5"
 )
 
-// limit bounds a signal: our choice. Nobody waits for it.
-const limit = 2 * time.Second
+// signalLimit bounds connecting to the bus and sending one signal. Our choice.
+const signalLimit = 2 * time.Second
 
-// EmitSignal sends a signal on the system bus. A bus that is not there is an error
-// that most callers ignore.
+// EmitSignal sends a signal on the system bus. object is the path of the sender, and member the name of the signal
+// with its interface, such as "com.redhat.cluster.fence.FenceNode". It fails on a machine without a bus.
 func EmitSignal(ctx context.Context, object, member string, args ...any) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, signalLimit)
 	defer cancel()
 	conn, err := dbus.ConnectSystemBus(dbus.WithContext(ctx))
 	if err != nil {

@@ -16,6 +16,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// replaceMode is the usual mode of a job: it replaces queued jobs that conflict with it. See --job-mode in
+// systemctl(1).
+const replaceMode = "replace"
+
 // Running reports whether systemd is the init system (sd_booted(3)).
 func Running() bool {
 	st, err := os.Lstat("/run/systemd/system")
@@ -31,18 +35,18 @@ func (Manager) Running() bool { return Running() }
 // Start starts a unit and waits for the end of the job, until ctx ends. A job
 // that did not come to "done" is an error.
 func (Manager) Start(ctx context.Context, unit string) error {
-	return job(ctx, "start", unit, "replace", (*dbus.Conn).StartUnitContext)
+	return job(ctx, "start", unit, replaceMode, (*dbus.Conn).StartUnitContext)
 }
 
-// Stop stops a unit in the same way. If the job waits for the end of the cluster's
-// manager, as it can in a shutdown, it is run out of order.
+// Stop stops a unit and waits, like Start. In a shutdown, systemd may order the job after the stop of rgmanager or
+// Pacemaker, which is itself waiting for this call. The job is then run out of order.
 func (Manager) Stop(ctx context.Context, unit string) error {
-	return job(ctx, "stop", unit, "replace", (*dbus.Conn).StopUnitContext)
+	return job(ctx, "stop", unit, replaceMode, (*dbus.Conn).StopUnitContext)
 }
 
 // Reload makes a unit read its configuration again, or restarts it if it cannot.
 func (Manager) Reload(ctx context.Context, unit string) error {
-	return job(ctx, "reload", unit, "replace", (*dbus.Conn).ReloadOrTryRestartUnitContext)
+	return job(ctx, "reload", unit, replaceMode, (*dbus.Conn).ReloadOrTryRestartUnitContext)
 }
 
 // QueueRestart queues a restart of a unit and of those that need it. It does not wait for the job.
@@ -52,7 +56,7 @@ func (Manager) QueueRestart(ctx context.Context, unit string) error {
 		return fmt.Errorf("restart %s: %w", unit, err)
 	}
 	defer c.Close()
-	if _, err := c.RestartUnitContext(ctx, unit, "replace", nil); err != nil {
+	if _, err := c.RestartUnitContext(ctx, unit, replaceMode, nil); err != nil {
 		return fmt.Errorf("restart %s: %w", unit, markNoAnswer(err))
 	}
 	return nil
@@ -77,8 +81,8 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 	if _, err := run(c.Conn, ctx, unit, mode, done); err != nil {
 		return fmt.Errorf("%s %s: %w", what, unit, markNoAnswer(err))
 	}
-	look := time.NewTicker(jobPollInterval)
-	defer look.Stop()
+	poll := time.NewTicker(jobPollInterval)
+	defer poll.Stop()
 	gone := false
 	for {
 		select {
@@ -87,7 +91,7 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 				return fmt.Errorf("%s %s: the job ended as %q; see systemctl status %s", what, unit, result, unit)
 			}
 			return nil
-		case <-look.C:
+		case <-poll.C:
 			if gone { // The job was gone at the last poll, and no result has come since.
 				return nil
 			}
@@ -97,14 +101,14 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 			}
 			p, err := c.GetUnitPropertyContext(ctx, unit, "Job")
 			if err != nil {
-				continue
+				continue // The next poll asks again, and notices a lost connection.
 			}
 			id := jobID(p.Value.Value())
 			gone = id == 0
 			stopQueued := !gone && what == "stop"
 			if stopQueued && c.waitsForManager(ctx, id) {
-				// In a shutdown, the job waits for the end of the manager, which waits for this call. Queue it again
-				// without its order; systemd merges the two jobs. After an error, the next poll tries again.
+				// This is the deadlock that Stop describes. Queue the job again in a mode that ignores the order of
+				// units; systemd merges the two jobs. After an error, the next poll tries again.
 				_, _ = run(c.Conn, ctx, unit, unordered, nil)
 			}
 		case <-ctx.Done():
@@ -113,7 +117,8 @@ func job(ctx context.Context, what, unit, mode string, run queue) error {
 	}
 }
 
-// jobID is the number in the property Job of a unit, 0 without a job.
+// jobID returns the number in the property Job of a unit, which is a pair of a number and a path. It is 0 without a
+// job.
 func jobID(property any) (id uint32) {
 	if job, _ := property.([]any); len(job) > 0 {
 		id, _ = job[0].(uint32)

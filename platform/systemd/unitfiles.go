@@ -19,7 +19,8 @@ import (
 // scanLimit is how long a question waits for a scan of the search path. Our choice: that takes a few milliseconds.
 const scanLimit = time.Second
 
-// unitFiles watches the folders from which systemd loads units. That also shows each reload and re-execution, because
+// unitFiles tells a Cache when its descriptions of units may be outdated. It watches the folders from which systemd
+// loads units (the search path). That also shows each reload and re-execution, because
 // systemd then removes the output of its generators, systemd.generator(7). The kernel queues an event before the
 // change is complete, and reports an overflow. A signal on the bus has neither guarantee.
 //
@@ -33,7 +34,7 @@ type unitFiles struct {
 	// plain is the result of the last scan. It is nil unless all of the search path is watched, and nothing has
 	// changed since.
 	plain plainFiles
-	// late gets the result of the last scan that has not ended in time. It is nil if there was none.
+	// late is the channel of the last scan that has timed out. It is nil if there was none.
 	late chan plainFiles
 }
 
@@ -49,10 +50,10 @@ func (f *unitFiles) changed() bool {
 	var buf [4096]byte
 	for f.open {
 		_, err := unix.Read(f.events, buf[:])
-		if errors.Is(err, unix.EAGAIN) {
+		if errors.Is(err, unix.EAGAIN) { // The queue is empty.
 			break
 		}
-		f.plain = nil
+		f.plain = nil // An error counts as a change too.
 		if err != nil {
 			break
 		}
@@ -84,6 +85,8 @@ func (f *unitFiles) watch(ctx context.Context, folders []string) {
 	}
 }
 
+// isScanning reports whether a scan that has timed out is still running. Nobody receives from late, so the result
+// stays in the channel's buffer once that scan has ended.
 func (f *unitFiles) isScanning() bool { return f.late != nil && len(f.late) == 0 }
 
 // scan watches all folders of a search path. It returns nil if it cannot.

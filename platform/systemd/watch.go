@@ -12,13 +12,14 @@ import (
 	"github.com/coreos/go-systemd/v22/dbus"
 )
 
-// watchQueue is how many changes may wait. Our choice: a boot changes hundreds of
-// units at once; what is lost is told.
+// watchQueue is how many changes may wait. Our choice: a boot changes hundreds of units at once. If the queue
+// overflows, subscribe reports that changes were missed.
 const watchQueue = 1024
 
-// Watch calls changed with the name of each unit that is no longer "active" or has no process left, with its
-// aliases and the units that it is a part of. It calls it with "" when changes may
-// have been missed, also at the beginning. It returns when ctx is done or the bus is gone.
+// Watch calls changed with the name of each unit that is no longer "active" or has no process left. For one that is
+// stopping or has failed, it also reports its aliases, and the units that it is a part of or bound to. It calls
+// changed with "" at the beginning, and whenever changes may have been missed. It returns when ctx is done or the bus
+// is gone.
 func Watch(ctx context.Context, changed func(unit string)) error {
 	return subscribe(ctx, func() { changed("") }, func(c *conn, u *dbus.PropertiesUpdate) {
 		state, _ := u.Changed["ActiveState"].Value().(string)
@@ -26,9 +27,11 @@ func Watch(ctx context.Context, changed func(unit string)) error {
 		if isDown || u.Changed["SubState"].Value() == "exited" {
 			changed(u.UnitName)
 		}
-		// An inactive unit may be unloaded, and a question would load it again.
+		// systemd is not asked about an "inactive" unit: that may have been unloaded, and a question would load it
+		// again.
 		if state == "deactivating" || state == "failed" {
-			p, _ := c.GetUnitPropertiesContext(ctx, u.UnitName) // else the next check finds it
+			// After an error there are no names. The caller's next regular check of those units then finds the change.
+			p, _ := c.GetUnitPropertiesContext(ctx, u.UnitName)
 			for _, name := range properties(p).units("Names", "PartOf", "BindsTo") {
 				if name != u.UnitName {
 					changed(name)
@@ -46,6 +49,7 @@ const recentStart = 5 * time.Second
 // It returns when ctx is done or the bus is gone.
 func WatchStarts(ctx context.Context, changed func(unit string, started bool)) error {
 	return subscribe(ctx, func() {}, func(_ *conn, u *dbus.PropertiesUpdate) {
+		// This property is when the unit last left the state "inactive", in microseconds since 1970.
 		if began, known := u.Changed["InactiveExitTimestamp"].Value().(uint64); known {
 			changed(u.UnitName, time.Since(time.UnixMicro(int64(began))) < recentStart)
 		}

@@ -76,13 +76,15 @@ func (w *Watchdog) Feed() {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// Most calls send nothing. The pause is half of Interval, so that a timer that fires a little early still feeds.
 	if w.limit > 0 && time.Since(w.fedAt) >= w.Interval()/2 {
 		w.fedAt = time.Now()
 		w.notify()
 	}
 }
 
-// Allow makes systemd wait at least so long for a feeding. It never waits less than WatchdogSec.
+// Allow sets how long systemd waits for a feeding, but never to less than WatchdogSec. systemd learns of that with the
+// next feeding. It has no effect after Disable.
 func (w *Watchdog) Allow(limit time.Duration) {
 	if w == nil {
 		return
@@ -105,13 +107,14 @@ func (w *Watchdog) Disable() {
 	w.notify()
 }
 
-// message needs the lock. Each message has the limit, so none depends on an earlier one.
+// message returns the text of a feeding. Each has the limit, so none depends on an earlier one, and a limit of 0
+// switches the watchdog off. The caller must hold w.mu.
 func (w *Watchdog) message() []byte {
 	return fmt.Appendf(nil, "WATCHDOG_USEC=%d\nWATCHDOG=1", w.limit.Microseconds())
 }
 
-// notify needs the lock. What cannot be sent at once is left to a goroutine, because systemd reads nothing while it
-// executes itself again.
+// notify sends a feeding without waiting. If the socket does not take it at once, a goroutine sends it, because
+// systemd reads nothing while it executes itself again. The caller must hold w.mu.
 func (w *Watchdog) notify() {
 	if !w.sending && w.sendAtOnce(w.message()) {
 		return
@@ -121,21 +124,25 @@ func (w *Watchdog) notify() {
 		return
 	}
 	w.sending = true
-	go func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		for w.due {
-			w.due = false
-			text := w.message()
-			w.mu.Unlock()
-			w.send(text)
-			w.mu.Lock()
-		}
-		w.sending = false
-	}()
+	go w.sendWhileDue()
 }
 
-// sendAtOnce reports whether it has sent text. The call is raw, so it wakes no other thread.
+// sendWhileDue sends messages until none is due. It releases the lock while it waits for systemd.
+func (w *Watchdog) sendWhileDue() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for w.due {
+		w.due = false
+		text := w.message()
+		w.mu.Unlock()
+		w.send(text)
+		w.mu.Lock()
+	}
+	w.sending = false
+}
+
+// sendAtOnce reports whether it has sent text, which must not be empty. If fd is -1, the write simply fails. The call
+// is raw, so it wakes no other thread; that is safe because fd never blocks.
 func (w *Watchdog) sendAtOnce(text []byte) bool {
 	_, _, errno := unix.RawSyscall(unix.SYS_WRITE, uintptr(w.fd),
 		uintptr(unsafe.Pointer(&text[0])), uintptr(len(text)))

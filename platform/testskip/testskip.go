@@ -38,7 +38,7 @@ func IfShort(t testing.TB, why string) {
 }
 
 // IfNoGuestProgram skips t in a virtual machine that was made without a program.
-// The clean room has all of tools/packages, so a missing one fails the test there.
+// Elsewhere the tests run in tools/cleanroom, which has all programs installed, so a missing one fails the test.
 func IfNoGuestProgram(t testing.TB, programs ...string) {
 	t.Helper()
 	if !Guest() {

@@ -15,7 +15,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// The limits of an [AddressBook]. Ours.
+// These are the limits of an [AddressBook]. They are our choice unless a source is named.
 const (
 	// verifiedWait is how long the name service gets before the last address is tried, if the server has to prove who
 	// it is. A name server that works needs milliseconds.
@@ -66,7 +66,7 @@ type Target struct {
 	answered chan struct{}
 	fresh    []netip.Addr
 	err      error
-	// saved says that the file was written.
+	// saved says that a connection has begun to write the file, which is done at most once for a Target.
 	saved atomic.Bool
 }
 
@@ -80,6 +80,7 @@ func (b AddressBook) LookUp(ctx context.Context, host string, family int, verifi
 	t := &Target{book: b, host: host, verified: verified, answered: make(chan struct{})}
 	t.recall(family)
 	go t.resolve(ctx, family)
+	// Without a remembered address, late stays nil, and only the end of the look-up ends the wait.
 	var late <-chan time.Time
 	if t.last.IsValid() {
 		wait := unverifiedWait
@@ -102,14 +103,14 @@ func (t *Target) file() string { return t.book.Dir + "/" + url.PathEscape(string
 // recall reads the remembered address. A file that is missing or damaged has none.
 func (t *Target) recall(family int) {
 	text, _ := t.book.FS.ReadFile(t.file())
-	first, second, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
-	address, badAddress := netip.ParseAddr(first)
-	at, badTime := time.Parse(time.RFC3339, second)
-	if badAddress != nil || badTime != nil {
+	addressText, timeText, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
+	address, addressErr := netip.ParseAddr(addressText)
+	at, timeErr := time.Parse(time.RFC3339, timeText)
+	if addressErr != nil || timeErr != nil {
 		return
 	}
 	rightFamily := family == 0 || address.Is4() == (family == 4)
-	recent := t.book.Clock.Now().Sub(at).Abs() <= unverifiedMaxAge
+	recent := t.book.Clock.Now().Sub(at).Abs() <= unverifiedMaxAge // The clock may have been set back.
 	safe := t.verified || recent
 	if rightFamily && safe {
 		t.last, t.lastAt = address, at
@@ -150,7 +151,8 @@ func (t *Target) resolve(ctx context.Context, family int) {
 	if resolve == nil {
 		resolve = net.DefaultResolver.LookupNetIP
 	}
-	t.fresh, t.err = resolve(ctx, map[int]string{0: "ip", 4: "ip4", 6: "ip6"}[family], t.host)
+	network := map[int]string{0: "ip", 4: "ip4", 6: "ip6"}[family]
+	t.fresh, t.err = resolve(ctx, network, t.host)
 	if t.err != nil && errors.Is(context.Cause(ctx), ErrLookupLimit) {
 		t.err = fmt.Errorf("look up %s: %w (%g s)", t.host, ErrLookupLimit, t.book.Limit.Seconds())
 	}
@@ -165,8 +167,9 @@ func (t *Target) resolve(ctx context.Context, family int) {
 // Open takes a new TCP connection through its handshake. It owns the connection.
 type Open func(net.Conn) (net.Conn, error)
 
-// Dial connects to a port of the host, and calls open. ctx bounds it all. A nil Target is a host that was not looked
-// up, or needs no look-up: it dials address on network as package net does.
+// Dial connects to the host at the port of address, which must have the form HOST:PORT, and calls open. ctx bounds it
+// all. A nil Target is a host that was not looked up, or needs no look-up: it dials address on network as package net
+// does. Only then does network matter.
 func (t *Target) Dial(ctx context.Context, network, address string, open Open) (net.Conn, error) {
 	if t == nil {
 		conn, err := tcpDialer.DialContext(ctx, network, address)
@@ -181,11 +184,11 @@ func (t *Target) Dial(ctx context.Context, network, address string, open Open) (
 		if t.err == nil {
 			return t.dialFresh(ctx, port, open)
 		}
-		unknown, _ := errors.AsType[*net.DNSError](t.err)
 		if !t.last.IsValid() {
 			return nil, t.err
 		}
-		nameIsGone := unknown != nil && unknown.IsNotFound
+		dnsErr, isDNS := errors.AsType[*net.DNSError](t.err)
+		nameIsGone := isDNS && dnsErr.IsNotFound
 		if nameIsGone && !t.verified { // Another machine may have the address by now.
 			return nil, t.err
 		}
@@ -229,13 +232,15 @@ func (t *Target) dialLast(ctx context.Context, port string, open Open) (net.Conn
 	switch {
 	case t.err != nil:
 		return nil, fmt.Errorf("%s, and its last address does not work: %w", t.err.Error(), err)
-	case slices.Equal(t.fresh, []netip.Addr{t.last}):
+	case slices.Equal(t.fresh, []netip.Addr{t.last}): // The name service has nothing else to try.
 		return nil, err
 	}
 	return t.dialFresh(ctx, port, open)
 }
 
-// dialAny returns the first connection that one of the addresses accepts. The error is that of the first address.
+// dialAny starts a dial to each address, nextAddressAfter apart, and returns the first connection that is accepted. It
+// waits for the other dials, and closes what they have opened. all must not be empty. If all fail, the error is that
+// of the first address.
 func dialAny(ctx context.Context, all []netip.Addr, port string) (net.Conn, netip.Addr, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -243,14 +248,16 @@ func dialAny(ctx context.Context, all []netip.Addr, port string) (net.Conn, neti
 	ended := make(chan int)
 	for i, a := range all {
 		go func() {
-			_ = platform.SystemClock{}.Sleep(ctx, time.Duration(i)*nextAddressAfter) // The dial notices the end.
+			// If ctx ends the sleep, the dial fails at once.
+			_ = platform.SystemClock{}.Sleep(ctx, time.Duration(i)*nextAddressAfter)
 			conns[i], errs[i] = tcpDialer.DialContext(ctx, "tcp", net.JoinHostPort(a.String(), port))
 			ended <- i
 		}()
 	}
 	winner := -1
 	for range all {
-		switch i := <-ended; {
+		i := <-ended
+		switch {
 		case errs[i] == nil && winner < 0:
 			winner = i
 			cancel()

@@ -46,14 +46,15 @@ func FirstToExpire(chains [][]*x509.Certificate) *x509.Certificate {
 type Verdict struct {
 	// Server is the server's own certificate.
 	Server *x509.Certificate
-	// FirstToExpire is that one, or the one of an authority that ends before it. It is nil with Err.
+	// FirstToExpire is Server, or the certificate of an authority that expires before it. It is nil if Err is set.
 	FirstToExpire *x509.Certificate
 	// Err is why the client does not trust the server, or nil.
 	Err error
 }
 
-// checkChain checks the certificates that a server has sent, as crypto/tls does, with two differences. One that is
-// pinned counts as a root. For the name of the host, see verifyHost. Nil roots are those of the system.
+// checkChain checks the certificates that a server has sent, as crypto/tls does, with two differences: a certificate
+// in c.Pinned counts as a root, and verifyHost checks the name of the host. sent begins with the server's own
+// certificate, and must not be empty. If roots is nil, those of the system are used.
 func (c ClientTLS) checkChain(sent []*x509.Certificate, roots *x509.CertPool) Verdict {
 	options, pinned := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}, x509.NewCertPool()
 	for _, cert := range sent {
@@ -63,9 +64,11 @@ func (c ClientTLS) checkChain(sent []*x509.Certificate, roots *x509.CertPool) Ve
 		}
 	}
 	chains, err := sent[0].Verify(options)
+	// Either kind of root is enough. If both fail, the error about the ordinary roots is the one to report.
 	options.Roots = pinned
-	if more, _ := sent[0].Verify(options); more != nil {
-		chains, err = append(chains, more...), nil
+	pinnedChains, _ := sent[0].Verify(options)
+	if pinnedChains != nil {
+		chains, err = append(chains, pinnedChains...), nil
 	}
 	if err == nil {
 		err = c.verifyHost(sent[0], c.ServerName)

@@ -18,14 +18,15 @@ type Dialer struct {
 	// Clock measures pauses between attempts; nil is the machine's.
 	Clock platform.Clock
 
-	// target is the result of LookUp, or nil.
+	// target is the result of LookUp, or nil. Its Dial accepts a nil receiver, and then resolves the host itself.
 	target *Target
 }
 
 // LookUp finds the addresses of the host now, so that Dial need not spend its time on that.
 func (d *Dialer) LookUp(ctx context.Context, book AddressBook) {
 	if e := d.Endpoint; e.Scheme == TCP || e.Scheme == TLS {
-		d.target = book.LookUp(ctx, e.Host, e.Family, e.Scheme == TLS && !d.TLS.Insecure)
+		serverIsVerified := e.Scheme == TLS && !d.TLS.Insecure // TLS would notice an address that is out of date.
+		d.target = book.LookUp(ctx, e.Host, e.Family, serverIsVerified)
 	}
 }
 
@@ -56,8 +57,10 @@ func (d *Dialer) Dial(ctx context.Context) (net.Conn, error) {
 func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 	e := d.Endpoint
 	toHypervisor := e.Scheme == IUCV || e.Scheme == VSock
-	// A demo must not reach a real hypervisor. For TCP, tcpDialer makes this check.
-	if err := CheckReach(""); err != nil && toHypervisor {
+	// A demo is confined to one IP network, so that it cannot reach a real hypervisor. IUCV and vsock have no IP
+	// address, so a demo may not use them at all. For TCP, tcpDialer makes this check.
+	const noIPAddress = ""
+	if err := CheckReach(noIPAddress); err != nil && toHypervisor {
 		return nil, fmt.Errorf("connect to %s: %w", e, err)
 	}
 	switch e.Scheme {
@@ -77,7 +80,7 @@ func (d *Dialer) connect(ctx context.Context) (net.Conn, error) {
 		return DialVSock(ctx, e.CID, e.Port)
 	case Unix:
 		dialer := net.Dialer{}
-		if e.Name != "" {
+		if e.Name != "" { // The server learns the client's name from the address that it binds to.
 			local, err := localName(e.Name)
 			if err != nil {
 				return nil, fmt.Errorf("connect to %s: %w", e, err)

@@ -35,6 +35,12 @@ const (
 	Unix  = "unix"
 )
 
+// These are the sizes of port numbers.
+const (
+	tcpPortBits   = 16
+	vsockPortBits = 32
+)
+
 // ErrEndpoint means that the text is not an endpoint.
 var ErrEndpoint = errors.New("not an endpoint")
 
@@ -93,7 +99,7 @@ func Parse(text string, def Defaults) (Endpoint, error) {
 		cid, port, found := strings.Cut(rest, ":")
 		e.CID, err = parseCID(cid)
 		if err == nil {
-			e.Port, err = parsePort(port, found, def.Port, 32)
+			e.Port, err = parsePort(port, found, def.Port, vsockPortBits)
 		}
 	case Unix:
 		if name, path, ok := strings.Cut(rest, "@"); ok && !strings.Contains(name, "/") {
@@ -104,7 +110,7 @@ func Parse(text string, def Defaults) (Endpoint, error) {
 			err = errors.New("the path is missing")
 		}
 	}
-	return e, e.fault(text, err)
+	return e, wrapParseError(text, err)
 }
 
 // ParseListen reads the endpoint of a listener. The error wraps ErrEndpoint.
@@ -126,17 +132,18 @@ func ParseListen(text string, def Defaults) (Endpoint, error) {
 		}
 	case VSock:
 		e.CID = VSockAny
-		e.Port, err = parsePort(rest, rest != "", def.Port, 32)
+		e.Port, err = parsePort(rest, rest != "", def.Port, vsockPortBits)
 	case Unix:
 		e.Host = rest
 		if e.Host == "" {
 			err = errors.New("the path is missing")
 		}
 	}
-	return e, e.fault(text, err)
+	return e, wrapParseError(text, err)
 }
 
-func (e Endpoint) fault(text string, err error) error {
+// wrapParseError adds the text of the endpoint and ErrEndpoint to err. It returns nil if err is nil.
+func wrapParseError(text string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -153,12 +160,12 @@ func cutScheme(text string) (Endpoint, string, error) {
 		e.Scheme, e.Family = base, 6
 	}
 	isIP := e.Scheme == TCP || e.Scheme == TLS
-	isLocal := e.Family == 0 && slices.Contains([]string{IUCV, VSock, Unix}, e.Scheme)
-	known := isIP || isLocal
+	isOther := e.Family == 0 && slices.Contains([]string{IUCV, VSock, Unix}, e.Scheme) // These take no 4 or 6.
+	known := isIP || isOther
 	if found && known {
 		return e, rest, nil
 	}
-	return Endpoint{}, "", e.fault(text, errors.New("the scheme must be tcp, tls, iucv, vsock or unix"))
+	return Endpoint{}, "", wrapParseError(text, errors.New("the scheme must be tcp, tls, iucv, vsock or unix"))
 }
 
 // hostPort reads HOST, HOST:PORT, [HOST] or [HOST]:PORT. An IPv6 address
@@ -183,11 +190,12 @@ func (e *Endpoint) hostPort(s string, def Defaults) (err error) {
 		return fmt.Errorf("%q is not a host name or address", host)
 	}
 	e.Host = host
-	e.Port, err = parsePort(port, hasPort, def.Port, 16)
+	e.Port, err = parsePort(port, hasPort, def.Port, tcpPortBits)
 	return err
 }
 
-// parsePort reads a port of the given number of bits.
+// parsePort reads a port that fits into a number of bits. given says that the endpoint has a field for the port, even
+// an empty one. A missing or empty port is def, or an error if def is 0.
 func parsePort(s string, given bool, def uint32, bits int) (uint32, error) {
 	if !given && def == 0 {
 		return 0, errors.New("the port is missing")

@@ -13,13 +13,15 @@ import (
 // abstract name space of unix sockets, see unix(7).
 const peerPrefix = "@haobox/peer/"
 
-// localName is the address a client of a unix socket binds to in order to tell
-// its name without a byte on the connection, as IUCV does. Anybody may claim
-// any name so: it is for tests, demonstrations and simulators.
+// localName returns the address to which a client of a unix socket binds in order to tell the server its name. That
+// imitates IUCV, z/VM's transport between guests, which names the peer without any data on the connection. Anybody can
+// claim any name this way, so it is only for tests, demonstrations and simulators.
 func localName(name string) (*net.UnixAddr, error) {
-	if strings.ContainsAny(name, "/\x00") || len(name) > 32 {
+	const maxName = 32 // The whole address must fit into the 108 bytes of a unix socket's path.
+	if strings.ContainsAny(name, "/\x00") || len(name) > maxName {
 		return nil, errors.New("the name before '@' is too long or has a '/'")
 	}
+	// The random suffix lets several connections have the same name.
 	return &net.UnixAddr{Name: peerPrefix + name + "/" + rand.Text(), Net: "unix"}, nil
 }
 

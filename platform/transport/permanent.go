@@ -6,15 +6,14 @@ import (
 	"github.com/haobox/haobox/platform/iucv"
 )
 
-// permanent marks an error of Dial that the next attempt would meet again:
-// what is missing must be put right by a person. Callers find it by its method
-// Permanent, with errors.As.
+// permanent marks an error of Dial that a retry cannot cure, because a person must fix its cause. Callers find it with
+// errors.As, by its method Permanent.
 type permanent struct{ error }
 
-// Permanent is true.
+// Permanent reports that a retry is pointless.
 func (permanent) Permanent() bool { return true }
 
-// Unwrap returns the error itself.
+// Unwrap returns the error that was marked.
 func (p permanent) Unwrap() error { return p.error }
 
 // permanentErrors are the errors that Dial marks.
@@ -26,8 +25,8 @@ var permanentErrors = []error{
 
 // markPermanent wraps err in permanent if it is one of permanentErrors.
 func markPermanent(err error) error {
-	for _, l := range permanentErrors {
-		if errors.Is(err, l) {
+	for _, target := range permanentErrors {
+		if errors.Is(err, target) {
 			return permanent{err}
 		}
 	}

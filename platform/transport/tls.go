@@ -24,8 +24,8 @@ import (
 	"time"
 )
 
-// The reasons why TLS does not come about. The texts say what can be done;
-// ssl_ca, ssl_insecure and disable_ssl are the fence agents' names for it.
+// These are the reasons why a TLS connection fails. Their texts say what the user can do. ssl_ca and disable_ssl in
+// them are parameters of the fence agents.
 var (
 	// ErrPlainServer means that the server does not speak TLS.
 	ErrPlainServer = errors.New(
@@ -45,7 +45,7 @@ var (
 	// ErrWeakSignature means that an authority signed the certificate with SHA-1 or MD5.
 	ErrWeakSignature = errors.New("the server's certificate has an outdated signature: renew it, " +
 		"or trust this specific certificate (ssl_ca=FILE)")
-	// ErrExpired means that the certificate is out of its time.
+	// ErrExpired means that the certificate has expired, or is not valid yet.
 	ErrExpired = errors.New("the server's certificate is not valid at this time: renew it, or correct the clock")
 	// ErrTLSVersion means that the server speaks only versions below 1.2.
 	ErrTLSVersion = errors.New("the server does not support TLS 1.2 or later: enable it there")
@@ -74,7 +74,7 @@ type ClientTLS struct {
 	// may be called from several goroutines.
 	Warn func(text string)
 
-	// observe, if set, gets each verdict.
+	// observe, if set, gets the result of each check of a server's certificates.
 	observe func(Verdict)
 }
 
@@ -86,9 +86,8 @@ const (
 		"renew it with a subject alternative name"
 )
 
-// cipherSuites are those of TLS 1.2 that Go offers by default, and after them
-// those with RSA key exchange: older z/VM systems have no others. OpenSSL
-// offers them as well. Go puts them into its order of preference.
+// cipherSuites returns the suites that Go considers secure, and those with RSA key exchange, because older z/VM
+// systems have no others. OpenSSL offers them as well. The order does not matter: Go applies its own preference.
 func cipherSuites() []uint16 {
 	ids := []uint16{
 		tls.TLS_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384,
@@ -106,7 +105,7 @@ func (c ClientTLS) warn(text string) {
 	}
 }
 
-// verify is checkChain for a handshake.
+// verify checks the certificates that the server has sent in a handshake: their signatures, dates and names.
 func (c ClientTLS) verify(state tls.ConnectionState, roots *x509.CertPool) error {
 	v := c.checkChain(state.PeerCertificates, roots)
 	if c.observe != nil {
@@ -124,16 +123,18 @@ func (c ClientTLS) verifyHost(cert *x509.Certificate, host string) error {
 		return err
 	}
 	name := cert.Subject.CommonName
-	old := x509.Certificate{DNSNames: []string{name}}
+	// Go ignores the Common Name. A stand-in certificate that has it as a DNS name gets Go's matching of wildcards.
+	standIn := x509.Certificate{DNSNames: []string{name}}
 	namesAddress := name == host && net.ParseIP(host) != nil
-	if old.VerifyHostname(host) != nil && !namesAddress {
+	if standIn.VerifyHostname(host) != nil && !namesAddress {
 		return err
 	}
 	c.warn(warnCommonName)
 	return nil
 }
 
-// config builds the configuration for a server at host.
+// config returns the configuration for a server at host. Its errors of verification are bare, because handshake
+// explains them.
 func (c ClientTLS) config(host string) (*tls.Config, error) {
 	// A zone is not part of the address that a certificate names.
 	host, _, _ = strings.Cut(host, "%")
@@ -164,6 +165,7 @@ func (c ClientTLS) config(host string) (*tls.Config, error) {
 }
 
 // Config returns the configuration for a server at host, for a connection that no Dialer makes, such as a tunnel.
+// Unlike config, it adds the explanation to an error of verification itself.
 func (c ClientTLS) Config(host string) (*tls.Config, error) {
 	config, err := c.config(host)
 	if err != nil || config.VerifyConnection == nil {
@@ -189,15 +191,17 @@ func handshake(ctx context.Context, conn net.Conn, config *tls.Config, trust Cli
 		}
 		return nil, fmt.Errorf("connect to %s: %w", e.address(), explainTLS(err))
 	}
-	if state := c.ConnectionState(); state.Version == tls.VersionTLS12 &&
-		slices.ContainsFunc(tls.InsecureCipherSuites(),
-			func(s *tls.CipherSuite) bool { return s.ID == state.CipherSuite }) {
+	// Of the suites that are offered, Go lists only those with RSA key exchange as insecure.
+	state := c.ConnectionState()
+	isChosen := func(s *tls.CipherSuite) bool { return s.ID == state.CipherSuite }
+	if state.Version == tls.VersionTLS12 && slices.ContainsFunc(tls.InsecureCipherSuites(), isChosen) {
 		trust.warn(warnNoForwardSecrecy)
 	}
 	return c, nil
 }
 
-// explainTLS puts what can be done in front of the error of a handshake.
+// explainTLS wraps the error of a handshake in the one of this package that tells the user what to do. The specific
+// faults of a certificate are tested before the general ones, which would match too.
 func explainTLS(err error) error {
 	var (
 		header    tls.RecordHeaderError
@@ -260,11 +264,11 @@ type ServerTLS struct {
 	// None means those of this machine: localhost, the loopback addresses,
 	// the host name, and Host of the endpoint.
 	Names []string
-	// NotBefore and NotAfter bound it; zero means an hour ago and ten years
-	// from now. They are for servers that are to be refused.
+	// NotBefore and NotAfter are the validity of a certificate that is made. Zero means an hour ago and ten years from
+	// now. Tests set them to get a server that clients must refuse.
 	NotBefore, NotAfter time.Time
-	// MaxVersion limits the version, to try clients; 0 means no limit. A version
-	// below 1.2 becomes the lowest too.
+	// MaxVersion is the highest version of TLS, for testing clients. 0 means no limit. A version below 1.2 also lowers
+	// the minimum.
 	MaxVersion uint16
 }
 
@@ -315,7 +319,8 @@ func selfSigned(names []string, from, to time.Time) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	const serialBits = 120 // A collision is out of the question, and RFC 5280 allows 20 bytes.
+	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), serialBits))
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -351,7 +356,7 @@ func selfSigned(names []string, from, to time.Time) (tls.Certificate, error) {
 func encodeChain(chain [][]byte) []byte {
 	var out bytes.Buffer
 	for _, der := range chain {
-		_ = pem.Encode(&out, &pem.Block{Type: "CERTIFICATE", Bytes: der})
+		_ = pem.Encode(&out, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // A buffer takes every write.
 	}
 	return out.Bytes()
 }

@@ -14,7 +14,7 @@ func Touch(dir string) error {
 	if err := os.Chtimes(dir, time.Time{}, time.Now()); err != nil {
 		return err
 	}
-	f, err := os.Open(dir + "/.") // never a pipe or a device
+	f, err := os.Open(dir + "/.") // With "/.", the call fails on a pipe or a device instead of blocking.
 	if err != nil {
 		return err
 	}
@@ -26,9 +26,10 @@ func Touch(dir string) error {
 func Broken(err error) bool { return errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO) }
 
 // Writes returns how many writes a device has completed, from the text of /proc/diskstats (Linux documentation,
-// "I/O statistics fields"). It is "" for a file system without a device of its own, such as btrfs, ZFS or NFS.
+// "I/O statistics fields"). device is "MAJOR:MINOR". The count stays a text, because callers only look for a change.
+// It is "" for a file system without a device of its own, such as btrfs, ZFS or NFS.
 func Writes(diskstats, device string) string {
-	const writesCompleted = 7
+	const writesCompleted = 7 // the index of that column
 	for line := range strings.Lines(diskstats) {
 		if f := strings.Fields(line); len(f) > writesCompleted && f[0]+":"+f[1] == device {
 			return f[writesCompleted]

@@ -27,7 +27,8 @@ const maxAncestors = 64
 
 // Processes returns the processes that resource agents have left running, by resource ("type:name"). It recognises
 // them by their control group (platform.Cmd.Group), or else by OCF_RESOURCE_INSTANCE in their environment, which some
-// servers such as nginx overwrite. proc is "/proc"; root is that of platform.GroupName.
+// servers such as nginx overwrite. proc is "/proc". root is the folder of a node that shares this machine with others
+// (HAOBOX_ROOT), or "".
 //
 // It leaves out a process whose parent belongs to the same resource, so it returns servers and not their workers. It
 // also leaves out the descendants of this process, which are agents that are still running.
@@ -74,14 +75,18 @@ func Processes(proc, root string) (map[string][]int, error) {
 	return out, nil
 }
 
+// instanceOf returns the resource ("type:name") that a process belongs to. It returns "" if there is none, or if the
+// process cannot be read.
 func instanceOf(proc, root string, pid int) string {
 	if text, err := os.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "cgroup")); err == nil {
-		if s := groupInstance(string(text)); s != "" {
-			s, mine := strings.CutSuffix(s, platform.GroupName("", root))
+		group := groupInstance(string(text))
+		if group != "" {
+			nodeSuffix := platform.GroupName("", root) // A group is named after its resource, followed by this.
+			instance, mine := strings.CutSuffix(group, nodeSuffix)
 			if !mine {
-				return "" // another node on this machine
+				return "" // It belongs to another node on this machine.
 			}
-			return s
+			return instance
 		}
 	}
 	f, err := os.Open(filepath.Join(proc, strconv.Itoa(pid), "environ"))
@@ -105,7 +110,7 @@ func instanceOf(proc, root string, pid int) string {
 // /proc/PID/cgroup (cgroups(7)), or "".
 func groupInstance(text string) (name string) {
 	if escaped, ok := strings.CutPrefix(filepath.Base(platform.Cgroup(text)), platform.GroupPrefix); ok {
-		name, _ = url.PathUnescape(escaped)
+		name, _ = url.PathUnescape(escaped) // A malformed name yields "".
 	}
 	return name
 }

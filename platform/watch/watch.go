@@ -30,8 +30,8 @@ const (
 	Unit
 )
 
-// Target is something to be told about. Name is the address, mount point or
-// unit; PID the process.
+// Target is something to watch. PID is set for a Process. For the other kinds, Name is the address, the mount point or
+// the unit.
 type Target struct {
 	Kind Kind
 	Name string
@@ -42,8 +42,8 @@ type Target struct {
 // few resources each stay far below it; each process costs a descriptor.
 const MaxTargets = 16384
 
-// pending collects keys until they are taken: however many events come, it
-// holds each key once.
+// pending collects the keys given to Watcher.Set whose targets have had an event, until they are taken. However many
+// events come, it holds each key once. Watcher embeds it, and so gets Changed and Take.
 type pending struct {
 	mu   sync.Mutex
 	keys map[string]bool
@@ -62,7 +62,8 @@ func (p *pending) add(key string) {
 	}
 }
 
-// Changed delivers after something happened that Take has not returned.
+// Changed returns a channel that receives a value after an event. Call Take then. Its result may be empty, if an
+// earlier call has already returned the key.
 func (p *pending) Changed() <-chan struct{} { return p.c }
 
 // Take returns the keys for which something may have happened, sorted, each once.

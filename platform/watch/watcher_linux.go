@@ -38,15 +38,16 @@ const unitsPause = 5 * time.Second
 // Watcher reports changes of targets. One goroutine waits for the kernel; a source is
 // opened with its first target. Safe for concurrent use.
 type Watcher struct {
-	*pending
-	cfg  Config
-	ep   int // the epoll set
-	wake int // an eventfd, by which Close ends run
+	*pending // the set of changed keys
+	cfg      Config
+	ep       int // the epoll set
+	wake     int // an eventfd, by which Close ends run
 
+	// mu guards the fields from here to present, and unitsStarted.
 	mu      sync.Mutex
 	closed  bool
-	targets map[string][]Target
-	count   int
+	targets map[string][]Target // by key
+	count   int                 // the number of targets of all keys
 	// byName finds keys by target: addresses, mounts and units.
 	byName  map[Target]map[string]bool
 	procs   map[int32]string // pidfd to its key
@@ -55,10 +56,10 @@ type Watcher struct {
 	mounts  int              // the mount table, -1 if it is not open
 	present map[string]bool  // mount points that are there
 
-	cancel context.CancelFunc
-	ctx    context.Context
-	units  bool // watchUnits has been started
-	wg     sync.WaitGroup
+	cancel       context.CancelFunc
+	ctx          context.Context
+	unitsStarted bool // watchUnits has been started
+	wg           sync.WaitGroup
 }
 
 // Open returns the Watcher of this machine. It belongs to the network
@@ -190,8 +191,8 @@ func (w *Watcher) begin(key string, t *Target) error {
 		if w.cfg.Units == nil {
 			return errors.New("units are not watched on this machine")
 		}
-		if !w.units {
-			w.units = true
+		if !w.unitsStarted {
+			w.unitsStarted = true
 			w.wg.Go(w.watchUnits)
 		}
 	default:
@@ -220,15 +221,16 @@ func (w *Watcher) forget(key string) {
 	}
 	for fd, owner := range w.procs {
 		if owner == key {
-			w.endProcess(fd)
+			w.closePidfd(fd)
 		}
 	}
 	delete(w.targets, key)
 }
 
-func (w *Watcher) endProcess(fd int32) {
+// closePidfd stops watching a process.
+func (w *Watcher) closePidfd(fd int32) {
 	delete(w.procs, fd)
-	unix.Close(int(fd)) // and out of the epoll set with it
+	unix.Close(int(fd)) // That also removes it from the epoll set.
 }
 
 // notify reports a change for every key that watches the target.
@@ -247,7 +249,7 @@ func (w *Watcher) notifyKind(k Kind) {
 	}
 }
 
-// hasExited reports whether the process of a pidfd has ended.
+// hasExited reports whether the process of a pidfd has ended. An error counts as an end, which only costs a check.
 func hasExited(fd int32) bool {
 	n, err := unix.Poll([]unix.PollFd{{Fd: fd, Events: unix.POLLIN}}, 0)
 	return n > 0 || err != nil
@@ -275,7 +277,7 @@ func (w *Watcher) run() {
 				// The descriptor may have belonged to another process a moment ago, so ask again.
 				if hasExited(ev.Fd) {
 					w.add(key)
-					w.endProcess(ev.Fd)
+					w.closePidfd(ev.Fd)
 				}
 			case int(ev.Fd) == w.net:
 				w.readNet(buf)
@@ -307,10 +309,13 @@ func (w *Watcher) readNet(buf []byte) {
 				break
 			}
 			w.message(typ, b[unix.NLMSG_HDRLEN:l])
-			b = b[min((l+3)&^3, len(b)):]
+			b = b[min(netlinkAlign(l), len(b)):]
 		}
 	}
 }
+
+// netlinkAlign rounds a length up to a multiple of 4, where the next message or attribute of netlink(7) begins.
+func netlinkAlign(length int) int { return (length + 3) &^ 3 }
 
 // message looks at one message of rtnetlink(7).
 func (w *Watcher) message(typ uint16, b []byte) {
@@ -333,13 +338,13 @@ func (w *Watcher) message(typ uint16, b []byte) {
 		index, flags := int32(binary.NativeEndian.Uint32(b[4:])), binary.NativeEndian.Uint32(b[8:])
 		up := typ == unix.RTM_NEWLINK && flags&unix.IFF_UP != 0 && flags&unix.IFF_LOWER_UP != 0
 		if was, known := w.links[index]; known && was == up {
-			return // statistics, addresses of bridges and the like
+			return // Something else has changed, such as statistics or the address of a bridge.
 		}
 		w.links[index] = up
 		if typ == unix.RTM_DELLINK {
 			delete(w.links, index)
 		}
-		w.notifyKind(Address)
+		w.notifyKind(Address) // It is not known which addresses the interface has.
 	}
 }
 
@@ -371,7 +376,7 @@ func decodeAddr(b []byte) (a netip.Addr, flags uint32, ok bool) {
 				flags = binary.NativeEndian.Uint32(v)
 			}
 		}
-		b = b[min((l+3)&^3, len(b)):]
+		b = b[min(netlinkAlign(l), len(b)):]
 	}
 	return a.Unmap(), flags, a.IsValid()
 }
@@ -446,7 +451,7 @@ func (w *Watcher) Close() {
 
 func (w *Watcher) release() {
 	for fd := range w.procs {
-		w.endProcess(fd)
+		w.closePidfd(fd)
 	}
 	for _, fd := range []int{w.mounts, w.net, w.wake, w.ep} {
 		if fd >= 0 {

@@ -30,8 +30,7 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// Patience bounds every wait of the helpers: a loaded machine may take several
-// token timeouts to form a ring.
+// Patience bounds a wait for corosync: a loaded machine may take several token timeouts to form a ring.
 const Patience = 60 * time.Second
 
 // Options describe a cluster. The zero value is one node.
@@ -85,6 +84,7 @@ type keeper struct {
 	out *bufio.Reader
 }
 
+// hubScript is the keeper of the switch. It makes $1 bridges, and then waits for the end of its input.
 const hubScript = `
 for i in $(seq 0 $(($1 - 1))); do
   ip link add br$i type bridge stp_state 0 forward_delay 0 mcast_snooping 0 && ip link set br$i up || exit 1
@@ -93,6 +93,9 @@ echo ready
 while read -r x; do :; done
 `
 
+// nodeScript is the keeper of a node whose folder is $1. It answers each order on its input with one number: a process
+// ID for "start" and "daemon", and corosync's exit status for "wait". At the end of its input, it kills all processes
+// in its network namespace, except for itself and the test.
 const nodeScript = `
 mount -t tmpfs tmpfs /run && mount -t tmpfs tmpfs /var/lib/corosync &&
 mount -t tmpfs -o mode=1777 tmpfs /dev/shm && ip link set lo up || exit 1
@@ -114,9 +117,8 @@ for i in 1 2 3; do
 done 2>/dev/null
 `
 
-// Need ends t where a cluster of this package cannot run: skipped on
-// foreign machines and with -short, failed where the machine lacks something that
-// tools/cleanroom gives.
+// Need ends t if a cluster of this package cannot run. It skips the test in a virtual machine and with -short. It
+// fails the test if the machine lacks something that tools/cleanroom provides.
 func Need(t testing.TB) {
 	t.Helper()
 	testskip.IfForeign(t, "corosync of this machine")
@@ -147,9 +149,9 @@ func Start(t testing.TB, o Options) *Cluster {
 			exec.Command("unshare", "-n", "-m", "--propagation", "private", "sh", "-c", nodeScript, "sh", n.Dir))
 		pid := strconv.Itoa(n.keeper.cmd.Process.Pid)
 		for l := range max(o.Links, 1) {
-			v, eth := n.cable(l), fmt.Sprint("eth", l)
-			c.ip(c.hub, "link", "add", v, "type", "veth", "peer", "name", eth, "netns", pid)
-			c.ip(c.hub, "link", "set", v, "master", fmt.Sprint("br", l), "up")
+			cable, eth := n.cable(l), fmt.Sprint("eth", l)
+			c.ip(c.hub, "link", "add", cable, "type", "veth", "peer", "name", eth, "netns", pid)
+			c.ip(c.hub, "link", "set", cable, "master", fmt.Sprint("br", l), "up")
 			c.ip(n.keeper, "addr", "add", fmt.Sprintf("10.77.%d.%d/24", l, n.ID), "dev", eth)
 			c.ip(n.keeper, "link", "set", eth, "up")
 		}
@@ -278,7 +280,7 @@ func (n *Node) Stop() { n.Signal(syscall.SIGTERM); n.ask("wait") }
 // Wait waits for the end of a daemon that ends by itself.
 func (n *Node) Wait() { n.ask("wait") }
 
-// Freeze and Thaw stop the daemon and let it go on.
+// Freeze suspends the daemon until Thaw.
 func (n *Node) Freeze() { n.Signal(syscall.SIGSTOP) }
 
 // Thaw lets a frozen daemon go on.
@@ -292,7 +294,7 @@ func (n *Node) Signal(sig syscall.Signal) {
 	}
 }
 
-// cable is the node's end of a link at the hub.
+// cable returns the name of the hub's interface that connects the node to a link.
 func (n *Node) cable(link int) string { return fmt.Sprintf("v%dl%d", n.ID, link) }
 
 // Cut takes the node's cables out, or those of some links only.
@@ -409,8 +411,7 @@ func (n *Node) WaitMembers(want int) {
 	})
 }
 
-// Eventually looks again and again until f gives no error, and fails the test
-// after Patience.
+// Eventually calls f until it returns nil, and fails the test after platformtest.Patience.
 func (c *Cluster) Eventually(what string, f func() error) {
 	c.t.Helper()
 	platformtest.Eventually(c.t, what, f)

@@ -1,6 +1,7 @@
 //go:build linux && system
 
-// This file binds the sockets of other processes, with seccomp_unotify(2).
+// This file lets a program use AF_IUCV without z/VM. It intercepts the program's calls of bind and connect with
+// seccomp_unotify(2), and binds their sockets to the loopback device, where the Relay listens.
 
 package iucvtest
 
@@ -15,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// On s390x, Go makes both calls through socketcall(2). These are its number, and those of the two calls.
+// On s390x, Go calls bind and connect through socketcall(2). These are its number, and those of the two calls.
 const (
 	socketcall  = 102
 	callBind    = 2
@@ -69,6 +70,8 @@ func (r *Relay) Start(cmd *exec.Cmd, guest string) error {
 // intercept makes each bind and connect of this thread and its children wait for an answer on the returned file.
 func intercept() (int, error) {
 	const number, firstArgument = 0, 20 // in struct seccomp_data; the latter is the low half on s390x
+	// jumpIf takes the numbers of instructions to skip if the loaded word has the value, and if it has not. So bind
+	// and connect reach the first result, and all other calls the second.
 	filter := program([]unix.SockFilter{
 		load(number), jumpIf(socketcall, 0, 4),
 		load(firstArgument), jumpIf(callBind, 1, 0), jumpIf(callConnect, 0, 1),
@@ -87,6 +90,7 @@ func intercept() (int, error) {
 // answer answers the calls of a process until it or the test has ended.
 func (r *Relay) answer(calls, pid int, guest string) {
 	defer unix.Close(calls)
+	// ready polls for a short time only, so the loop notices the end of the test.
 	for events := int16(0); events&unix.POLLHUP == 0 && r.t.Context().Err() == nil; events = ready(calls) {
 		var n notification
 		if events&unix.POLLIN == 0 || ioctl(calls, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) != 0 {
@@ -97,7 +101,7 @@ func (r *Relay) answer(calls, pid int, guest string) {
 		errno := unix.EIO
 		switch {
 		case err != nil:
-			errors.As(err, &errno)
+			errors.As(err, &errno) // An error without a number leaves EIO.
 			reply.errno = -int32(errno)
 		case !done:
 			reply.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
@@ -109,12 +113,14 @@ func (r *Relay) answer(calls, pid int, guest string) {
 // bind binds the socket of a call to the loopback device, if it is one of AF_IUCV. It reports whether that has
 // completed the call; otherwise the kernel goes on with it.
 func (r *Relay) bind(n notification, pid int, guest string) (done bool, err error) {
+	// socketcall has two arguments: which call it is, and a pointer to the arguments of that call.
 	var args [2]uint64 // the socket, and where its address is
 	var address unix.RawSockaddrIUCV
 	if err := peek(n.thread, n.args[1], &args); err != nil {
 		return false, err
 	}
-	if peek(n.thread, args[1], &address) != nil || address.Family != unix.AF_IUCV { // Another one may be shorter.
+	// The address of another family may be shorter, so a read that fails is no error.
+	if peek(n.thread, args[1], &address) != nil || address.Family != unix.AF_IUCV {
 		return false, nil
 	}
 	process, err := unix.PidfdOpen(pid, 0)
@@ -128,10 +134,11 @@ func (r *Relay) bind(n notification, pid int, guest string) (done bool, err erro
 	}
 	defer unix.Close(socket)
 	if n.args[0] == callBind {
-		program := unsafe.String((*byte)(unsafe.Pointer(&address.Name)), nameLength)
-		return true, unix.Bind(socket, &unix.SockaddrIUCV{UserID: nameless, Name: program})
+		name := unsafe.String((*byte)(unsafe.Pointer(&address.Name)), nameLength)
+		return true, unix.Bind(socket, &unix.SockaddrIUCV{UserID: nameless, Name: name})
 	}
-	// The kernel chooses the program name, as it does under z/VM.
+	// The call is a connect. The kernel chooses the program name, as it does under z/VM, and by that name the Relay
+	// later finds out which guest is connecting.
 	if err := unix.Bind(socket, &unix.SockaddrIUCV{UserID: nameless}); err != nil {
 		return false, err
 	}

@@ -28,14 +28,15 @@ import (
 
 // The layout of a frame in bytes: an Ethernet header, and then struct af_iucv_trans_hdr of Linux.
 const (
-	typeAt        = 12
-	flagsAt       = 14 + 3
-	toGuestAt     = 14 + 14
-	toProgramAt   = 14 + 22
-	fromGuestAt   = 14 + 46
-	fromProgramAt = 14 + 54
-	dataAt        = 14 + 104
-	nameLength    = 8
+	ethernetHeader = 14
+	typeAt         = 12
+	flagsAt        = ethernetHeader + 3
+	toGuestAt      = ethernetHeader + 14
+	toProgramAt    = ethernetHeader + 22
+	fromGuestAt    = ethernetHeader + 46
+	fromProgramAt  = ethernetHeader + 54
+	dataAt         = ethernetHeader + 104
+	nameLength     = 8
 	// flagConnect is AF_IUCV_FLAG_SYN.
 	flagConnect = 2
 )
@@ -119,6 +120,7 @@ func capture() (fd int, ring []byte, err error) {
 	}
 	const protocol, packetType = 0xfffff000, 0xfffff004 // SKF_AD_PROTOCOL and SKF_AD_PKTTYPE
 	const loopback = 1                                  // the index of that device
+	// The filter keeps only outgoing frames of AF_IUCV: a mismatch in either test jumps to result(0).
 	// The machine is big-endian, so the protocol of the bind is in network order.
 	err = errors.Join(
 		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, program([]unix.SockFilter{
@@ -139,7 +141,8 @@ func capture() (fd int, ring []byte, err error) {
 	return fd, ring, err
 }
 
-// forward passes frames on until the test ends.
+// forward passes frames on until the test ends. It goes round the slots of the ring. The status of a slot says whether
+// the kernel has filled it, and setting it to TP_STATUS_KERNEL gives it back; see packet(7).
 func (r *Relay) forward(fd int, ring []byte) {
 	for next := 0; r.t.Context().Err() == nil; {
 		room := ring[next*frameSize:]
@@ -165,20 +168,21 @@ func (r *Relay) forward(fd int, ring []byte) {
 // To the kernel all sockets belong to the guest without a name, so a frame for another guest reaches nobody. Its copy
 // is addressed to that nameless guest, and comes from the guest in which the sender seems to run.
 func (r *Relay) translate(frame []byte) bool {
-	if len(frame) < dataAt || name(frame[fromGuestAt:]) != "" { // The kernel refuses the original of each connect.
+	// The kernel refuses the original of each connect. That refusal comes from a named guest, and is not passed on.
+	if len(frame) < dataAt || name(frame[fromGuestAt:]) != "" {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	sender := ""
 	switch from, to := r.clients[name(frame[fromProgramAt:])], r.clients[name(frame[toProgramAt:])]; {
-	case from != nil:
+	case from != nil: // A client sends to its server.
 		if frame[flagsAt] == flagConnect {
 			from.Server = name(frame[toGuestAt:]) + ":" + name(frame[toProgramAt:])
 			r.paths = append(r.paths, from)
 		}
 		sender, from.Sent = from.Client, append(from.Sent, frame[dataAt:]...)
-	case to != nil:
+	case to != nil: // A server answers a client.
 		sender, _, _ = strings.Cut(to.Server, ":")
 		to.Received = append(to.Received, frame[dataAt:]...)
 	default:
@@ -208,7 +212,7 @@ func name(field []byte) string {
 	return strings.TrimRight(string(text), " ")
 }
 
-// putName writes a name to the start of field, padded with blanks.
+// putName writes a name to the start of field, padded with blanks. The name may have only characters of ascii.
 func putName(field []byte, text string) {
 	text += strings.Repeat(" ", nameLength)
 	for i := range nameLength {
@@ -228,11 +232,12 @@ func load(offset uint32) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
 }
 
-// jumpIf skips yes instructions if the word is value, and no instructions otherwise.
-func jumpIf(value uint32, yes, no uint8) unix.SockFilter {
-	return unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: value, Jt: yes, Jf: no}
+// jumpIf compares the loaded word with value, and skips the number of instructions that is given for the outcome.
+func jumpIf(value uint32, skipEqual, skipUnequal uint8) unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: value, Jt: skipEqual, Jf: skipUnequal}
 }
 
+// result is the instruction that ends a filter with a value. For a socket, that is how many bytes to keep.
 func result(value uint32) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: value}
 }

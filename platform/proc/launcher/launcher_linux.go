@@ -1,3 +1,7 @@
+// This file takes over a process that a daemon has started as a launcher. It prepares the process, and replaces it
+// with the program. It imports only syscall, so that it runs before most other packages are initialized. The files
+// that it opens are closed by the exec, or by the exit after a failure.
+
 package launcher
 
 import "syscall"
@@ -8,13 +12,14 @@ const exitFailed = 126
 // ordinaryPriority is what the system call getpriority returns for the nice value 0. More is a higher priority.
 const ordinaryPriority = 20
 
-// init runs on the main thread, whose nice value the program gets.
+// init never returns in a launcher, and does nothing in any other process. It runs on the main thread, whose nice
+// value the program gets.
 func init() {
 	path := take(Variable)
 	if path == "" {
 		return
 	}
-	descriptor := take(ReportVariable)
+	descriptor := take(ReportVariable) // It is one digit, which can be parsed without strconv.
 	if len(descriptor) != 1 {
 		syscall.Exit(exitFailed)
 	}
@@ -33,7 +38,8 @@ func take(name string) string {
 	return value
 }
 
-// launch returns only if it fails.
+// launch executes the program at path, and tells the daemon so on the descriptor report. It returns only if it fails,
+// and its error is then a syscall.Errno.
 func launch(path string, report int) error {
 	args, err := ownArguments()
 	if err != nil {
@@ -57,11 +63,12 @@ func launch(path string, report int) error {
 	if err != syscall.ENOEXEC || !IsScript(path) {
 		return err
 	}
+	// Like execvp(3), run a script without a "#!" line with the shell.
 	return syscall.Exec(Shell, append([]string{Shell, path}, args[1:]...), syscall.Environ())
 }
 
-// unprotect takes away this process's adjustment for the OOM killer, proc(5). Where that is not allowed, the
-// adjustment is no protection.
+// unprotect takes away this process's adjustment for the OOM killer, proc(5). Errors are ignored: raising the
+// adjustment is always allowed, so one that cannot be reset does not protect the process.
 func unprotect() {
 	fd, err := syscall.Open("/proc/self/oom_score_adj", syscall.O_WRONLY|syscall.O_CLOEXEC, 0)
 	if err == nil {
@@ -69,7 +76,7 @@ func unprotect() {
 	}
 }
 
-// ownArguments is os.Args.
+// ownArguments returns what os.Args would have. In /proc/self/cmdline, each argument ends with a NUL byte.
 func ownArguments() (args []string, err error) {
 	fd, err := syscall.Open("/proc/self/cmdline", syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
 	if err != nil {

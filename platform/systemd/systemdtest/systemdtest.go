@@ -11,7 +11,7 @@
 //
 // Everything goes when the test process ends, even if it is killed.
 //
-// The border: kernel settings (/proc/sys outside the network namespace), udev,
+// There are limits: kernel settings (/proc/sys outside the network namespace), udev,
 // module loading and sysrq stay out of reach, and control groups other than
 // systemd's own do not limit anything.
 package systemdtest
@@ -46,8 +46,8 @@ var bootScript string
 type Options struct {
 	// Files are written before the boot, by absolute path, mode 0644.
 	Files map[string]string
-	// Binds mounts files and folders of this machine, read-only: inside by
-	// outside.
+	// Binds are read-only mounts of the host's files and folders. The key is the path in the booted machine, and the
+	// value is the path on the host.
 	Binds map[string]string
 	// Setup is a shell script run as root in the namespaces before the boot,
 	// with the machine's root folder in $ROOT.
@@ -56,13 +56,13 @@ type Options struct {
 
 // Machine is a running systemd.
 type Machine struct {
-	// PID is that of systemd outside.
+	// PID is systemd's process ID as the host sees it.
 	PID int
 	t   testing.TB
 }
 
-// Need ends t where no systemd can be booted: skipped on foreign machines and
-// with -short, failed where a program or root is missing.
+// Need ends t if no systemd can be booted. It skips the test in a virtual machine and with -short, and fails it if a
+// program is missing or the user is not root.
 func Need(t testing.TB) {
 	t.Helper()
 	testskip.IfForeign(t, "systemd of this machine")
@@ -105,6 +105,8 @@ func Start(t testing.TB, o Options) *Machine {
 			t.Fatal(err)
 		}
 	}
+	// The script prints the PID of the "keeper", whose only child becomes systemd. It kills the machine when its
+	// standard input is closed, which also happens if this process dies.
 	cmd := exec.Command("unshare", "-m", "--propagation", "private", "sh", filepath.Join(dir, "boot.sh"), "keep", dir)
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -132,8 +134,8 @@ func Start(t testing.TB, o Options) *Machine {
 		log.Close()
 	})
 	line, err := bufio.NewReader(out).ReadString('\n')
-	keeper, aerr := strconv.Atoi(strings.TrimSpace(line))
-	if err != nil || aerr != nil {
+	keeper, parseErr := strconv.Atoi(strings.TrimSpace(line))
+	if err != nil || parseErr != nil {
 		t.Fatalf("the namespaces were not made: %q, %v", line, err)
 	}
 	go io.Copy(io.Discard, out)
@@ -143,7 +145,7 @@ func Start(t testing.TB, o Options) *Machine {
 		if last == nil {
 			return m
 		}
-		if errors.Is(last, os.ErrNotExist) {
+		if errors.Is(last, os.ErrNotExist) { // The keeper has ended, so waiting cannot help.
 			t.Fatalf("systemd is not up: %v", last)
 		}
 		if time.Now().After(deadline) {
@@ -152,7 +154,7 @@ func Start(t testing.TB, o Options) *Machine {
 	}
 }
 
-// up looks whether the boot is over.
+// up returns nil once the boot is over, and otherwise says why it is not. It sets m.PID as soon as systemd runs.
 func (m *Machine) up(keeper int) error {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", keeper, keeper))
 	if err != nil {
@@ -170,7 +172,7 @@ func (m *Machine) up(keeper int) error {
 	m.PID = pid
 	state, err := m.Command("systemctl", "is-system-running").CombinedOutput()
 	switch strings.TrimSpace(string(state)) {
-	case "running", "degraded": // what a test needs, it looks at itself
+	case "running", "degraded": // Some unit may have failed. Each test checks the units that it needs.
 		return nil
 	}
 	return fmt.Errorf("%s (%v)", strings.TrimSpace(string(state)), err)
