@@ -10,15 +10,15 @@ import (
 	"text/tabwriter"
 )
 
-// corosyncName chooses the figures of corosync on the command line.
+// corosyncName is the word on the command line that selects the benchmarks of the corosync client.
 const corosyncName = "corosync"
 
-// corosyncLimit bounds them, as go test's -timeout; they take half a minute.
+// corosyncLimit is the -timeout of go test for these benchmarks, which take about half a minute.
 const corosyncLimit = "5m"
 
-// corosyncBench prints what platform/corosync's benches measure on real
-// daemons: calls and round trips beside the C libraries on the same daemon, in
-// turn, and the memory of a connection. A program in C is built for it.
+// corosyncBench runs two benchmarks of platform/corosync against real daemons, and prints their figures. BesideC
+// builds a C program, and compares our calls and round trips with those of corosync's C libraries. Memory measures
+// what a connection costs.
 func corosyncBench(w io.Writer) error {
 	cmd := exec.Command("go", "test", "-tags", "system", "-run", "^$", "-bench", "^Benchmark(BesideC|Memory)$",
 		"-benchtime", "1x", "-timeout", corosyncLimit, "./platform/corosync")
@@ -39,29 +39,30 @@ func corosyncBench(w io.Writer) error {
 	return t.Flush()
 }
 
-// benchRow is one bench with its figures, each a number and a unit.
+// benchRow is the result of one benchmark. Each figure is a number with its unit.
 type benchRow struct {
 	name    string
 	figures []string
 }
 
-// benchRows reads the output of go test: the name, how often it ran, and pairs
-// of a number and a unit.
+// benchRows reads the output of go test. The line of a benchmark has its name, how often it ran, and then pairs of a
+// number and a unit.
 func benchRows(text string) (rows []benchRow) {
 	for line := range strings.Lines(text) {
-		f := strings.Fields(line)
-		hasFigures := len(f) >= 4 && len(f)%2 == 0
-		if !hasFigures || !strings.HasPrefix(f[0], "Benchmark") {
+		fields := strings.Fields(line)
+		hasFigures := len(fields) >= 4 && len(fields)%2 == 0
+		if !hasFigures || !strings.HasPrefix(fields[0], "Benchmark") {
 			continue
 		}
-		name := strings.TrimPrefix(f[0], "Benchmark")
+		name := strings.TrimPrefix(fields[0], "Benchmark")
 		if i := strings.LastIndexByte(name, '-'); i > 0 {
-			name = name[:i] // how many processors there are
+			name = name[:i] // This drops the suffix with GOMAXPROCS.
 		}
 		r := benchRow{name: name}
-		for i := 2; i < len(f); i += 2 {
-			if f[i+1] != "ns/op" {
-				r.figures = append(r.figures, f[i]+" "+f[i+1])
+		for i := 2; i < len(fields); i += 2 {
+			// The benchmarks report their own metrics. ns/op is only the time of the whole single run.
+			if fields[i+1] != "ns/op" {
+				r.figures = append(r.figures, fields[i]+" "+fields[i+1])
 			}
 		}
 		rows = append(rows, r)

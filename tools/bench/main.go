@@ -3,14 +3,15 @@
 // passes no judgement: its exit status says only whether every command ended
 // as it should.
 //
-//	bench [-n ROUNDS] [-links DIR] [NAME ...]
+//	bench [-n ROUNDS] [-links DIR] [-dist DIR] [NAME ...]
 //
 // What is measured of a command is what wait4(2) says of it and of the children
 // it waited for. A new process starts with the peak memory of the process that
 // started it, so each command is started by a small process of its own; the
 // line "floor" shows what /bin/true gets that way.
 //
-// The last one, corosync, is not a pair of commands: see corosyncBench.
+// Each NAME selects a pair of benches.go; without any, all are run. The name corosync selects the benchmarks of our
+// corosync client instead, which are not a pair of commands.
 package main
 
 import (
@@ -95,7 +96,7 @@ func measure(args []string) {
 	wall := time.Since(start)
 	code := status.ExitStatus()
 	if status.Signaled() {
-		code = 128 + int(status.Signal())
+		code = 128 + int(status.Signal()) // as a shell reports it
 	}
 	fmt.Printf(`{"Wall":%d,"CPU":%d,"Peak":%d,"Code":%d}`, wall, usage.Utime.Nano()+usage.Stime.Nano(),
 		usage.Maxrss, code)
@@ -170,8 +171,7 @@ func run(w io.Writer, args []string) error {
 		return err
 	}
 	fmt.Fprintf(w, "%d rounds of each pair, in turn; medians. floor: %.1f ms, %.0f KiB\n\n", *rounds,
-		median(floor, func(s sample) float64 { return ms(s.Wall) }),
-		median(floor, func(s sample) float64 { return float64(s.Peak) }))
+		median(floor, wallMillis), median(floor, peakKiB))
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintln(t, "bench\twall ms ours\tother\tratio\tcpu ms ours\tother\tratio\tpeak KiB ours\tother\tratio\t")
 	var errs []error
@@ -185,13 +185,9 @@ func run(w io.Writer, args []string) error {
 			continue
 		}
 		row := b.name
-		for _, v := range []func(sample) float64{
-			func(s sample) float64 { return ms(s.Wall) },
-			func(s sample) float64 { return ms(s.CPU) },
-			func(s sample) float64 { return float64(s.Peak) },
-		} {
-			a, o := median(ours, v), median(other, v)
-			row += fmt.Sprintf("\t%.1f\t%.1f\t%.1f", a, o, o/a)
+		for _, figure := range []func(sample) float64{wallMillis, cpuMillis, peakKiB} {
+			ourMedian, otherMedian := median(ours, figure), median(other, figure)
+			row += fmt.Sprintf("\t%.1f\t%.1f\t%.1f", ourMedian, otherMedian, otherMedian/ourMedian)
 		}
 		fmt.Fprintln(t, row+"\t")
 	}
@@ -209,7 +205,11 @@ func run(w io.Writer, args []string) error {
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// median of one figure.
+func wallMillis(s sample) float64 { return ms(s.Wall) }
+func cpuMillis(s sample) float64  { return ms(s.CPU) }
+func peakKiB(s sample) float64    { return float64(s.Peak) }
+
+// median returns the median of one figure of the samples. There must be at least one.
 func median(samples []sample, value func(sample) float64) float64 {
 	v := make([]float64, len(samples))
 	for i, s := range samples {
@@ -225,7 +225,7 @@ func median(samples []sample, value func(sample) float64) float64 {
 // bench is one pair of commands.
 type bench struct {
 	name string
-	// ours and other are the commands, before runs ahead of each, not measured.
+	// ours and other are the commands that are compared. before, if set, runs ahead of each and is not measured.
 	ours, other, before []string
 	// stdin goes to both.
 	stdin string
@@ -253,18 +253,18 @@ func (b bench) run(rounds int) (ours, other []sample, err error) {
 		}
 		defer leave()
 	}
-	// A first round fills the page cache.
+	// Round -1 only fills the page cache, and is not counted.
 	for i := -1; i < rounds; i++ {
-		a, err := one(b.ours)
+		ourSample, err := one(b.ours)
 		if err != nil {
 			return nil, nil, err
 		}
-		o, err := one(b.other)
+		otherSample, err := one(b.other)
 		if err != nil {
 			return nil, nil, err
 		}
 		if i >= 0 {
-			ours, other = append(ours, a), append(other, o)
+			ours, other = append(ours, ourSample), append(other, otherSample)
 		}
 	}
 	return ours, other, nil
@@ -332,6 +332,8 @@ func startServer(links string, options ...string) (*server, error) {
 		_ = os.RemoveAll(dir)
 		return nil, fmt.Errorf("start the simulated z/VM: %w", err)
 	}
+	// smapid writes the ready file when it listens. Its first line is "listen MEMBER tcp:127.0.0.1:PORT", and a later
+	// one is "hmc tls:127.0.0.1:PORT".
 	for deadline := time.Now().Add(serverLimit); ; time.Sleep(5 * time.Millisecond) {
 		text, err := os.ReadFile(ready)
 		if _, rest, ok := strings.Cut(string(text), "tcp:127.0.0.1:"); err == nil && ok {
@@ -354,7 +356,7 @@ func (s *server) stop() {
 	_ = os.RemoveAll(s.dir)
 }
 
-// sizes prints what is in dist.
+// sizes prints the size of each binary in the folder dist.
 func sizes(w io.Writer, dist string) {
 	names, _ := filepath.Glob(filepath.Join(dist, "haobox-*"))
 	for _, n := range names {

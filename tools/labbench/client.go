@@ -17,14 +17,13 @@ import (
 const (
 	// askEvery is the time between two requests.
 	askEvery = 10 * time.Millisecond
-	// askLimit is when a request counts as lost: shorter than the second after
-	// which TCP asks again.
+	// askLimit is when a request counts as lost. It is shorter than the second after which TCP retransmits a SYN.
 	askLimit = 300 * time.Millisecond
 	// calmAnswers in a row end an outage.
 	calmAnswers = 50
 )
 
-// probe is one request; node is who answered, or "".
+// probe is one request. done is zero while it is under way. node is who has answered, or "" if the request was lost.
 type probe struct {
 	sent, done time.Time
 	node       string
@@ -101,7 +100,8 @@ func (c *client) over() []probe {
 	return append([]probe(nil), c.all...)
 }
 
-// calm returns who has answered the last requests, all made after from, or "".
+// calm returns the node that has answered all of the last calmAnswers requests, if they were all sent at or after
+// from. Otherwise it returns "".
 func calm(all []probe, from time.Time) string {
 	if len(all) < calmAnswers {
 		return ""
@@ -140,21 +140,21 @@ func (c *client) served(ctx context.Context, from time.Time, want string, lossy 
 	return node, err
 }
 
-// outage is the time from the last answer before the first loss to the first
-// answer after the last one, of requests made from a time on.
-// Without a loss it is the gap between two
-// nodes' answers. ok is false if there was neither, or it is not over.
+// outage returns how long the service was down, judging by the requests sent at or after from. That is the time from
+// the last answer before the first lost request to the first answer after the last lost one. If none was lost, it is
+// the gap at the first change of the answering node. ok is false if there was neither, or if the answer before or
+// after the losses is missing.
 func outage(all []probe, from time.Time) (d time.Duration, ok bool) {
-	first, last := -1, -1
+	firstLost, lastLost := -1, -1
 	for i, p := range all {
 		if p.node == "" && !p.sent.Before(from) {
-			if first < 0 {
-				first = i
+			if firstLost < 0 {
+				firstLost = i
 			}
-			last = i
+			lastLost = i
 		}
 	}
-	if first < 0 {
+	if firstLost < 0 {
 		for i := 1; i < len(all); i++ {
 			if !all[i].sent.Before(from) && all[i].node != all[i-1].node {
 				return all[i].done.Sub(all[i-1].done), true
@@ -162,6 +162,7 @@ func outage(all []probe, from time.Time) (d time.Duration, ok bool) {
 		}
 		return 0, false
 	}
+	// Requests overlap, so their answers may arrive in another order than that of all.
 	var before, after time.Time
 	for i, p := range all {
 		if p.node == "" {
@@ -169,9 +170,9 @@ func outage(all []probe, from time.Time) (d time.Duration, ok bool) {
 		}
 		earliest := after.IsZero() || p.done.Before(after)
 		switch {
-		case i < first && p.done.After(before):
+		case i < firstLost && p.done.After(before):
 			before = p.done
-		case i > last && earliest:
+		case i > lastLost && earliest:
 			after = p.done
 		}
 	}

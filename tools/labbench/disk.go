@@ -17,11 +17,12 @@ import (
 // diskSize is that of the quorum disk, in bytes: the 10 MB that qdisk(5) recommends.
 const diskSize = 10 << 20
 
-// diskMaster matches the line of the master in "haobox quorum disk show".
+// diskMaster matches the line of the master in "haobox quorum disk show", and captures its node ID.
 var diskMaster = regexp.MustCompile(`(?m)^ *(\d) Master `)
 
-// diskLoss measures a logoff in the manual's cluster. The service runs on the master of
-// the quorum disk for "disk-master", and on the other node otherwise.
+// diskLoss measures the outage of a web service when z/VM logs its node off. The cluster has two nodes and a quorum
+// disk, like the example in the manual that docs/dev/sources.md cites. name is that of the figure. The service runs on
+// the master of the quorum disk for "disk-master", and on the other node otherwise.
 func (l *lab) diskLoss(ctx context.Context, name string) error {
 	file := filepath.Join(stageDir, name)
 	if err := os.WriteFile(file, make([]byte, diskSize), 0o600); err != nil {
@@ -32,28 +33,22 @@ func (l *lab) diskLoss(ctx context.Context, name string) error {
 		return err
 	}
 	defer disk.Close()
-	if out, err := exec.CommandContext(ctx, l.Haobox, "mkqdisk", "-y", "-c", disk.Name(), "-l", "lab").
-		CombinedOutput(); err != nil {
+	out, err := exec.CommandContext(ctx, l.Haobox, "mkqdisk", "-y", "-c", disk.Name(), "-l", "lab").CombinedOutput()
+	if err != nil {
 		return fmt.Errorf("mkqdisk: %w: %s", err, out)
 	}
-	defer func() { l.end(); l.totem = shortToken }()
-	l.totem = manualToken
+	defer func() {
+		l.end()
+		l.totem = shortToken
+	}()
+	l.totem = manualToken // These are corosync's timeouts in that example.
 	l.totem.disk = disk.Name()
-	if err := l.startHaobox(ctx, storyServices, "", 2); err != nil {
+	const defaultFenceRace, serviceCount = "", 2
+	if err := l.startHaobox(ctx, storyServices, defaultFenceRace, serviceCount); err != nil {
 		return err
 	}
-	var master string
-	if err := eventually(ctx, "both nodes are on the quorum disk, and one is its master", func() error {
-		pause(ctx, settle)
-		out, err := l.nodes[0].command(ctx, l.Haobox, "quorum", "disk", "show", disk.Name())
-		m := diskMaster.FindStringSubmatch(out)
-		bothThere := m != nil && strings.Contains(out, " Running ")
-		if err != nil || !bothThere {
-			return fmt.Errorf("the disk has %q (%v)", out, err)
-		}
-		master = "n" + m[1]
-		return nil
-	}); err != nil {
+	master, err := l.awaitDiskMaster(ctx, disk.Name())
+	if err != nil {
 		return err
 	}
 	victim, other, err := l.node(master)
@@ -63,12 +58,29 @@ func (l *lab) diskLoss(ctx context.Context, name string) error {
 	if name != "disk-master" {
 		victim = other
 	}
-	if err := l.gather(ctx, victim, "web"); err != nil {
+	if err := l.gather(ctx, victim, "web"); err != nil { // It moves the service to the victim.
 		return err
 	}
+	// crash takes down whichever node serves the URL, and prints the figure.
 	_, _, survivor, err := l.crash(ctx, name, webURL)
 	if err == nil && survivor == victim {
 		return fmt.Errorf("%s: the service did not run on %s", name, victim.Name)
 	}
 	return err
+}
+
+// awaitDiskMaster waits until both nodes are on the quorum disk, and returns the name of its master.
+func (l *lab) awaitDiskMaster(ctx context.Context, device string) (master string, err error) {
+	err = eventually(ctx, "both nodes are on the quorum disk, and one is its master", func() error {
+		pause(ctx, settle)
+		out, err := l.nodes[0].command(ctx, l.Haobox, "quorum", "disk", "show", device)
+		match := diskMaster.FindStringSubmatch(out)
+		bothThere := match != nil && strings.Contains(out, " Running ") // That is the state of the other node.
+		if err != nil || !bothThere {
+			return fmt.Errorf("the disk has %q (%v)", out, err)
+		}
+		master = "n" + match[1]
+		return nil
+	})
+	return master, err
 }

@@ -1,9 +1,9 @@
 //go:build linux
 
-// Labbench measures a cluster of two nodes that serve a web page, under one peer: haobox's rgmanager, Pacemaker or
-// keepalived. All get the same network namespaces, corosync, token, fence agent and nginx. It prints a line
-// "NAME VALUE" for each figure, in seconds, percent of a core, MiB or times. The bench "namespaces" of tools/lab/bench
-// runs it for each peer and round, and makes the table.
+// Labbench measures a cluster of two nodes that serve a web page, under one cluster manager, which is called the
+// peer: haobox's rgmanager, Pacemaker or keepalived. All get the same network namespaces, corosync, token, fence agent
+// and nginx. It prints a line "NAME VALUE" for each figure, in seconds, percent of a core, MiB or times. The bench
+// "namespaces" of tools/lab/bench runs it for each peer and round, and makes the table.
 //
 //	labbench [-cases CASES] [-pauses N] [-keep DIR] PEER
 //
@@ -28,8 +28,8 @@
 // the last answer before the first lost request to the first answer after the
 // last lost one.
 //
-// Everything runs below one process that has namespaces of its own; it goes,
-// whatever happens, when this one ends.
+// Everything runs below the stage, which is a child process with namespaces of its own. The stage always ends when
+// this process does.
 package main
 
 import (
@@ -50,13 +50,13 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// The words that make the program one of its parts.
+// labbench runs itself again for its helper processes. The first argument says which part it plays.
 const (
-	partStage = "stage"
-	partNode  = "node"
-	partRing  = "ring"
-	partOff   = "off"
-	partWeb   = "web"
+	partStage = "stage" // runs the measurements; its argument is the options as JSON
+	partNode  = "node"  // is process 1 of a node; its argument is the node as JSON
+	partRing  = "ring"  // logs each new ring of corosync to a file
+	partOff   = "off"   // logs a guest off for the simulated z/VM; its arguments are a directory and the guest
+	partWeb   = "web"   // is a web server; its arguments are its address and the name that it answers with
 )
 
 func main() {
@@ -96,7 +96,8 @@ type options struct {
 
 func (o options) has(name string) bool { return slices.Contains(o.Cases, name) }
 
-// words are the words of a list with commas, each of which must be known.
+// words splits the comma-separated value of an option, and refuses a word that is not known. An empty list stands for
+// all known words.
 func words(option, list string, known []string) ([]string, error) {
 	if list == "" {
 		return known, nil
@@ -110,7 +111,7 @@ func words(option, list string, known []string) ([]string, error) {
 	return out, nil
 }
 
-// run is the program.
+// run parses the command line, checks that this machine can run the benchmark, and starts the stage.
 func run(ctx context.Context, args []string) error {
 	fs := flag.NewFlagSet("labbench", flag.ContinueOnError)
 	pauses := fs.Int("pauses", 10, "so many `pauses` in the case pause")
@@ -151,7 +152,7 @@ func run(ctx context.Context, args []string) error {
 	return o.measure(ctx)
 }
 
-// programs are those that must be there.
+// programs returns the programs that must be installed for the peer.
 func (o options) programs() []string {
 	out := []string{o.Haobox, "corosync", "nginx", "ip", "nsenter"}
 	if o.Peer == pacemaker {
@@ -177,7 +178,7 @@ func (o options) measure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// It is process 1 of all that runs.
+	// The stage is process 1 of its PID namespace, so killing it ends all its descendants too.
 	stop := context.AfterFunc(ctx, func() { _ = p.Signal(syscall.SIGKILL) })
 	defer stop()
 	res, err := p.Wait()

@@ -1,7 +1,9 @@
 //go:build linux
 
 // This file sets up and measures each "peer", which here is one of the products that are compared: haobox, Pacemaker
-// and keepalived. A "case" is one kind of measurement; main.go lists them.
+// and keepalived. A "case" is one kind of measurement; main.go lists them. Each gives one or more "figures", which are
+// named after it. l.has reports whether a case was chosen, l.add prints a figure, and l.end takes the nodes down.
+// A totem has corosync's timeouts, and a site is a kind of simulated z/VM.
 
 package main
 
@@ -53,11 +55,10 @@ const (
 	cpuWindow    = 3 * checkSeconds * time.Second
 )
 
-// address of the addresses of the case cpu.
+// address returns the IP address of service number i in the case cpu.
 func address(i int) string { return fmt.Sprintf("10.77.%d.%d", 10+i/200, 1+i%200) }
 
-// conf is a cluster.conf with the services given, and the fence race given, ""
-// for the default.
+// conf returns a cluster.conf with the given services. race is the value of fence_race, or "" for the default.
 func conf(services, race string, t totem, s site) string {
 	declared := ""
 	if s == fiveFunctions {
@@ -107,9 +108,10 @@ status) alive ;;
 esac
 `
 
-// scriptPath is where a node has it.
+// scriptPath is where a node has nginxScript.
 const scriptPath = "/etc/nginx/service"
 
+// storyServices are the two services of most cases: a web server with its address, and an address alone.
 const storyServices = `    <service name="web" recovery="restart">
       <ip address="` + webAddress + bits + `"/>
       <script name="nginx" file="` + scriptPath + `"/>
@@ -119,7 +121,7 @@ const storyServices = `    <service name="web" recovery="restart">
     </service>
 `
 
-// manyServices has one address in each.
+// manyServices returns count services, each of which has only an address.
 func manyServices(count int) string {
 	b := &strings.Builder{}
 	for i := range count {
@@ -145,7 +147,7 @@ func (l *lab) startHaobox(ctx context.Context, services, race string, count int)
 			return err
 		}
 		if l.totem.disk != "" {
-			n.program(l.Haobox, "qdiskd", "--no-reboot") // not this machine
+			n.program(l.Haobox, "qdiskd", "--no-reboot") // A reboot would hit the machine that runs the lab.
 		}
 		n.program(l.Haobox, "fenced", "--join")
 		n.program(l.Haobox, "rgmanager")
@@ -156,9 +158,10 @@ func (l *lab) startHaobox(ctx context.Context, services, race string, count int)
 	return l.haoboxStarted(ctx, count)
 }
 
+// haoboxStarted waits until each node that is on shows count started services.
 func (l *lab) haoboxStarted(ctx context.Context, count int) error {
 	for _, n := range l.nodes {
-		if n.p == nil {
+		if n.p == nil { // The node is off.
 			continue
 		}
 		if err := eventually(ctx, "rgmanager on "+n.Name+" has all services started", func() error {
@@ -177,7 +180,7 @@ func (l *lab) haoboxStarted(ctx context.Context, count int) error {
 	return nil
 }
 
-// haobox measures ours.
+// haobox measures haobox in all cases that were chosen.
 func (l *lab) haobox(ctx context.Context) error {
 	err := l.losses(ctx, func(race string) error {
 		if err := l.startHaobox(ctx, storyServices, race, 2); err != nil {
@@ -197,33 +200,9 @@ func (l *lab) haobox(ctx context.Context) error {
 		}
 	}
 	if l.needsWebCluster() {
-		if err := l.startHaobox(ctx, storyServices, "none", 2); err != nil {
+		if err := l.haoboxWebCases(ctx); err != nil {
 			return err
 		}
-		if l.has("kill") {
-			if err := l.kill(ctx, "kill", time.Second); err != nil {
-				return err
-			}
-		}
-		if err := l.moves(ctx, func(service string, from, to *node) error {
-			_, err := from.command(ctx, l.Haobox, "clusvcadm", "-r", service, "-m", to.Name)
-			return err
-		}); err != nil {
-			return err
-		}
-		if l.has("crash") {
-			from, ring, survivor, err := l.crash(ctx, "crash", webURL)
-			if err != nil {
-				return err
-			}
-			agent, err := agentTime(ctx, l, survivor)
-			if err != nil {
-				return err
-			}
-			l.add("crash-ring", ring.Sub(from).Seconds())
-			l.add("crash-agent", agent.Seconds())
-		}
-		l.end()
 	}
 	if l.has("cpu") || l.has("memory") {
 		if err := l.startHaobox(ctx, manyServices(100), "", 100); err != nil {
@@ -246,8 +225,41 @@ func (l *lab) haobox(ctx context.Context) error {
 	return nil
 }
 
-// losses measures the losses of a node that need a cluster of their own. start boots
-// one, with the fence race given if the peer has one.
+// haoboxWebCases measures the cases kill, move, address and crash on one cluster of haobox.
+func (l *lab) haoboxWebCases(ctx context.Context) error {
+	if err := l.startHaobox(ctx, storyServices, "none", 2); err != nil {
+		return err
+	}
+	if l.has("kill") {
+		if err := l.kill(ctx, "kill", time.Second); err != nil {
+			return err
+		}
+	}
+	if err := l.moves(ctx, func(service string, from, to *node) error {
+		_, err := from.command(ctx, l.Haobox, "clusvcadm", "-r", service, "-m", to.Name)
+		return err
+	}); err != nil {
+		return err
+	}
+	if l.has("crash") {
+		crashedAt, newRingAt, survivor, err := l.crash(ctx, "crash", webURL)
+		if err != nil {
+			return err
+		}
+		agent, err := agentTime(ctx, l, survivor)
+		if err != nil {
+			return err
+		}
+		// Two parts of the outage: until corosync has reported the loss, and the run of the fence agent.
+		l.add("crash-ring", newRingAt.Sub(crashedAt).Seconds())
+		l.add("crash-agent", agent.Seconds())
+	}
+	l.end()
+	return nil
+}
+
+// losses measures those losses of a node that each need a new cluster. start boots one. race is as for startHaobox,
+// and the other peers ignore it.
 func (l *lab) losses(ctx context.Context, start func(race string) error) error {
 	defer func() { l.totem, l.site = shortToken, generous }()
 	for _, c := range []struct {
@@ -302,7 +314,7 @@ func (l *lab) moves(ctx context.Context, relocate func(service string, from, to 
 	return nil
 }
 
-// agentTime is how long the agent took that fenced the other node.
+// agentTime returns how long the fence agent took with which n has fenced the other node.
 func agentTime(ctx context.Context, l *lab, n *node) (time.Duration, error) {
 	out, err := n.command(ctx, l.Haobox, "fence_history", "--json")
 	if err != nil {
@@ -352,7 +364,7 @@ func (l *lab) memory() {
 	}
 }
 
-// kib is a line of /proc/PID/status (proc(5)).
+// kib returns the size in KiB that /proc/PID/status gives for a key (proc(5)), or 0.
 func kib(text, key string) int64 {
 	for line := range strings.Lines(text) {
 		if f := strings.Fields(line); len(f) == 3 && f[0] == key {
@@ -363,12 +375,12 @@ func kib(text, key string) int64 {
 	return 0
 }
 
-// foreign are processes that every peer has: corosync, and our own probes.
-var foreign = []string{"corosync", "labbench", "nginx"}
+// sharedPrograms run under every peer, so their processor time does not count as the peer's.
+var sharedPrograms = []string{"corosync", "labbench", "nginx"}
 
 // used is the processor time of the peer on both nodes so far: of the processes
 // that run, by /proc/PID/task/TID/schedstat in nanoseconds, and of their
-// children that have ended, by /proc/PID/stat.
+// children that have ended, by /proc/PID/stat. A process that ends meanwhile has no files, and adds nothing.
 func (l *lab) used() (sum time.Duration) {
 	for _, n := range l.nodes {
 		for _, pid := range proc.Tree(n.p.PID()) {
@@ -376,8 +388,8 @@ func (l *lab) used() (sum time.Duration) {
 			comm, _ := os.ReadFile(dir + "comm")
 			stat, _ := os.ReadFile(dir + "stat")
 			name := strings.TrimSpace(string(comm))
-			if slices.Contains(foreign, name) {
-				// Orphans of the peer end as children of process 1.
+			if slices.Contains(sharedPrograms, name) {
+				// The children of the node's process 1 count all the same, because it reaps the peer's orphans.
 				if pid != n.p.PID() {
 					continue
 				}
@@ -414,7 +426,7 @@ func childTime(stat string) time.Duration {
 	if i < 0 {
 		return 0
 	}
-	f := strings.Fields(stat[i+1:])
+	f := strings.Fields(stat[i+1:]) // f[0] is field 3.
 	if len(f) < 15 {
 		return 0
 	}
@@ -510,37 +522,9 @@ func (l *lab) pacemaker(ctx context.Context) error {
 		return err
 	}
 	if l.needsWebCluster() {
-		if err := l.startPacemaker(ctx, resources, 3); err != nil {
+		if err := l.pacemakerWebCases(ctx, resources); err != nil {
 			return err
 		}
-		if l.has("kill") {
-			if err := l.kill(ctx, "kill", 10*time.Second); err != nil {
-				return err
-			}
-			if _, err := l.nodes[0].command(ctx, "cibadmin", "--modify", "-o", "resources", "--xml-text",
-				`<op id="nginx-monitor" name="monitor" interval="1s"/>`); err != nil {
-				return err
-			}
-			pause(ctx, 2*settle)
-			if err := l.kill(ctx, "kill-1s", time.Second); err != nil {
-				return err
-			}
-		}
-		if err := l.moves(ctx, func(service string, from, to *node) error {
-			_, err := from.command(ctx, "crm_resource", "--move", "-r", service, "-N", to.Name)
-			return err
-		}); err != nil {
-			return err
-		}
-		if l.has("crash") {
-			// crash-ring is the part of the outage until corosync has reported the loss.
-			from, ring, _, err := l.crash(ctx, "crash", webURL)
-			if err != nil {
-				return err
-			}
-			l.add("crash-ring", ring.Sub(from).Seconds())
-		}
-		l.end()
 	}
 	if l.has("cpu") {
 		b := &strings.Builder{}
@@ -555,7 +539,45 @@ func (l *lab) pacemaker(ctx context.Context) error {
 	return nil
 }
 
-// keepalivedConf is one address with the defaults of VRRP.
+// pacemakerWebCases measures the cases kill, move, address and crash on one cluster of Pacemaker. resources has its
+// three primitives.
+func (l *lab) pacemakerWebCases(ctx context.Context, resources string) error {
+	if err := l.startPacemaker(ctx, resources, 3); err != nil {
+		return err
+	}
+	if l.has("kill") { // It is measured with a monitor every 10 s, and again with one every second.
+		if err := l.kill(ctx, "kill", 10*time.Second); err != nil {
+			return err
+		}
+		if _, err := l.nodes[0].command(ctx, "cibadmin", "--modify", "-o", "resources", "--xml-text",
+			`<op id="nginx-monitor" name="monitor" interval="1s"/>`); err != nil {
+			return err
+		}
+		pause(ctx, 2*settle)
+		if err := l.kill(ctx, "kill-1s", time.Second); err != nil {
+			return err
+		}
+	}
+	if err := l.moves(ctx, func(service string, from, to *node) error {
+		_, err := from.command(ctx, "crm_resource", "--move", "-r", service, "-N", to.Name)
+		return err
+	}); err != nil {
+		return err
+	}
+	if l.has("crash") {
+		// crash-ring is the part of the outage until corosync has reported the loss.
+		crashedAt, newRingAt, _, err := l.crash(ctx, "crash", webURL)
+		if err != nil {
+			return err
+		}
+		l.add("crash-ring", newRingAt.Sub(crashedAt).Seconds())
+	}
+	l.end()
+	return nil
+}
+
+// keepalivedConf returns the configuration of a node with one address and the defaults of VRRP. Node 1 has the higher
+// priority.
 func keepalivedConf(id int, addr string) string {
 	return fmt.Sprintf(`global_defs {
   router_id n%d
@@ -586,7 +608,7 @@ func (l *lab) keepalived(ctx context.Context) error {
 		if err := n.write("etc/keepalived.conf", keepalivedConf(i+1, vipAddress)); err != nil {
 			return err
 		}
-		// The node goes on when it is stopped.
+		// The loop keeps the node alive after keepalived has been stopped.
 		n.program("/bin/sh", "-c", "keepalived -n -l -f "+n.Dir+"/etc/keepalived.conf & while :; do sleep 1000; done")
 	}
 	if err := l.boot(ctx); err != nil {

@@ -1,7 +1,9 @@
 //go:build linux
 
 // This file has the stage: the process that builds the network, and runs the client, the simulated z/VM and two nodes
-// in namespaces. It injects the faults, and prints the outages. A "peer" is the product that is being measured.
+// in namespaces. It injects the faults, and prints the outages. A "peer" is the product that is being measured, such
+// as haobox or Pacemaker. A "figure" is one measured time. This program also runs its own helpers, the "parts", whose
+// main functions are at the end of the file.
 
 package main
 
@@ -35,8 +37,9 @@ const (
 	stageDir = "/mnt"
 	// stageAddress is where the client and the simulated z/VM are.
 	stageAddress = "10.77.0.254"
-	bits         = "/16"
-	zvmPort      = "44444"
+	// bits is the prefix length of all addresses.
+	bits    = "/16"
+	zvmPort = "44444"
 	// webAddress is the address of the service, vipAddress the one that is a
 	// service of its own, for which vipPort answers on each node.
 	webAddress = "10.77.1.1"
@@ -47,13 +50,13 @@ const (
 	// patience bounds every wait: Pacemaker needs half a minute to start,
 	// and minutes for 100 addresses on a busy machine.
 	patience = 6 * time.Minute
+	// lookTick is the pause between two tries of eventually.
 	lookTick = 20 * time.Millisecond
-	// settle is the pause before each act, so that what the one before began
-	// is over.
+	// settle is the pause before each fault or move, so that the cluster has recovered from the one before.
 	settle = 2 * time.Second
 )
 
-// eventually looks again and again until f gives no error.
+// eventually calls f until it returns no error, or patience has run out.
 func eventually(ctx context.Context, what string, f func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -90,7 +93,7 @@ var (
 	longToken  = totem{token: 10000, consensus: 12000}
 	// cmanConsensus is what cman and haobox make of <totem token="1000"/> on two nodes.
 	cmanConsensus = totem{token: 1000, consensus: 200}
-	// manualToken is what they make of the manual's cluster, which sets no timeout.
+	// manualToken is what they make of the manual's example cluster, which sets no timeout.
 	manualToken = totem{token: 10000, consensus: 2000}
 )
 
@@ -98,29 +101,30 @@ var (
 // nodes of one peer at a time.
 type lab struct {
 	options
-	boots int // It counts the clusters, so that each keeps its logs.
+	boots int // boots counts the clusters that were started, so that each keeps its own logs.
 	totem totem
-	site  site
+	site  site // site is how the simulated z/VM is set up.
 	nodes [2]*node
-	vm    *exec.Cmd
+	vm    *exec.Cmd // vm is the simulated z/VM, or nil.
 }
 
-// node is a machine of namespaces.
+// node is a simulated machine, made of Linux namespaces. Its exported fields are passed to nodeMain as JSON.
 type node struct {
 	ID    int
 	Name  string
 	Dir   string
-	Port  string // the stage's end of its cable
+	Port  string // Port is the stage's end of the node's network link.
 	Addr  string
 	Binds []sandbox.Bind
 	// Programs run on it from its start.
 	Programs []sandbox.Program
 
+	// p is process 1 of the node, or nil while the node is off. ended is closed when it has exited.
 	p     platform.Process
 	ended chan struct{}
 }
 
-// stage measures everything and writes the figures to standard output.
+// stage measures one peer and writes the figures to standard output. text has the options as JSON.
 func stage(ctx context.Context, text string) error {
 	l := &lab{totem: shortToken}
 	if err := json.Unmarshal([]byte(text), &l.options); err != nil {
@@ -140,38 +144,14 @@ func stage(ctx context.Context, text string) error {
 // add prints a figure.
 func (*lab) add(name string, value float64) { fmt.Printf("%s %.3f\n", name, value) }
 
-// newNode makes the folders of a node.
+// newNode makes the folders and files of a node, and lists where they are to be mounted.
 func (l *lab) newNode(id int) (*node, error) {
 	name := fmt.Sprint("n", id)
 	n := &node{
 		ID: id, Name: name, Dir: filepath.Join(stageDir, name), Port: fmt.Sprint("v", id),
 		Addr: fmt.Sprint("10.77.0.", id),
 	}
-	owner := func(string) (int, int) { return 0, 0 }
-	if u, err := user.Lookup("hacluster"); err == nil {
-		uid, _ := strconv.Atoi(u.Uid)
-		gid, _ := strconv.Atoi(u.Gid)
-		owner = func(d string) (int, int) {
-			if strings.Contains(d, "pacemaker") || strings.Contains(d, "/crm") {
-				return uid, gid
-			}
-			return 0, 0
-		}
-	}
-	for _, d := range []string{"run", "run/crm", "run/pacemaker", "log", "log/nginx", "log/cluster", "log/pacemaker",
-		"log/corosync", "shm",
-		"pacemaker", "pacemaker/cib", "pacemaker/pengine", "pacemaker/cores", "pacemaker/blackbox", "corosync",
-		"etc/corosync", "etc/cluster", "etc/nginx"} {
-		path := filepath.Join(n.Dir, d)
-		if err := os.MkdirAll(path, 0o755); err != nil {
-			return nil, err
-		}
-		uid, gid := owner("/" + d)
-		if err := os.Chown(path, uid, gid); err != nil {
-			return nil, err
-		}
-	}
-	if err := os.Chmod(filepath.Join(n.Dir, "shm"), 0o1777); err != nil {
+	if err := n.makeFolders(); err != nil {
 		return nil, err
 	}
 	bind := func(from, at string) {
@@ -191,15 +171,42 @@ func (l *lab) newNode(id int) (*node, error) {
 	if _, err := os.Lstat(agentPath); err == nil {
 		n.Binds = append(n.Binds, sandbox.Bind{From: l.Haobox, At: agentPath})
 	}
-	// Its processes find nothing of the machine's.
 	return n, errors.Join(
 		n.write("etc/nginx/nginx.conf", fmt.Sprintf(nginxConf, name)),
 		n.write("etc/corosync/corosync.conf", corosyncConf(l.totem)),
 	)
 }
 
-// agentPath is where Pacemaker and fenced look for the fence agent. It is ours
-// for both.
+// makeFolders makes the node's folders. Those of Pacemaker belong to its user, if the machine has that.
+func (n *node) makeFolders() error {
+	owner := func(string) (int, int) { return 0, 0 }
+	if u, err := user.Lookup("hacluster"); err == nil {
+		uid, _ := strconv.Atoi(u.Uid)
+		gid, _ := strconv.Atoi(u.Gid)
+		owner = func(d string) (int, int) {
+			if strings.Contains(d, "pacemaker") || strings.Contains(d, "/crm") {
+				return uid, gid
+			}
+			return 0, 0
+		}
+	}
+	for _, d := range []string{"run", "run/crm", "run/pacemaker", "log", "log/nginx", "log/cluster", "log/pacemaker",
+		"log/corosync", "shm", "pacemaker", "pacemaker/cib", "pacemaker/pengine", "pacemaker/cores",
+		"pacemaker/blackbox", "corosync", "etc/corosync", "etc/cluster", "etc/nginx"} {
+		path := filepath.Join(n.Dir, d)
+		if err := os.MkdirAll(path, 0o755); err != nil {
+			return err
+		}
+		uid, gid := owner("/" + d)
+		if err := os.Chown(path, uid, gid); err != nil {
+			return err
+		}
+	}
+	return os.Chmod(filepath.Join(n.Dir, "shm"), 0o1777)
+}
+
+// agentPath is where Pacemaker and fenced look for the fence agent. Both run haobox's agent, so that the comparison is
+// fair.
 const agentPath = "/usr/sbin/fence_zvmip"
 
 const nginxConf = `worker_processes 1;
@@ -245,7 +252,7 @@ func (n *node) read(name string) string {
 	return string(text)
 }
 
-// program adds one that runs on the node from its start.
+// program adds a program that the node starts when it boots.
 func (n *node) program(path string, args ...string) {
 	n.Programs = append(n.Programs, sandbox.Program{
 		Path: path, Args: append([]string{filepath.Base(path)}, args...), Output: filepath.Join(n.Dir, "log", "out"),
@@ -253,12 +260,12 @@ func (n *node) program(path string, args ...string) {
 	})
 }
 
-// environ is that of all programs of the nodes.
+// environ is the environment of all programs on the nodes.
 var environ = []string{
 	"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/", "LC_ALL=C", "HAOBOX_ENGINE=corosync",
 	// The daemons stay in the foreground and log as under systemd.
 	"NOTIFY_SOCKET=/run/notify",
-	// A node that cannot stop something would reboot: not this machine.
+	// A node that cannot stop something would reboot, and that must not hit the real machine.
 	"HAOBOX_HARD_DOWN=/bin/true",
 }
 
@@ -286,7 +293,7 @@ func (l *lab) prepare(withCorosync bool) error {
 func (l *lab) boot(ctx context.Context) error {
 	l.boots++
 	ready := filepath.Join(stageDir, "zvm")
-	_, _ = os.Remove(ready), os.Remove(zvmAudit)
+	_, _ = os.Remove(ready), os.Remove(zvmAudit) // An earlier cluster may have left them.
 	l.vm = exec.Command(l.Haobox, "smapid", "--listen", "tcp:"+stageAddress+":"+zvmPort, "--guests", "N1,N2",
 		l.site.authorize(), "CMANAGER:SECRET", "--quiet", "--control", zvmSocket, "--ready-file", ready,
 		"--audit", zvmAudit, "--on-logoff", l.Self+" "+partOff+" "+stageDir+` "$1"`)
@@ -298,37 +305,42 @@ func (l *lab) boot(ctx context.Context) error {
 		return err
 	}
 	for _, n := range l.nodes {
-		text, err := json.Marshal(n)
-		if err != nil {
-			return err
-		}
-		out, err := os.Create(filepath.Join(n.Dir, "log", "node"))
-		if err != nil {
-			return err
-		}
-		n.p, err = proc.Runner{}.Start(context.WithoutCancel(ctx),
-			platform.Cmd{
-				Path: l.Self, Args: []string{"labbench", partNode, string(text)}, Stdout: out, Stderr: out,
-				Private: true,
-			})
-		out.Close()
-		if err != nil {
-			return err
-		}
-		n.ended = make(chan struct{})
-		go func() { _, _ = n.p.Wait(); close(n.ended) }()
-		if err := os.WriteFile(filepath.Join(stageDir, strings.ToUpper(n.Name)+".pid"), fmt.Append(nil, n.p.PID()),
-			0o600); err != nil {
-			return err
-		}
-		if err := sandbox.Plug(n.Port, netip.MustParseAddr(n.Addr), n.p.PID()); err != nil {
+		if err := l.startNode(ctx, n); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// end takes everything of a peer away.
+// startNode starts process 1 of a node, and connects the node to the bridge.
+func (l *lab) startNode(ctx context.Context, n *node) error {
+	text, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	out, err := os.Create(filepath.Join(n.Dir, "log", "node"))
+	if err != nil {
+		return err
+	}
+	n.p, err = proc.Runner{}.Start(context.WithoutCancel(ctx), platform.Cmd{
+		Path: l.Self, Args: []string{"labbench", partNode, string(text)}, Stdout: out, Stderr: out, Private: true,
+	})
+	out.Close()
+	if err != nil {
+		return err
+	}
+	n.ended = make(chan struct{})
+	go func() { _, _ = n.p.Wait(); close(n.ended) }()
+	// offMain finds the process by this file, which has the name of the z/VM guest.
+	pidFile := filepath.Join(stageDir, strings.ToUpper(n.Name)+".pid")
+	if err := os.WriteFile(pidFile, fmt.Append(nil, n.p.PID()), 0o600); err != nil {
+		return err
+	}
+	return sandbox.Plug(n.Port, netip.MustParseAddr(n.Addr), n.p.PID())
+}
+
+// end stops the nodes and the simulated z/VM, and removes the nodes' folders. With l.Keep, it saves their logs first.
+// It cleans up as far as it can, and ignores errors.
 func (l *lab) end() {
 	for i, n := range l.nodes {
 		if n == nil {
@@ -369,8 +381,8 @@ func (l *lab) tail() {
 	}
 }
 
-// off cuts the node's power: the wire first, for a network may outlive its
-// processes and answer for its addresses, then every process.
+// off cuts the node's power. It unplugs the node before it kills the processes, because a network namespace may
+// outlive them and keep answering for its addresses.
 func (n *node) off() {
 	if n.p == nil {
 		return
@@ -409,8 +421,8 @@ func (l *lab) node(name string) (n, other *node, err error) {
 func (n *node) killWeb() error {
 	found := 0
 	for _, pid := range proc.Tree(n.p.PID()) {
-		if comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)); string(comm) == "nginx\n" &&
-			syscall.Kill(pid, syscall.SIGKILL) == nil {
+		comm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid)) // The process may have ended.
+		if string(comm) == "nginx\n" && syscall.Kill(pid, syscall.SIGKILL) == nil {
 			found++
 		}
 	}
@@ -420,8 +432,8 @@ func (n *node) killWeb() error {
 	return nil
 }
 
-// kill measures the death of the web server, at a moment that has nothing to do
-// with when the peer looks at it.
+// kill measures the outage after the web server is killed. The peer checks the server once per interval, so the kill
+// comes at a random point of that.
 func (l *lab) kill(ctx context.Context, name string, interval time.Duration) error {
 	c := newClient(ctx, "http://"+webAddress+"/")
 	defer c.close()
@@ -444,6 +456,7 @@ func (l *lab) kill(ctx context.Context, name string, interval time.Duration) err
 	return l.report(c, name, from)
 }
 
+// report prints the outage that the client has seen since from, as the figure name.
 func (l *lab) report(c *client, name string, from time.Time) error {
 	d, ok := outage(c.over(), from)
 	if !ok {
@@ -486,7 +499,7 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 	if err != nil {
 		return from, ring, nil, err
 	}
-	pause(ctx, warmUp+rand.N(settle)) // The fault has nothing to do with the heartbeats.
+	pause(ctx, warmUp+rand.N(settle)) // The fault comes at a random point between two heartbeats.
 	n, to, err := l.node(on)
 	if err == nil && l.site == directoryAsleep {
 		err = l.putDirectoryToSleep(ctx)
@@ -513,8 +526,8 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 	return from, ringAfter(to.read("ring"), from), to, l.report(c, name, from)
 }
 
-// ringAfter is the first line of a node's file of rings after a time: Unix
-// time in nanoseconds, and how many members.
+// ringAfter returns when a node was first alone in its ring after from, or zero. text is the file that ringMain
+// writes: each line has a Unix time in nanoseconds, and the number of members.
 func ringAfter(text string, from time.Time) time.Time {
 	for line := range strings.Lines(text) {
 		var ns int64

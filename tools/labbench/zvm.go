@@ -16,11 +16,13 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// site is a kind of z/VM. All of them take smapid's default time for a request.
+// This file has the cases that involve z/VM, which "haobox smapid" simulates.
+
+// site is a way in which z/VM is set up. All of them take smapid's default time for a request.
 type site int
 
 const (
-	// generous grants every function, so there are events.
+	// generous grants every function of SMAPI, so the cluster gets events about its guests.
 	generous site = iota
 	// fiveFunctions grants what IBM and Red Hat prescribe. The fence device declares that it is the only system.
 	fiveFunctions
@@ -36,6 +38,8 @@ const (
 	warmUp = 10 * time.Second
 	// pauseTime is how long a guest is paused. The token has 10 s.
 	pauseTime = 8 * time.Second
+	// storyServiceCount is the number of services in storyServices: "web" and "vip".
+	storyServiceCount = 2
 )
 
 // authorize is smapid's option for the user that fences.
@@ -63,7 +67,7 @@ func (l *lab) putDirectoryToSleep(ctx context.Context) error {
 		l.zvm(ctx, "fault", "function=Image_Query_DM,do=stall-response,delay=2m"))
 }
 
-// gather puts services of haobox on one node.
+// gather puts services of haobox on one node: it disables each of them, and enables it there.
 func (l *lab) gather(ctx context.Context, on *node, services ...string) error {
 	for _, s := range services {
 		for _, words := range [][]string{{"-d", s}, {"-e", s, "-m", on.Name}} {
@@ -80,8 +84,8 @@ func (l *lab) gather(ctx context.Context, on *node, services ...string) error {
 // It counts in how many pauses z/VM was asked for a status, and how many did harm. Harm ends the series.
 func (l *lab) pauses(ctx context.Context) error {
 	defer func() { l.end(); l.totem = shortToken }()
-	l.totem = manualToken
-	err := l.startHaobox(ctx, storyServices, "", 2)
+	l.totem = manualToken // These are corosync's timeouts in a cluster that sets none, as in the manual.
+	err := l.startHaobox(ctx, storyServices, "", storyServiceCount)
 	if err == nil {
 		err = l.gather(ctx, l.nodes[0], "web", "vip")
 	}
@@ -92,7 +96,7 @@ func (l *lab) pauses(ctx context.Context) error {
 	done, asked, harmful := 0, 0, 0
 	for ; done < l.Pauses && err == nil; done++ {
 		n := l.nodes[done%2]
-		pause(ctx, rand.N(settle)) // The token is somewhere else each time.
+		pause(ctx, rand.N(settle)) // A random wait lets the pause find the token in another place each time.
 		before := requests("Image_Status_Query")
 		n.pause(ctx)
 		queries := requests("Image_Status_Query") - before
@@ -129,7 +133,8 @@ func (l *lab) unharmed(ctx context.Context) error {
 	from := time.Now()
 	c := newClient(ctx, webURL)
 	defer c.close()
-	pause(ctx, time.Duration(l.totem.token+l.totem.consensus)*time.Millisecond-pauseTime+time.Second)
+	givenUpAfter := time.Duration(l.totem.token+l.totem.consensus) * time.Millisecond
+	pause(ctx, givenUpAfter-pauseTime+time.Second) // pauseTime has passed already, and the second is a margin.
 	if requests("Image_Deactivate")+requests("Image_Recycle") > 0 {
 		return errors.New("a node was fenced")
 	}
@@ -140,11 +145,11 @@ func (l *lab) unharmed(ctx context.Context) error {
 	if on != l.nodes[0].Name {
 		return fmt.Errorf("the service has moved to %s", on)
 	}
-	return l.haoboxStarted(ctx, 2)
+	return l.haoboxStarted(ctx, storyServiceCount)
 }
 
 // requests counts the calls of a function that this z/VM has finished.
 func requests(function string) int {
-	text, _ := os.ReadFile(zvmAudit)
+	text, _ := os.ReadFile(zvmAudit) // Without the file, there has been no call.
 	return strings.Count(string(text), `"function":"`+function+`"`)
 }

@@ -1,3 +1,5 @@
+// This file is a small web application for the lab. A test makes it misbehave by writing an "order" into a file.
+
 package main
 
 import (
@@ -26,8 +28,9 @@ const (
 	warmUp, lifetime = 4 * time.Second, 3 * time.Second
 )
 
-// serveHTTP adds its name to the file "starts", unless LAB_ALONE says that no cluster manages it. It names its machine
-// in each good answer, and obeys the order in the file NAME.MACHINE, or else NAME:
+// serveHTTP serves the application called name on the machine host. It adds name to the file "starts", unless
+// LAB_ALONE says that no cluster manages it. Each good answer names the machine in the header Server. It obeys the
+// order in the file NAME.MACHINE, or else NAME:
 //
 //	hang [UNIXMILLI]   accept connections, and answer none; with a time, only if this process was started before it
 //	error              answer 503
@@ -48,7 +51,7 @@ func serveHTTP(l net.Listener, name, host string) error {
 	var hangs, fails, dbDown, dbStalls atomic.Bool
 	obey := func() {
 		order, arg, _ := strings.Cut(cmp.Or(read(applications, name+"."+host), read(applications, name)), " ")
-		before, _ := strconv.ParseInt(arg, 10, 64)
+		before, _ := strconv.ParseInt(arg, 10, 64) // Only the order "hang" may have this argument.
 		oldProcess := arg == "" || began.UnixMilli() < before
 		hangs.Store(order == "hang" && oldProcess)
 		warmingUp := order == "warm-up" && time.Since(began) < warmUp
@@ -60,11 +63,12 @@ func serveHTTP(l net.Listener, name, host string) error {
 		}
 	}
 	obey()
-	go func() {
+	go func() { // It runs until the process exits.
 		for range time.Tick(orderInterval) {
 			obey()
 		}
 	}()
+	// A new process needs its database before it serves anything.
 	for dbStalls.Load() {
 		time.Sleep(orderInterval)
 	}
@@ -73,8 +77,7 @@ func serveHTTP(l net.Listener, name, host string) error {
 	}
 	return http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		needsDB := r.URL.Path == "/ready"
-		waitsForDB := func() bool { return needsDB && dbStalls.Load() }
-		for hangs.Load() || waitsForDB() {
+		for hangs.Load() || (needsDB && dbStalls.Load()) {
 			if r.Context().Err() != nil {
 				break
 			}

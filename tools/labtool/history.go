@@ -28,7 +28,8 @@ const (
 
 // A swap is a write of the history. Times are microseconds since 1970.
 type swap struct {
-	row            string
+	row string
+	// called is when it was sent, and answer when it was acknowledged. Without an answer, that is math.MaxInt64.
 	called, answer int64
 	// previous is the row that it has replaced in the table head. It is empty if the write was not acknowledged.
 	previous string
@@ -40,20 +41,22 @@ type history struct {
 	acknowledged []swap
 }
 
-// readHistory reads the file of "labtool write". It ignores a last line that is still being written.
+// readHistory reads the file of "labtool write". That has a line "call ROW TIME" before each write, and
+// "ok ROW TIME PREVIOUS WRITER" after each acknowledgement. A last line that is still being written is ignored.
 func readHistory(text string) (history, error) {
 	h := history{all: map[string]swap{}}
 	for line := range strings.Lines(text[:strings.LastIndexByte(text, '\n')+1]) {
-		f := append(strings.Fields(line), "", "", "", "")
-		at, err := strconv.ParseInt(f[2], 10, 64)
-		s, called := h.all[f[1]]
-		isCall := f[0] == "call" && !called
-		isAnswer := f[0] == "ok" && called && f[3] != ""
+		fields := append(strings.Fields(line), "", "", "", "") // The padding makes missing fields empty.
+		verb, row, timestamp, previous := fields[0], fields[1], fields[2], fields[3]
+		at, err := strconv.ParseInt(timestamp, 10, 64)
+		s, called := h.all[row]
+		isCall := verb == "call" && !called
+		isAnswer := verb == "ok" && called && previous != ""
 		switch {
 		case err == nil && isCall:
-			s = swap{row: f[1], called: at, answer: math.MaxInt64} // it may take effect at any later time
+			s = swap{row: row, called: at, answer: math.MaxInt64} // it may take effect at any later time
 		case err == nil && isAnswer:
-			s.answer, s.previous = at, f[3]
+			s.answer, s.previous = at, previous
 			h.acknowledged = append(h.acknowledged, s)
 		default:
 			return h, fmt.Errorf("the history has a bad line: %q", line)
@@ -66,7 +69,7 @@ func readHistory(text string) (history, error) {
 	return h, nil
 }
 
-// lost counts the acknowledged rows that are not among these.
+// lost counts the acknowledged rows that are not among rows, which it sorts in place.
 func (h history) lost(rows []string) (n int) {
 	slices.Sort(rows)
 	for _, s := range h.acknowledged {
@@ -90,14 +93,16 @@ func (h history) pause(since, now int64) time.Duration {
 	return time.Duration(max(longest, now-last)) * time.Microsecond
 }
 
-// register is the table head on one server that loses nothing.
+// register is the table head on one server that loses nothing. A write must return the row that was there, and leaves
+// its own. An empty previous means that the answer is unknown, and fits any state.
 var register = porcupine.Model{
 	Init: func() any { return noRow },
 	Step: func(state, row, previous any) (bool, any) { return previous == "" || previous == state, row },
 }
 
-// linearizable says why no single server can have given the answers after since. It checks windows that overlap by
-// half. A write outside a window, or without an answer, counts only if one inside has seen it.
+// linearizable returns an error unless a single server could have given the answers after since. It checks windows
+// that overlap by half. A write outside a window, or without an answer, counts only if one inside has seen it. Such a
+// write is added with an unknown answer, and so can also give a later window its initial state.
 func (h history) linearizable(since int64) error {
 	for first := 0; first < len(h.acknowledged); first += window / 2 {
 		part := h.acknowledged[first:min(first+window, len(h.acknowledged))]
@@ -126,14 +131,20 @@ func (h history) linearizable(since int64) error {
 	return nil
 }
 
-// rows compares the history with the database. The one word of rest, if any, is a time in seconds since 1970.
+// rows compares the history with the database. rest may have a time in seconds since 1970, from which on pauses and
+// linearizability are checked. Lost rows are always counted over the whole history.
 func rows(file, addr string, rest []string) error {
-	seconds, err := strconv.ParseFloat(append(rest, "0")[0], 64)
+	sinceText := "0"
+	if len(rest) > 0 {
+		sinceText = rest[0]
+	}
+	seconds, err := strconv.ParseFloat(sinceText, 64)
 	if err != nil {
 		return err
 	}
 	since, now := int64(seconds*1e6), time.Now().UnixMicro()
-	text, err := os.ReadFile(file) // before the rows, which must then have all of it
+	// The writer may still be running. The file is read first, so each write that it has is older than the query.
+	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}

@@ -1,3 +1,7 @@
+// This file measures outages as a client sees them. fetch logs a line "call N TIME" for each request, and a line
+// "ok N TIME STATUS" for each good answer. "labtool write" logs its writes to a database in the same format, so both
+// share readHistory and its terms: a swap is one request, and its field previous is the last word of its "ok" line.
+
 package main
 
 import (
@@ -13,12 +17,13 @@ import (
 )
 
 const (
+	// fetchPace is the time between two requests.
 	fetchPace = 10 * time.Millisecond
 	// requestLimit is the time after which a request counts as lost, even if it is answered later.
 	requestLimit = 250 * time.Millisecond
 )
 
-// fetch asks for a page over a new connection each time, until the process is ended. Its file has the format of write.
+// fetch asks for a page over a new connection each time, until the process is ended. It appends its log to file.
 func fetch(file, url string) error {
 	log, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
@@ -54,22 +59,22 @@ type outage struct{ from, to int64 }
 
 func (o outage) seconds() float64 { return float64(o.to-o.from) / 1e6 }
 
-// outages lists those that ended after since. They do not overlap.
+// outages lists the outages that ended after since. They do not overlap.
 func (h history) outages(since int64) (all []outage) {
-	var last int64
+	var lastAnswer int64 // It is 0 until the first answer, and no outage begins before that.
 	lost := false
 	byCall := func(a, b swap) int { return cmp.Compare(a.called, b.called) }
 	for _, s := range slices.SortedFunc(maps.Values(h.all), byCall) {
-		if s.previous == "" {
-			lost = last != 0
+		if s.previous == "" { // The request got no answer.
+			lost = lastAnswer != 0
 			continue
 		}
-		late := last != 0 && s.answer-s.called > requestLimit.Microseconds()
+		late := lastAnswer != 0 && s.answer-s.called > requestLimit.Microseconds()
 		interrupted := lost || late
-		if interrupted && s.answer > max(last, since) {
-			all = append(all, outage{last, s.answer})
+		if interrupted && s.answer > max(lastAnswer, since) {
+			all = append(all, outage{lastAnswer, s.answer})
 		}
-		last, lost = max(last, s.answer), false
+		lastAnswer, lost = max(lastAnswer, s.answer), false
 	}
 	return all
 }

@@ -39,7 +39,8 @@ const (
 	lockLimit = "150ms"
 )
 
-// Each write adds a row, and swaps its number with that of the write before it.
+// Each write adds a row. It also puts its number into the only row of the table head, and returns the number that was
+// there. So the history shows the order in which the writes took effect.
 const (
 	createTables = `create table rows (id bigint); create table head as select 0::bigint id, 0::bigint previous`
 	writeRow     = `with r as (insert into rows values (%[1]d)) ` +
@@ -73,7 +74,7 @@ func connect(addr string, limit time.Duration) (*session, error) {
 func login(c net.Conn, limit time.Duration) (*session, error) {
 	s := &session{TCPConn: c.(*net.TCPConn)}
 	s.in = bufio.NewReader(s)
-	// Protocol 3.0. A standby would log each write that it refuses.
+	// This is the startup message of protocol 3.0. Without log_min_messages, a standby would log each refused write.
 	hello := "\x00\x03\x00\x00user\x00postgres\x00lock_timeout\x00" + lockLimit + "\x00log_min_messages\x00fatal\x00"
 	if _, err := s.exchange("", hello, limit); err != nil {
 		c.Close()
@@ -117,39 +118,43 @@ func (s *session) query(text string, limit time.Duration) ([]string, error) {
 	return s.exchange("Q", text, limit)
 }
 
+// exchange sends a message, and reads the replies until the server is ready again. kind is the type of the message,
+// or "" for the startup message, which has none.
 func (s *session) exchange(kind, body string, limit time.Duration) (values []string, failed error) {
 	s.deadline = time.Now().Add(limit)
 	_ = s.SetWriteDeadline(s.deadline)
+	// The length counts its own four bytes, and the zero byte after the body.
 	message := binary.BigEndian.AppendUint32([]byte(kind), uint32(len(body)+5))
 	if _, err := s.Write(append(message, body+"\x00"...)); err != nil {
 		return nil, err
 	}
-	var said string
+	var serverError string
 	for {
 		var head struct {
 			Kind   byte
 			Length uint32
 		}
 		if err := binary.Read(s.in, binary.BigEndian, &head); err != nil {
-			return nil, fmt.Errorf("%w %s", err, said)
+			return nil, fmt.Errorf("%w %s", err, serverError)
 		}
 		data, err := io.ReadAll(io.LimitReader(s.in, int64(head.Length)-4))
 		if err != nil {
 			return nil, err
 		}
 		switch head.Kind {
-		case 'D': // after the number of columns and the length of the first
+		case 'D': // DataRow: the value follows the number of columns (2 bytes) and its own length (4 bytes).
 			values = append(values, string(data[min(6, len(data)):]))
-		case 'E':
-			said = strings.ReplaceAll(string(data), "\x00", " ")
-			failed = refusal(said)
-		case 'Z':
+		case 'E': // ErrorResponse
+			serverError = strings.ReplaceAll(string(data), "\x00", " ")
+			failed = refusal(serverError)
+		case 'Z': // ReadyForQuery
 			return values, failed
 		}
 	}
 }
 
-// dial returns the first connection that it gets. An attempt that nobody hears must not hold up the next one.
+// dial returns the first connection that it gets. It begins a new attempt at each pace without waiting for the
+// earlier ones, because an attempt that reaches no machine lasts until dialLimit.
 func dial(ctx context.Context, addr string, pace time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -202,6 +207,7 @@ type writer struct {
 	note    func(words ...any)
 }
 
+// run writes until ctx ends, and opens a new session whenever one is lost.
 func (w writer) run(ctx context.Context) {
 	for tick := time.Tick(w.pace); ctx.Err() == nil; <-tick {
 		s, err := w.open(ctx)
@@ -251,7 +257,8 @@ func (w writer) writeOne(s *session) bool {
 
 // write runs one writer for each address, or list of them with commas, until the process is ended. It appends
 // "call ROW TIME" to the file before each write, and "ok ROW TIME PREVIOUS WRITER" after one that was acknowledged.
-// Times are microseconds since 1970, and the writers are numbered from 1.
+// Times are microseconds since 1970, and the writers are numbered from 1. addrs must not be empty, and may begin with
+// a duration that replaces usualPace.
 func write(file string, addrs []string) error {
 	pace := usualPace
 	if d, err := time.ParseDuration(addrs[0]); err == nil {

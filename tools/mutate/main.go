@@ -59,9 +59,13 @@ func main() {
 // entry is what the lists say about a source file.
 type entry struct {
 	testedBy []string          // folders of other packages whose tests count too
-	harmless map[string]string // the reason for each key
+	harmless map[string]string // why a mutant is harmless, by its key, which names it without a line number
 }
 
+// readLists returns the entries of all lists, by source file. A list looks like this, and "#" begins a comment line:
+//
+//	FILE [FOLDER OF FURTHER TESTS]...
+//	<tab>KEY OF A HARMLESS MUTANT // REASON
 func readLists() (map[string]entry, error) {
 	all := map[string]entry{}
 	names, _ := filepath.Glob(lists) // the pattern is well-formed
@@ -76,8 +80,8 @@ func readLists() (map[string]entry, error) {
 			key, reason, _ := strings.Cut(strings.TrimSpace(line), " // ")
 			switch {
 			case len(words) == 0 || words[0][0] == '#':
-			case line[0] != '\t':
-				e = entry{words[1:], map[string]string{}}
+			case line[0] != '\t': // The line names a source file.
+				e = entry{testedBy: words[1:], harmless: map[string]string{}}
 				all[words[0]] = e
 			case e.harmless == nil || reason == "":
 				return nil,
@@ -125,7 +129,8 @@ func mutate(ctx context.Context, out io.Writer, args []string, o options) error 
 	return failure
 }
 
-// report prints what became of a file's mutants, and returns whether all is well.
+// report prints what became of a file's mutants, and returns whether all is well. A mutant that makes the tests hang
+// counts as noticed. A line of harmless is stale if it no longer excuses any mutant.
 func report(out io.Writer, f *file, harmless map[string]string) bool {
 	stale := maps.Clone(harmless)
 	var killed, hung, excused, survived int

@@ -1,6 +1,15 @@
 // This file makes the mutants of a source file. A mutant is one small change, such as a negated condition or a dropped
 // statement. To compile only once, instrument puts all mutants into the file together, each behind a call that tests
 // whether the environment variable MUTANT has its number.
+//
+// The calls go to these helpers, which are compiled into the package under test. Each gets the number of its mutant,
+// and behaves like the original code unless that mutant is on:
+//
+//	mutantOn(id)                    is true if the mutant is on
+//	mutantForce(id, to, value)      returns to in place of value
+//	mutantLogical(id, isAnd, a, b)  swaps && and ||; b is a function, so that it is evaluated only if needed
+//	mutantCompare(id, op, a, b)     is cmp.Compare, but makes op give the opposite result for equal values
+//	mutantArithmetic(id, op, a, b)  applies another operator than op
 
 package main
 
@@ -32,7 +41,7 @@ type mutant struct {
 	id   int // the value of MUTANT that switches it on
 	line int
 	key  string // names it without a line number
-	fate fate
+	fate fate   // what the tests have made of it
 }
 
 // file is a source file with all its mutants.
@@ -46,12 +55,12 @@ type file struct {
 	mutants []*mutant
 	edits   []edit
 
-	lastID   *int
-	function string
-	keys     map[string]int
+	lastID   *int           // the highest ID so far, shared by all files of the package
+	function string         // the function that is being visited
+	keys     map[string]int // how often each key has occurred, so that repetitions get a number
 }
 
-// edit replaces the text from pos to end. Order sorts the edits of one position.
+// edit replaces the text from pos to end. order sorts the edits of one position; see wrap.
 type edit struct {
 	pos, end token.Pos
 	order    int
@@ -65,7 +74,7 @@ func load(ctx context.Context, dir string, wanted []string) ([]*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	pkg := pkgs[0]
+	pkg := pkgs[0] // The pattern names one directory. If that is no package, pkg has the error.
 	if len(pkg.Errors) > 0 {
 		return nil, pkg.Errors[0]
 	}
@@ -159,6 +168,7 @@ func (f *file) instrument() []byte {
 	return append(out, f.text[done:]...)
 }
 
+// visit makes the mutants of one node, for ast.Inspect. It returns false to skip what is below the node.
 func (f *file) visit(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.CallExpr:
@@ -226,10 +236,10 @@ func (f *file) dropEach(list []ast.Stmt) {
 	}
 }
 
-// forceCondition makes a condition never hold, and always. For a || b and a && b, the
-// mutants of the operands do one half of that better.
+// forceCondition makes one mutant in which a condition is always false, and one in which it is always true. It leaves
+// out "a || b is false" and "a && b is true": changeOperator forces each operand that way, which is a finer test.
 func (f *file) forceCondition(e ast.Expr) {
-	op := logical(e)
+	op := logicalOperator(e)
 	if op != token.LOR {
 		f.force(e, false)
 	}
@@ -238,7 +248,8 @@ func (f *file) forceCondition(e ast.Expr) {
 	}
 }
 
-func logical(e ast.Expr) token.Token {
+// logicalOperator returns the operator of a && b or a || b, and token.ILLEGAL for any other expression.
+func logicalOperator(e ast.Expr) token.Token {
 	b, is := ast.Unparen(e).(*ast.BinaryExpr)
 	if !is {
 		return token.ILLEGAL
@@ -249,42 +260,50 @@ func logical(e ast.Expr) token.Token {
 	return token.ILLEGAL
 }
 
+// force makes a mutant in which a condition has a fixed value. "== true" gives an untyped result, which also fits
+// where a named bool type is expected.
 func (f *file) force(e ast.Expr, to bool) {
 	id := f.add(e, fmt.Sprintf("%s => %t", f.source(e), to))
 	f.wrap(e, fmt.Sprintf("(mutantForce(%d, %t, bool(", id, to), ")) == true)")
 }
 
-// changeOperator makes the mutants of a binary expression. "== true" gives an untyped result.
+// changeOperator makes the mutants of a binary expression that gremlins has chosen.
 func (f *file) changeOperator(e *ast.BinaryExpr) {
 	op := e.Op.String()
-	to := func(others map[string]string) int {
+	// addMutant adds the mutant that replaces op with its entry in others, and returns its ID.
+	addMutant := func(others map[string]string) int {
 		return f.add(e, fmt.Sprintf("%s %s %s => %s", f.source(e.X), op, f.source(e.Y), others[op]))
 	}
 	if f.wants(e.OpPos, "CONDITIONALS_NEGATION") {
-		id := to(map[string]string{"==": "!=", "!=": "==", "<": ">=", "<=": ">", ">": "<=", ">=": "<"})
+		id := addMutant(map[string]string{"==": "!=", "!=": "==", "<": ">=", "<=": ">", ">": "<=", ">=": "<"})
+		// a < b becomes (bool(a < b) != mutantOn(ID)).
 		f.wrap(e, "(bool(", fmt.Sprintf(") != mutantOn(%d))", id))
 	}
 	switch {
 	case f.wants(e.OpPos, "CONDITIONALS_BOUNDARY"):
-		id := to(map[string]string{"<": "<=", "<=": "<", ">": ">=", ">=": ">"})
+		id := addMutant(map[string]string{"<": "<=", "<=": "<", ">": ">=", ">=": ">"})
+		// a < b becomes (mutantCompare(ID, "<", a, b) < 0).
 		f.wrap(e, fmt.Sprintf("(mutantCompare(%d, %q, ", id, op), ") "+op+" 0)")
 		f.replace(e.OpPos, op, ",")
 	case f.wants(e.OpPos, "ARITHMETIC_BASE") && f.isInteger(e):
-		id := to(map[string]string{"+": "-", "-": "+", "*": "/", "/": "*", "%": "*"})
+		id := addMutant(map[string]string{"+": "-", "-": "+", "*": "/", "/": "*", "%": "*"})
+		// a + b becomes mutantArithmetic(ID, '+', a, b).
 		f.wrap(e, fmt.Sprintf("mutantArithmetic(%d, '%s', ", id, op), ")")
 		f.replace(e.OpPos, op, ",")
 	case f.wants(e.OpPos, "INVERT_LOGICAL"):
-		id := to(map[string]string{"&&": "||", "||": "&&"})
+		id := addMutant(map[string]string{"&&": "||", "||": "&&"})
+		// a && b becomes (mutantLogical(ID, true, bool(a), func() bool { return bool(b) }) == true).
 		f.wrap(e, fmt.Sprintf("(mutantLogical(%d, %t, bool(", id, e.Op == token.LAND), ") }) == true)")
 		f.replace(e.OpPos, op, "), func() bool { return bool(")
 		for _, operand := range []ast.Expr{e.X, e.Y} {
-			if logical(operand) != e.Op {
+			if logicalOperator(operand) != e.Op { // In a chain such as a && b && c, the inner node forces its own.
 				f.force(operand, e.Op == token.LAND) // as if it were not there
 			}
 		}
 	}
 }
 
+// wants reports whether gremlins has chosen a kind of change for the operator at pos.
 func (f *file) wants(pos token.Pos, kind string) bool {
 	p := f.pos.Position(pos)
 	return slices.Contains(f.chosen[[2]int{p.Line, p.Column}], kind)
@@ -305,6 +324,7 @@ func (f *file) source(n ast.Node) string {
 	return string(r)
 }
 
+// add registers a mutant of a node, and returns its ID. The caller makes the edits.
 func (f *file) add(n ast.Node, change string) (id int) {
 	key := f.function + ": " + change
 	if f.keys[key]++; f.keys[key] > 1 {
@@ -315,7 +335,8 @@ func (f *file) add(n ast.Node, change string) (id int) {
 	return *f.lastID
 }
 
-// wrap puts text around a node, inside what has been put there before.
+// wrap puts text around a node, inside what has been put there before. At one position, the closing texts come first
+// (negative order, the newest first), and then the opening ones (positive order, the newest last).
 func (f *file) wrap(n ast.Node, before, after string) {
 	order := len(f.edits) + 1
 	f.edits = append(f.edits, edit{n.Pos(), n.Pos(), order, before}, edit{n.End(), n.End(), -order, after})

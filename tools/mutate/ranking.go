@@ -31,24 +31,32 @@ func newRanking(f *file, tests []*test) ranking {
 	return r
 }
 
+// reaching returns the tests that run the code of a mutant.
 func reaching(tests []*test, m *mutant) []*test {
 	return slices.DeleteFunc(slices.Clone(tests), func(x *test) bool { return !x.reaches[m.id] })
 }
 
-// add notes a clue that x is about the code around m. A kill weighs as much as the number of tests
-// that it took to find x, so that a test that sees what the others miss moves to the front.
+// functionName returns the function that a mutant is in. Its key has the form "FUNCTION: CHANGE".
+func functionName(m *mutant) string {
+	name, _, _ := strings.Cut(m.key, ": ")
+	return name
+}
+
+// add notes a clue that x is about the code around m. The tests that merely reach a mutant share a weight of 1. For a
+// kill, the caller passes the number of tests that it took to find x, so that a test that sees what the others miss
+// moves to the front.
 func (r ranking) add(x *test, m *mutant, weight float64) {
-	function, _, _ := strings.Cut(m.key, ": ")
+	function := functionName(m)
 	r[clue{x, function}] += weight
 	r[clue{x, ""}] += weight * sameFile
 }
 
 // sort puts those tests first that promise most for their processor time.
 func (r ranking) sort(tests []*test, m *mutant) {
-	function, _, _ := strings.Cut(m.key, ": ")
+	function := functionName(m)
 	score := make(map[*test]float64, len(tests))
 	for _, x := range tests {
-		score[x] = (r[clue{x, function}] + r[clue{x, ""}]) / float64(x.cpu+1)
+		score[x] = (r[clue{x, function}] + r[clue{x, ""}]) / float64(x.cpu+1) // x.cpu may be 0.
 	}
 	slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(score[b], score[a]) })
 }

@@ -3,6 +3,10 @@
 //  2. It runs each test alone, to learn how long it takes and which mutants it reaches.
 //  3. For each mutant, it runs the tests that reach it, the most promising first, until one fails.
 // A test that fails "kills" the mutant. A mutant that no test kills "survives", and shows a gap in the tests.
+//
+// A mutant is a small change of the source, such as "<" for "<="; the program gremlins lists the places for them. The
+// code in switches.go.txt is compiled into the package. It turns on the mutant that the variable MUTANT names, writes
+// those that are reached to MUTANT_LOG, and ends a run that exceeds MUTANT_CPU or MUTANT_WAIT.
 
 package main
 
@@ -71,10 +75,12 @@ type campaign struct {
 	// killers has the test that killed a mutant in an earlier run, by file and key. Without
 	// -resume it only decides which test runs first.
 	killers map[string]string
-	mu      sync.Mutex
+	// mu guards killers and the ranking of the present file, while mutants are tried in parallel.
+	mu sync.Mutex
 }
 
-// tryPackage finds the fate of each mutant in the wanted files of a package, and calls done after each file.
+// tryPackage finds the fate of each mutant in the wanted files of a package, and calls done after each file. listed
+// has what tools/mutate/lists says about each file: which other packages test it, and which mutants are harmless.
 func tryPackage(
 	ctx context.Context, dir string, wanted []string, listed map[string]entry, o options, done func(*file),
 ) error {
@@ -99,19 +105,19 @@ func tryPackage(
 		testedBy = append(testedBy, listed[f.name].testedBy...)
 	}
 	slices.Sort(testedBy)
-	t := &campaign{options: o, tmp: tmp, killers: map[string]string{}}
+	c := &campaign{options: o, tmp: tmp, killers: map[string]string{}}
 	for _, d := range slices.Compact(testedBy) {
-		if err := t.addTests(ctx, overlay, d); err != nil {
+		if err := c.addTests(ctx, overlay, d); err != nil {
 			return err
 		}
 	}
-	if len(t.tests) == 0 {
+	if len(c.tests) == 0 {
 		return errors.New("it has no tests; write some, or name the folders that test it after the file's name in " +
 			"tools/mutate/lists")
 	}
-	save := t.recall(filepath.Join(o.cache, dir, "killers.json"))
+	save := c.recall(filepath.Join(o.cache, dir, "killers.json"))
 	for _, f := range files {
-		err := t.tryFile(ctx, f, listed[f.name])
+		err := c.tryFile(ctx, f, listed[f.name])
 		save()
 		if err != nil {
 			return err
@@ -122,16 +128,16 @@ func tryPackage(
 }
 
 // tryFile finds the fate of each mutant in a file.
-func (t *campaign) tryFile(ctx context.Context, f *file, e entry) error {
-	tests := slices.DeleteFunc(slices.Clone(t.tests), func(x *test) bool {
+func (c *campaign) tryFile(ctx context.Context, f *file, e entry) error {
+	tests := slices.DeleteFunc(slices.Clone(c.tests), func(x *test) bool {
 		return x.dir != filepath.Dir(f.name) && !slices.Contains(e.testedBy, x.dir)
 	})
 	ranks := newRanking(f, tests)
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(max(t.workers, 1))
+	group.SetLimit(max(c.workers, 1))
 	for _, m := range f.mutants {
-		if !t.resume || e.harmless[m.key] == "" {
-			group.Go(func() error { return t.try(ctx, f.name+" "+m.key, m, reaching(tests, m), ranks) })
+		if !c.resume || e.harmless[m.key] == "" { // With -resume, a mutant that is listed as harmless is not tried.
+			group.Go(func() error { return c.try(ctx, f.name+" "+m.key, m, reaching(tests, m), ranks) })
 		}
 	}
 	return group.Wait()
@@ -139,11 +145,11 @@ func (t *campaign) tryFile(ctx context.Context, f *file, e entry) error {
 
 // recall reads the killers of earlier runs, and returns the function that saves them.
 // Errors do not matter: without the killers a run only takes longer.
-func (t *campaign) recall(name string) (save func()) {
+func (c *campaign) recall(name string) (save func()) {
 	text, _ := os.ReadFile(name)
-	_ = json.Unmarshal(text, &t.killers)
+	_ = json.Unmarshal(text, &c.killers)
 	return func() {
-		text, _ := json.Marshal(t.killers)
+		text, _ := json.Marshal(c.killers)
 		_ = os.MkdirAll(filepath.Dir(name), 0o755)
 		_ = os.WriteFile(name, text, 0o644)
 	}
@@ -179,10 +185,10 @@ func goCommand(ctx context.Context, dir string, args ...string) error {
 }
 
 // addTests builds the tests of a folder, and finds out which mutants each one reaches.
-func (t *campaign) addTests(ctx context.Context, overlay, dir string) error {
-	binary := filepath.Join(t.tmp, strings.ReplaceAll(dir, "/", "_")+".test")
+func (c *campaign) addTests(ctx context.Context, overlay, dir string) error {
+	binary := filepath.Join(c.tmp, strings.ReplaceAll(dir, "/", "_")+".test")
 	tags := "-tags=integration"
-	if t.plain {
+	if c.plain {
 		tags = "-tags="
 	}
 	build := []string{"test", "-c", tags, "-vet=off", "-overlay", overlay, "-o", binary, "./" + dir}
@@ -199,17 +205,18 @@ func (t *campaign) addTests(ctx context.Context, overlay, dir string) error {
 		return fmt.Errorf("listing the tests of %s: %w", dir, err)
 	}
 	for name := range strings.FieldsSeq(string(names)) {
-		whole, out, err := t.measure(ctx, test{dir: dir, binary: binary, name: name})
+		whole, out, err := c.measure(ctx, test{dir: dir, binary: binary, name: name})
 		if err != nil {
 			return err
 		}
-		t.tests = append(t.tests, t.split(ctx, whole, out)...)
+		c.tests = append(c.tests, c.split(ctx, whole, out)...)
 	}
 	return ctx.Err()
 }
 
-// split returns the subtests of a slow test that has printed out. A test stays whole if one of them cannot pass alone.
-func (t *campaign) split(ctx context.Context, whole *test, out string) (parts []*test) {
+// split returns the subtests of a slow test, so that a mutant needs only those that reach it. out is the test's
+// verbose output, which names them. A test stays whole if one of them cannot pass alone.
+func (c *campaign) split(ctx context.Context, whole *test, out string) (parts []*test) {
 	subtests := regexp.MustCompile(`(?m)^=== RUN +(`+whole.name+`/[^/\n]+)`).FindAllStringSubmatch(out, -1)
 	worthSplitting := whole.cpu >= splitAbove && len(whole.reaches) > 0
 	if !worthSplitting || len(subtests) < 2 {
@@ -221,7 +228,7 @@ func (t *campaign) split(ctx context.Context, whole *test, out string) (parts []
 			continue
 		}
 		done[sub[1]] = true
-		part, _, err := t.measure(ctx, test{dir: whole.dir, binary: whole.binary, name: sub[1]})
+		part, _, err := c.measure(ctx, test{dir: whole.dir, binary: whole.binary, name: sub[1]})
 		if err != nil {
 			return []*test{whole}
 		}
@@ -230,14 +237,15 @@ func (t *campaign) split(ctx context.Context, whole *test, out string) (parts []
 	return parts
 }
 
-// measure runs a test without a mutant.
-func (t *campaign) measure(ctx context.Context, x test) (*test, string, error) {
-	log := filepath.Join(t.tmp, "reached")
+// measure runs a test without a mutant. It returns the test with its times and the mutants that it reaches, and its
+// output.
+func (c *campaign) measure(ctx context.Context, x test) (*test, string, error) {
+	log := filepath.Join(c.tmp, "reached")
 	if err := os.WriteFile(log, nil, 0o600); err != nil {
 		return nil, "", err
 	}
 	began := time.Now()
-	cmd := t.command(ctx, []*test{&x}, "MUTANT_LOG="+log)
+	cmd := c.command(ctx, []*test{&x}, "MUTANT_LOG="+log)
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, "", fmt.Errorf("%s fails without a mutant: %w\n%s", x.name, err, out)
@@ -254,20 +262,20 @@ func (t *campaign) measure(ctx context.Context, x test) (*test, string, error) {
 }
 
 // command runs some tests of one binary.
-func (t *campaign) command(ctx context.Context, tests []*test, env ...string) *exec.Cmd {
+func (c *campaign) command(ctx context.Context, tests []*test, env ...string) *exec.Cmd {
 	var patterns []string
 	for _, x := range tests {
 		patterns = append(patterns, "^"+strings.ReplaceAll(regexp.QuoteMeta(x.name), "/", "$/^")+"$")
 	}
-	// macOS cannot limit memory.
+	// The error of ulimit is dropped, because macOS cannot limit memory.
 	script := fmt.Sprintf(`ulimit -d %d 2>/dev/null; exec "$@"`, memoryLimit)
 	cmd := exec.CommandContext(ctx, "sh", "-c", script, "sh",
 		tests[0].binary, "-test.short", "-test.failfast", "-test.v", "-test.run", strings.Join(patterns, "|"))
 	cmd.Dir = tests[0].dir
 	cmd.Env = slices.Concat(os.Environ(), env,
-		[]string{"TMPDIR=" + t.tmp, "RAPID_NOFAILFILE=true", "GOMAXPROCS=1", "GOGC=400"})
+		[]string{"TMPDIR=" + c.tmp, "RAPID_NOFAILFILE=true", "GOMAXPROCS=1", "GOGC=400"})
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.WaitDelay = time.Minute // for what the tests have left behind
+	cmd.WaitDelay = time.Minute // A process that the tests have left behind may keep their output open.
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd
 }
@@ -275,27 +283,27 @@ func (t *campaign) command(ctx context.Context, tests []*test, env ...string) *e
 // try finds the fate of a mutant with the tests that reach it, and keeps its killer under key. The killer of an
 // earlier run goes first; with -resume, it is trusted without a run. ranks orders the other tests, and learns from
 // each kill.
-func (t *campaign) try(ctx context.Context, key string, m *mutant, tests []*test, ranks ranking) (err error) {
-	t.mu.Lock()
-	killer := named(tests, t.killers[key])
+func (c *campaign) try(ctx context.Context, key string, m *mutant, tests []*test, ranks ranking) (err error) {
+	c.mu.Lock()
+	killer := named(tests, c.killers[key])
 	ranks.sort(tests, m)
-	t.mu.Unlock()
+	c.mu.Unlock()
 	if killer != nil {
 		tests = slices.Insert(slices.DeleteFunc(tests, func(x *test) bool { return x == killer }), 0, killer)
 	}
-	if killer != nil && t.resume {
+	if killer != nil && c.resume {
 		m.fate = fateKilled
 	} else {
-		m.fate, killer, err = t.findKiller(ctx, m, tests)
+		m.fate, killer, err = c.findKiller(ctx, m, tests)
 	}
 	if err != nil {
 		return err
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	delete(t.killers, key)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.killers, key)
 	if killer != nil {
-		t.killers[key] = killer.name
+		c.killers[key] = killer.name
 		// The weight is the number of tests that it took to find the killer.
 		ranks.add(killer, m, float64(1+slices.Index(tests, killer)))
 	}
@@ -313,8 +321,10 @@ func named(tests []*test, name string) *test {
 	return nil
 }
 
-// findKiller runs tests in batches that grow, until one fails. The test is nil if none does.
-func (t *campaign) findKiller(ctx context.Context, m *mutant, tests []*test) (fate, *test, error) {
+// findKiller runs tests in batches that grow, until one fails. The test is nil if none does. The first batches are
+// small because the first tests are the likeliest killers, and the later ones large to save starts of a process. A
+// batch has the tests of only one folder, because each folder has its own binary.
+func (c *campaign) findKiller(ctx context.Context, m *mutant, tests []*test) (fate, *test, error) {
 	if len(tests) == 0 {
 		return fateUnreached, nil, nil
 	}
@@ -322,7 +332,7 @@ func (t *campaign) findKiller(ctx context.Context, m *mutant, tests []*test) (fa
 	for size := 1; len(tests) > 0; size = min(size*3, largestBatch) {
 		var batch, rest []*test
 		for _, x := range tests {
-			inBudget := t.budget == 0 || spent < t.budget
+			inBudget := c.budget == 0 || spent < c.budget
 			hasRoom := len(batch) < size && inBudget
 			if hasRoom && x.dir == tests[0].dir {
 				batch, spent = append(batch, x), spent+x.cpu
@@ -333,7 +343,7 @@ func (t *campaign) findKiller(ctx context.Context, m *mutant, tests []*test) (fa
 		if batch == nil {
 			return fateUndecided, nil, nil
 		}
-		result, name, err := t.run(ctx, m, batch)
+		result, name, err := c.run(ctx, m, batch)
 		if result != fateSurvived {
 			return result, cmp.Or(named(batch, name), batch[0]), err
 		}
@@ -345,12 +355,12 @@ func (t *campaign) findKiller(ctx context.Context, m *mutant, tests []*test) (fa
 var failed = regexp.MustCompile(`--- FAIL: ([^/ ]+/[^/ ]+|[^/ ]+)`)
 
 // run runs one batch of tests with a mutant, and returns a test that failed.
-func (t *campaign) run(ctx context.Context, m *mutant, tests []*test) (fate, string, error) {
+func (c *campaign) run(ctx context.Context, m *mutant, tests []*test) (fate, string, error) {
 	cpu, wall := spinLimit, waitLimit
 	for _, x := range tests {
 		cpu, wall = cpu+patience*x.cpu, wall+patience*x.wall
 	}
-	cmd := t.command(ctx, tests, "MUTANT_CPU="+cpu.String(), "MUTANT_WAIT="+wall.String(),
+	cmd := c.command(ctx, tests, "MUTANT_CPU="+cpu.String(), "MUTANT_WAIT="+wall.String(),
 		"MUTANT="+strconv.Itoa(m.id))
 	out, err := cmd.Output()
 	exit, ended := errors.AsType[*exec.ExitError](err)
@@ -360,12 +370,12 @@ func (t *campaign) run(ctx context.Context, m *mutant, tests []*test) (fate, str
 	case ctx.Err() != nil || !ended:
 		return "", "", cmp.Or(ctx.Err(), err)
 	}
-	_ = cmd.Cancel() // what the tests have started and left behind
+	_ = cmd.Cancel() // This kills the processes that the tests have left behind, if there are any.
 	if all := failed.FindAllSubmatch(out, -1); all != nil {
 		return fateKilled, string(all[len(all)-1][1]), nil
 	}
 	if !exit.Exited() { // A signal has ended the tests, and none had failed before.
 		return fateHung, "", nil
 	}
-	return fateKilled, "", nil
+	return fateKilled, "", nil // The binary has failed without naming a test.
 }

@@ -18,7 +18,8 @@ import (
 	"time"
 )
 
-// A trait of an action tells the planner and the judgement what to expect of it.
+// A trait of an action tells the planner and the judgement what to expect of it. In the comments below, "it" is the
+// action, unless they say otherwise.
 type trait int
 
 const (
@@ -33,13 +34,13 @@ const (
 	lasts
 	// spoils: the application of a service does not serve, and the cluster has to find that out.
 	spoils
-	// kills: its process ends, so it is recovered even without a health check.
+	// kills: the application's process ends, so the service is recovered even without a health check.
 	kills
-	// answers: it still answers, so only a liveness check has it recovered.
+	// answers: the application still answers, so only a liveness check has the service recovered.
 	answers
 	// solitary: it needs a cluster that is well, so it is the only action of its round.
 	solitary
-	// everywhere: no restart and no other node helps.
+	// everywhere: the application fails on every node, so neither a restart nor a move helps.
 	everywhere
 	// blocks: the action blocks the port of a service, so only a check from another machine can see the fault.
 	blocks
@@ -55,6 +56,7 @@ const (
 	delaysFencing
 	// outlives: z/VM executes the orders that it has got during the fault, also after the repair.
 	outlives
+	// These three need a cluster with a quorum disk, with a database, or with at least three nodes.
 	needsDisk
 	needsDatabase
 	needsThree
@@ -120,6 +122,7 @@ func expandGroups(words []string) (names []string) {
 			names = append(names, word)
 		}
 		for _, a := range actions {
+			// A word that is not a group has no trait, and so matches no action here.
 			inGroup := a.is(groups[word]) && a.is(calls) == (groups[word] == calls)
 			if !inGroup {
 				continue
@@ -147,6 +150,7 @@ func (a *action) suits(cluster shape) bool {
 	if !cluster.database {
 		return !a.is(needsDatabase)
 	}
+	// The rest are for the script services of an ordinary cluster, and are left out with a database.
 	return !a.is(gray|needsScripts|identity) &&
 		!slices.Contains(slices.Concat(serviceActions, configActions, applicationActions, ordinaryActions), a)
 }
@@ -173,6 +177,7 @@ var machineActions = []*action{
 		r.panicked[s.node()] = true
 		r.zvm("panic", guest(s.node()))
 	}},
+	// z/VM reports a kernel panic of a node that is in fact healthy.
 	{"rumour", "N", 1, 0, func(r *round, s step) {
 		if r.has(stalls) { // While the ring stands still, nothing refutes a false report.
 			r.doom(s.node())
@@ -269,7 +274,7 @@ var daemonActions = []*action{
 	}},
 }
 
-// unit is the one that an action such as kill-fenced is about.
+// unit returns the systemd unit that an action is about: haobox-fenced for kill-fenced.
 func (s step) unit() string { return "haobox" + s.name[strings.Index(s.name, "-"):] }
 
 func kill(r *round, s step) { r.signal(s.node(), "KILL", s.unit()) }
@@ -364,6 +369,7 @@ func (r *round) misbehave(s step, when, order, where string) {
 	r.operator("clusvcadm -r " + s.service() + where)
 }
 
+// guest returns the name that z/VM has for a node.
 func guest(node string) string { return strings.ToUpper(node) }
 
 // doom accepts that these nodes lose their power in this round, and tells the watcher so. The watcher forgets that
@@ -394,6 +400,7 @@ func (r *round) hang(node string) {
 	r.lab.do("freeze", node)
 }
 
+// cut runs a command of the lab that disturbs the network, and has the repair heal that.
 func (r *round) cut(command ...string) {
 	r.lab.do(command...)
 	r.mustHeal = true

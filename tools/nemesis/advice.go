@@ -1,6 +1,7 @@
 // This file tests the advice in haobox's messages. It finds the quoted commands in the output of "haobox status" and
 // of failed commands (the "tips"), and types them as an operator would who has no judgement of their own. Advice that
-// does harm, or that leads nowhere, then fails the round.
+// does harm, or that leads nowhere, then fails the round. A round is one run of faults and repairs on a test
+// cluster, the "lab", whose nodes are named n1, n2 and so on.
 
 package main
 
@@ -25,6 +26,7 @@ type tip struct {
 const aMember = "a member"
 
 var (
+	// quotedCommand matches a command in quotes. Its groups are the command, and where to type it, if that is said.
 	quotedCommand = regexp.MustCompile(
 		`"((?:haobox|systemctl|cman_tool|fence_ack_manual|cp|rm) [^"]+)"(?: on (n\d|a member|a node|another))?`)
 	// takeover matches the commands that go on without another node. Its group is the node that is said to be off.
@@ -41,7 +43,8 @@ var (
 // readTips returns the commands in a text that a node has printed.
 func readTips(node, text string) (tips []tip) {
 	for _, m := range quotedCommand.FindAllStringSubmatch(text, -1) {
-		t := tip{from: node, where: cmp.Or(m[2], node), command: m[1], rank: len(tips)}
+		command, where := m[1], cmp.Or(m[2], node)
+		t := tip{from: node, where: where, command: command, rank: len(tips)}
 		if !nodeName.MatchString(t.where) {
 			t.where = aMember
 		}
@@ -56,7 +59,8 @@ func readTips(node, text string) (tips []tip) {
 	return tips
 }
 
-// tips returns all that the page of a node advises. "There" is the first node that a problem names.
+// tips returns all that the status page of a node advises. If a remedy says to run a command "there", that means the
+// first node that the problem names.
 func (p page) tips(node string) (tips []tip) {
 	for _, x := range p.Problems {
 		where := node
@@ -77,10 +81,10 @@ func nextTip(tips []tip, typed map[tip]int) tip {
 func (r *round) consult(machines []string) (tips []tip, complaint error) {
 	for _, n := range machines {
 		p, err := r.page(n)
-		if err != nil {
+		if err != nil { // The message of a failed command may have advice, too.
 			tips = append(tips, readTips(n, p.text+err.Error())...)
 		} else {
-			err = p.good()
+			err = p.good() // It says why the status is not good.
 		}
 		tips = append(tips, p.tips(n)...)
 		if err != nil && complaint == nil {
@@ -113,11 +117,14 @@ func (r *round) follow(t tip) []tip {
 		line += " --yes"
 	}
 	if strings.Contains(help, "--wait TIME") {
+		// rest is the operator's usual patience, and slack stretches it on a slow computer.
 		line += fmt.Sprint(" --wait ", rest*r.lab.slack)
 	}
 	r.followed = append(r.followed, t.where+"# "+t.command)
 	out, err := r.lab.exec(t.where, commandLimit, "echo "+password+" | "+line+" 2>&1")
-	if m := joinLine.FindStringSubmatch(out); m != nil && err == nil {
+	// "haobox node invite NODE" prints a join command, which is then typed on that node.
+	m := joinLine.FindStringSubmatch(out)
+	if m != nil && err == nil {
 		t.where = cmp.Or(nodeName.FindString(t.command), t.from)
 		out, err = r.lab.exec(t.where, commandLimit, m[1]+" 2>&1")
 	}
@@ -129,8 +136,9 @@ func (r *round) follow(t tip) []tip {
 
 // followTakeoverAdvice follows the advice to go on without another node, on each node, while the faults of the round
 // last. A fault may hide every sign of life, so the operator confirms only what is true, as the advice demands.
+// It is in the table of actions, which passes each a step, but it needs none.
 func (r *round) followTakeoverAdvice(step) {
-	r.sleep(r.noticeLimit() - time.Since(r.injectedAt))
+	r.sleep(r.noticeLimit() - time.Since(r.injectedAt)) // Wait until the nodes must have noticed the fault.
 	for _, n := range r.shape.nodes() {
 		tips, _ := r.consult([]string{n})
 		i := slices.IndexFunc(tips, func(t tip) bool {
@@ -138,7 +146,8 @@ func (r *round) followTakeoverAdvice(step) {
 			if m == nil {
 				return false
 			}
-			return m[1] == "" || r.lab.is(m[1], "off")
+			saidToBeOff := m[1]
+			return saidToBeOff == "" || r.lab.is(saidToBeOff, "off")
 		})
 		if i >= 0 {
 			r.follow(tips[i])

@@ -1,6 +1,7 @@
 // This file checks that all parts of haobox give the same verdict about a cluster: "haobox status", "haobox doctor",
 // the health badge in luci, the alerts, and what the clients see. The "pager" is a script that the cluster runs for
-// each alert, and that appends the alert to a file.
+// each alert, and that appends the alert to a file. A round is one series of faults on the lab's cluster, and the
+// operator plays the administrator who follows haobox's advice.
 
 package main
 
@@ -35,6 +36,7 @@ var (
 	healthBadge   = regexp.MustCompile(`id="health"[^>]*><span class="badge (\w+)"`)
 )
 
+// withPager returns the cluster.conf with the pager as its alert program. In the replacement, $0 is the matched text.
 func (c conf) withPager() conf {
 	return c.replace(`</cluster>`, `<logging><alert name="page" program="/lab/page"/></logging>`+"\n$0")
 }
@@ -63,7 +65,7 @@ func (c *cluster) badge() (string, error) {
 		return c.lab.run(c.lab.ctx, toolLimit, nil, append(curl, args...)...)
 	}
 	text, err := browse(url + "/cluster/lab/")
-	if err == nil && !healthBadge.MatchString(text) {
+	if err == nil && !healthBadge.MatchString(text) { // There may be no session: log in, and fetch the page again.
 		text, err = browse("--data-urlencode", "username=admin", "--data-urlencode", "password="+c.consolePassword,
 			url+"/login", "--next", "-ksSL", "-b", cookies, url+"/cluster/lab/")
 	}
@@ -87,14 +89,14 @@ func openAlerts(log string) (open []alert) {
 			Kind    api.EventKind
 			Problem api.Problem
 		}
-		f := strings.SplitN(line, " ", 3)
-		readable := len(f) == 3 && json.Unmarshal([]byte(f[2]), &e) == nil
+		fields := strings.SplitN(line, " ", 3) // The pager writes the sender, its run, and the event as JSON.
+		readable := len(fields) == 3 && json.Unmarshal([]byte(fields[2]), &e) == nil
 		if !readable || e.Problem.Kind == "" {
 			continue
 		}
 		open = slices.DeleteFunc(open, func(a alert) bool { return sameProblem(a.Problem, e.Problem) })
 		if e.Kind == api.EventProblemBegan {
-			open = append(open, alert{e.Problem, f[0], f[1]})
+			open = append(open, alert{Problem: e.Problem, sender: fields[0], run: fields[1]})
 		}
 	}
 	return open
@@ -109,7 +111,7 @@ type verdicts struct {
 	// badge is "" if luci's node is away.
 	badge  string
 	alerts []alert
-	// served has an entry for each service that a client asks.
+	// served says, for each service that has a test client, whether that client gets answers.
 	served map[string]bool
 }
 
@@ -186,10 +188,12 @@ func (r *round) collectVerdicts(node string) (v verdicts, err error) {
 
 // agree waits until all parts say the same. The faults may last, but the cluster must have come to rest.
 func (r *round) agree(when string) error {
+	// There is nothing to compare without luci, which some runs do not start, or without a node that has quorum.
+	// r.member("") returns any such node.
 	if r.consolePassword == "" || r.member("") == "" {
-		return nil // A round of identity replaces machines, and luci would have to be connected to them again.
+		return nil
 	}
-	err := r.until(alertTime*r.lab.slack, func() error {
+	err := r.until(alertTime*r.lab.slack, func() error { // slack is the factor for a slow computer.
 		v, err := r.collectVerdicts(r.member(""))
 		if err == nil {
 			err = v.disagreement()
@@ -209,7 +213,7 @@ func (r *round) agree(when string) error {
 // reports that it has no redundancy, and advises a move. proveSuspects types that command.
 func (o *operator) proveSuspects() {
 	node := o.member("")
-	if node == "" || o.quiet() != nil {
+	if node == "" || o.quiet() != nil { // quiet returns an error unless all services are running and answering.
 		return
 	}
 	p, _ := o.page(node) // Without a page there is no advice.

@@ -45,7 +45,8 @@ func (c check) detection() time.Duration {
 	return c.interval + time.Duration(c.threshold-1)*max(c.interval, c.timeout) + c.timeout
 }
 
-// withChecks gives the services their health checks.
+// withChecks gives the services their health checks. It also removes the recovery policy of restartedService, and
+// makes the check of livenessService a liveness check.
 func (c conf) withChecks() conf {
 	for _, s := range c.services() {
 		if s != uncheckedService {
@@ -62,6 +63,15 @@ func (c check) element() string {
 		c.interval.Seconds(), c.timeout.Seconds(), c.threshold, c.grace.Seconds())
 }
 
+// applicationActions has for each action its name, its arguments (S is a service, T a target node), its weight in the
+// draw, its traits, and the function that injects it. The traits mean:
+//   - hidden: the round tests no promise of "haobox status".
+//   - spoils: the application does not serve, and the cluster has to find that out.
+//   - answers: the application still answers, so only a liveness check has it recovered.
+//   - everywhere: it fails on every node, so neither a restart nor a move helps.
+//   - kills: its process ends, so it is recovered even without a health check.
+//   - harmless: no service may be restarted for it.
+//   - blocks: only a check from another machine can see the fault.
 var applicationActions = []*action{
 	{"app-hang", "S", 4, hidden | spoils, func(r *round, s step) {
 		r.spoil(s, "", fmt.Sprint("hang ", time.Now().UnixMilli()))
@@ -114,6 +124,7 @@ func (r *round) spoil(s step, node, order string) {
 	r.track(s, node, func() { r.lab.remove(file) })
 }
 
+// track records a fault of an application. end removes the fault.
 func (r *round) track(s step, node string, end func()) {
 	r.spoiled = append(r.spoiled, &applicationFault{step: s, where: node, end: end, changed: time.Now()})
 }
@@ -136,7 +147,7 @@ func (s step) restartsNothing() bool {
 	return s.is(spoils) && !s.is(kills) && s.service() == uncheckedService
 }
 
-// needlessStarts judges the starts of a round.
+// needlessStarts returns an error if services were started more often than the steps of the plan justify.
 func (p plan) needlessStarts(starts []string) error {
 	var moved []string // The action warm-up moves its service, which is one start.
 	gentle := true     // No step is a reason for a recovery.
@@ -162,7 +173,7 @@ func (p plan) needlessStarts(starts []string) error {
 // endApplicationFaults ends those that have lasted long enough, and says why the others have not.
 func (r *round) endApplicationFaults() (err error) {
 	if err := r.needlessStarts(r.starts()); err != nil {
-		return final{err}
+		return final{err} // The caller must not wait for this to go away.
 	}
 	r.spoiled = slices.DeleteFunc(r.spoiled, func(f *applicationFault) bool {
 		f.noteStarts(r.starts())
@@ -187,9 +198,11 @@ func (f *applicationFault) noteStarts(starts []string) {
 // recovery only in a round with a single action, because other faults may prevent one.
 func (r *round) mustLast(f *applicationFault) error {
 	service, alone := f.service(), len(r.steps) == 1
-	age, node := time.Since(f.changed), r.lab.clients()[service]
+	age := time.Since(f.changed)
+	// node is the one that answers the lab's client, or "".
+	node := r.lab.clients()[service]
 	restarted := f.starts > 0 && age > again // The pause "again" gives a new server the time to fail.
-	// An outage must last this long for watchStatus to get two answers after the time in which status may be good.
+	// "haobox status" may miss an outage for a while. The outage must outlast that by two queries of the status.
 	judgedAfter := r.allowance(service).good + 2*statusInterval + again
 	escaped := node != "" && node != f.where
 	curable := !f.restartsNothing() && !f.is(everywhere)

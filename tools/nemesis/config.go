@@ -1,5 +1,9 @@
 // This file has the actions that change cluster.conf while faults happen. It edits the file as text, with regular
 // expressions. Service sK has the address NETWORK.(99+K), so s1 has NETWORK.100.
+//
+// A round may draw the same action twice. So some patterns also match what they add, and then do not add it again. The
+// "operator" is the part of nemesis that acts as an administrator after the "repair", at which a round ends its
+// faults.
 
 package main
 
@@ -12,7 +16,7 @@ import (
 	"strings"
 )
 
-// hardService has hardrecovery="1".
+// hardService is the service with hardrecovery="1": a node that cannot stop it is fenced.
 const hardService = "s2"
 
 // longerToken is what the action "totem" adds, in milliseconds.
@@ -25,6 +29,7 @@ func (c conf) replace(pattern, with string) conf {
 	return conf(regexp.MustCompile(pattern).ReplaceAllString(string(c), with))
 }
 
+// number returns the value of the first attribute with that name, or 0.
 func (c conf) number(attribute string) int {
 	m := regexp.MustCompile(` ` + attribute + `="(\d+)"`).FindStringSubmatch(string(c))
 	if m == nil {
@@ -38,11 +43,12 @@ func (c conf) set(attribute string, n int) conf {
 	return c.replace(` `+attribute+`="\d+"`, fmt.Sprintf(` %s="%d"`, attribute, n))
 }
 
+// serviceElement returns a pattern for the services whose names match name. Its first group is the name.
 func serviceElement(name string) string { return `(?s) *<service name="(` + name + `)".*?</service>\n` }
 
 func (c conf) without(service string) conf { return c.replace(serviceElement(service), "") }
 
-// with adds the service after the last one that the cluster began with. It has the place in the lab of that number.
+// with adds the service sK after all others, in place of an earlier one of that name.
 func (c conf) with(k int, network string) conf {
 	name := fmt.Sprint("s", k)
 	return c.without(name).replace(`  </rm>`, fmt.Sprintf(`    <service name="%[1]s" recovery="relocate">
@@ -54,7 +60,7 @@ $0`, name, network, 99+k))
 
 var addressOfIP = regexp.MustCompile(`<ip address="([0-9.]+)`)
 
-// addresses has those of each service.
+// addresses returns the IP addresses of each service.
 func (c conf) addresses() map[string][]string {
 	all := map[string][]string{}
 	for _, s := range regexp.MustCompile(serviceElement(`s\d`)).FindAllStringSubmatch(string(c), -1) {
@@ -67,7 +73,9 @@ func (c conf) addresses() map[string][]string {
 
 func (c conf) services() []string { return slices.Sorted(maps.Keys(c.addresses())) }
 
-// Each of these changes lasts until the cluster is well with it. The operator then goes back to the first file.
+// Each of these changes lasts until the cluster is well with it. The operator then goes back to the first file. A row
+// has the name, the kinds of the arguments (S is a service, C one of badChanges), the weight, the traits, and the
+// function that makes the change.
 var configActions = []*action{
 	{"configure", "", 1, harmless, func(r *round, _ step) { r.configure(r.conf) }},
 	{"add-service", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.with(r.shape.count+1, r.lab.network)) }},
@@ -84,17 +92,19 @@ var configActions = []*action{
 	}},
 	{"fence-values", "", 1, 0, func(r *round, _ step) { r.configure(r.conf.fenceValues()) }},
 	{"typo", "", 1, 0, func(r *round, _ step) {
-		r.typo = true
+		r.typo = true // The password of the fence device is wrong until the round corrects it after the repair.
 		r.configure(r.conf.replace(`passwd="SECRET"`, `passwd="SECERT"`))
 	}},
 	{"change", "C", 4, optional | hidden, (*round).tryBadChange},
 }
 
+// secondAddress gives the service sK the further address NETWORK.15K.
 func (c conf) secondAddress(service, network string) conf {
 	ip := fmt.Sprintf(`<ip address="%s.15%s/24"/>`, network, service[1:])
 	return c.replace(`(?:`+regexp.QuoteMeta(ip)+`)?(<script name="`+service+`")`, ip+"$1")
 }
 
+// fenceValues changes a setting of fenced, and one of the fence devices.
 func (c conf) fenceValues() conf {
 	if !strings.Contains(string(c), "<fence_daemon") {
 		c = c.replace(`  <clusternodes>`, "  <fence_daemon/>\n$0")
@@ -119,7 +129,7 @@ func (c conf) spoil(change string, cluster shape, network string) conf {
 	case "name":
 		return c.replace(`<cluster name="lab"`, `<cluster name="other"`)
 	}
-	return c.with(cluster.count+1, network)
+	return c.with(cluster.count+1, network) // "same-version": the change is valid, but the caller keeps the version.
 }
 
 const activate = "cman_tool version -r -S"
@@ -139,9 +149,10 @@ func (r *round) spread(c conf) bool {
 }
 
 // configure gives a file the next version, copies it and activates it. If that fails anywhere, the operator does it
-// again after the repair. If it does not, all nodes must come to use the file without any help.
+// again after the repair. Otherwise the version is noted in r.activated, and all nodes must come to use the file
+// without any help.
 func (r *round) configure(c conf) {
-	r.version += 2 // The one between is that of a rollback.
+	r.version += 2 // If haobox rolls a change back, that takes the next version.
 	r.conf = c.set("config_version", r.version)
 	copied, version := r.spread(r.conf), r.version
 	command := activate
@@ -169,7 +180,7 @@ func (r *round) tryBadChange(s step) {
 	} else {
 		copied = r.spread(r.conf) && copied
 	}
-	if !copied {
+	if !copied { // A node may have the wrong file, so the operator must activate r.conf again.
 		r.activated.Delete(r.conf.number("config_version"))
 	}
 }

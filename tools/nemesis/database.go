@@ -1,5 +1,6 @@
-// This file plays the rounds of a cluster that runs one replicated PostgreSQL instead of the web applications. The
-// name of such a cluster ends in d, r or m (see shape).
+// This file plays the rounds of a cluster that runs one replicated PostgreSQL instead of the web applications. A round
+// injects faults, ends them in its "repair", and checks that the cluster recovers. The lab's watcher logs what runs
+// where in watch.log, and the simulated z/VM logs each logoff in power.log.
 //
 // Several writers insert rows all the time: one through the address of the service, one with a list of all hosts, and
 // one on each node. The last ones would find a primary that the cluster does not know of. The writers record each
@@ -30,7 +31,7 @@ const (
 	sitePace = "250ms"
 )
 
-// These are numbers of writers in the history.
+// These select a writer in the history: any, the one that uses the address of the service, or the one with all hosts.
 const anyWriter, atAddress, allHosts = "", "1", "2"
 
 // roles stand for nodes in the line of a round with a database. A node has its role when the round begins.
@@ -58,6 +59,8 @@ type databaseState struct {
 	broken error
 }
 
+// The columns are: the name, a letter for each argument (N is a node), the weight with which it is drawn, its traits,
+// and the function that injects it. r.mend has what the repair must undo.
 var databaseActions = []*action{
 	{"kill-postgres", "N", 3, needsDatabase, func(r *round, s step) { r.on(s.node(), "pkill -KILL -o -x postgres") }},
 	{"stall-postgres", "N", 2, needsDatabase, func(r *round, s step) {
@@ -85,7 +88,8 @@ func (r *round) cutPower(nodes ...string) {
 	}
 }
 
-// freezeAtOnce starts no process, which can take seconds on a busy computer.
+// freezeAtOnce freezes nodes at almost the same instant. Unlike a crash, that needs no new process, which can take
+// seconds to start on a busy computer.
 func (r *round) freezeAtOnce(nodes []string) {
 	for _, n := range nodes {
 		r.setFrozen(n, true)
@@ -95,7 +99,7 @@ func (r *round) freezeAtOnce(nodes []string) {
 // ail sends a postmaster a signal after which it takes no new connection. The sessions of the writer go on. The
 // repair does not end this fault: the cluster has to find it.
 func (r *round) ail(node, signal string) {
-	_, leader := r.lab.state(node)
+	_, leader := r.lab.state(node) // leader is the ID of the machine's first process.
 	pid, err := r.lab.exec(node, toolLimit, "p=$(head -n 1 "+dataFolder+"/postmaster.pid) && "+
 		"grep -qx postgres /proc/$p/comm && kill -"+signal+" $p && echo $p")
 	if err == nil {
@@ -151,7 +155,7 @@ func (l *lab) startWriters(nodes []string, pace string) error {
 	return nil
 }
 
-// pair gives the node of the database and its successor or "heir", which is the synchronous standby.
+// pair returns the node of the database and its successor or "heir", which is the synchronous standby.
 func (s status) pair() (primary, standby string) {
 	for _, g := range s.Services {
 		if g.Name == "service:"+database {
@@ -161,7 +165,7 @@ func (s status) pair() (primary, standby string) {
 	return "", ""
 }
 
-// cast gives the steps with nodes in the place of roles.
+// cast returns a copy of the steps in which each of the roles is replaced with the node that has it.
 func (p plan) cast(primary, standby string) []step {
 	nodes := append([]string{primary, standby}, slices.DeleteFunc(p.shape.nodes(), func(n string) bool {
 		return n == primary || n == standby
@@ -195,23 +199,25 @@ func (r *round) playDatabase() error {
 	drawn, began := r.steps, time.Now()
 	r.steps = r.cast(r.primary, r.standby)
 	defer func() { r.steps = drawn }()
-	r.lab.remove("n?/expendable")
-	watch, power := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
+	r.lab.remove("n?/expendable") // These files mark the nodes that may lose their power, and there are none yet.
+	// Only what the logs gain from here on belongs to this round.
+	watchStart, powerStart := len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
 	err := r.injectFaults()
-	if err == nil { // Otherwise the state is saved as it is.
+	if err == nil { // After an error nothing is repaired, so that the state can be examined as it is.
 		r.repair()
 		err = r.recover()
 		err = cmp.Or(r.broken, err)
 	}
-	logoffs := r.lab.read("power.log")[power:]
+	logoffs := r.lab.read("power.log")[powerStart:]
 	// The first error wins: harm to a node or a service, a fence race without a winner, no recovery, and wrong rows.
-	harm := blameless(r.lab.read("watch.log")[watch:], logoffs, r.doomed, nil)
+	harm := blameless(r.lab.read("watch.log")[watchStart:], logoffs, r.doomed, nil)
 	race := r.oneWinner(logoffs)
 	rows := r.checkRows(began)
 	return cmp.Or(harm, race, err, rows)
 }
 
-// checkRows wants every row that was ever acknowledged, and a linearizable history since a time.
+// checkRows returns an error unless the database has every row that was ever acknowledged, and the history since began
+// is linearizable. It also puts a summary into r.rows, and counts the new rows.
 func (r *round) checkRows(began time.Time) error {
 	out, wrong := r.lab.run(r.lab.ctx, commandLimit, nil, r.lab.script, "client", r.lab.dir+"/shared/labtool", "rows",
 		r.lab.dir+"/rows", r.lab.network+databaseHost+":5432", fmt.Sprint(began.Unix()))
@@ -255,7 +261,8 @@ func (r *round) replicates() error {
 	return r.writable(r.repaired)
 }
 
-// writable wants a recent write, which began after a time, from both kinds of client that applications use.
+// writable returns nil if both kinds of client that applications use have had a write acknowledged that began after
+// since.
 func (r *round) writable(since time.Time) error {
 	history := r.lab.tail("rows")
 	if err := acknowledgedSince(history, atAddress, since); err != nil {

@@ -1,6 +1,9 @@
 // This file has the faults after which a PostgreSQL server is not in the state that the cluster has last seen: a
 // "foreign" start, which is one by someone other than the cluster, a slow replication link, a locked table, and a
 // power failure of all nodes from which the primary does not return.
+//
+// A round injects faults, and then ends them all in its "repair", which runs the functions in r.mend. r.away has the
+// nodes that must be brought back afterwards. The folder shared/ctl of the lab is /lab/ctl on each node.
 
 package main
 
@@ -14,7 +17,7 @@ import (
 )
 
 const (
-	// foreignLimit is for a start or a restart by hand, before LAB_SLACK.
+	// foreignLimit bounds a start or a restart by hand. The lab multiplies it by the factor LAB_SLACK.
 	foreignLimit = 10 * time.Second
 	// exposure is the least time for which the clients can reach a foreign server before the cluster's daemons start.
 	exposure = 2 * time.Second
@@ -32,6 +35,8 @@ var (
 	tables = []string{"pg_class", "pg_authid", "head"}
 )
 
+// The columns are: the name, a letter for each argument (N a node, W one of starters, K one of tables), the weight
+// with which it is drawn, its traits, and the function that injects it.
 var dbaActions = []*action{
 	{"foreign-boot", "NW", 12, needsDatabase | stalls, attempt((*round).foreignBoot)},
 	{"foreign-restart", "NW", 6, needsDatabase, attempt(func(r *round, s step) error {
@@ -58,6 +63,7 @@ func attempt(inject func(*round, step) error) func(*round, step) {
 func (r *round) foreignBoot(s step) error {
 	node, starter := s.node(), s.arg(aStarter)
 	const dropIns = "/etc/systemd/system/corosync.service.d"
+	// This drop-in holds corosync back at the next boot, for as long as the file hold.NODE exists.
 	prepare := fmt.Sprintf(`mkdir -p %s; printf '[Service]\nExecStartPre=sh -c "%s"\n' >%[1]s/later.conf`,
 		dropIns, fmt.Sprintf(untilRepair, "hold."+node))
 	if starter == "unit" {
@@ -71,6 +77,7 @@ func (r *round) foreignBoot(s step) error {
 	r.away = append(r.away, node)
 	r.failOver(node)
 	r.zvm("logon", guest(node))
+	// The boot has come far enough when D-Bus is up.
 	err := r.until(toolLimit*r.lab.slack, func() error {
 		_, err := os.Stat(r.lab.root(node) + "/run/dbus/system_bus_socket")
 		return err
@@ -78,7 +85,7 @@ func (r *round) foreignBoot(s step) error {
 	if err != nil {
 		return err
 	}
-	r.doom(node) // a boot makes the watcher forget
+	r.doom(node) // The node may be fenced. The lab's watcher has forgotten that at the boot.
 	_, err = r.lab.exec(node, foreignLimit, "/lab/dba start "+starter)
 	r.sleep(exposure)
 	return err
@@ -93,16 +100,18 @@ func (o *operator) disableUnits() {
 func (r *round) slowLink(s step) error {
 	to := r.lab.address(s.node())
 	if s.node() == r.primary {
-		to = r.lab.address("n1") + "-" + r.lab.address("n9")
+		to = r.lab.address("n1") + "-" + r.lab.address("n9") // This range has all machines that can be nodes.
 	}
 	r.mend = append(r.mend, func() {
 		r.on(r.primary, "tc qdisc del dev eth0 root; nft delete table ip narrow; ip link set eth0 gso_max_segs 65535")
 	})
+	// nft puts the packets from PostgreSQL's port into a class of tc that has the low rate. The repair, which is
+	// registered above, also cleans up if this fails halfway.
 	err := r.on(r.primary, "tc qdisc add dev eth0 root handle 1: htb && ip link set eth0 gso_max_segs 1 && "+
 		"tc class add dev eth0 parent 1: classid 1:1 htb rate "+linkRate+" && "+
 		"nft 'add table ip narrow; add chain ip narrow out { type filter hook postrouting priority 0; }; "+
 		"add rule ip narrow out ip daddr "+to+" tcp sport 5432 meta priority set 1:1'")
-	// The writers would just slow down. This much WAL takes the link 6 s.
+	// The writers would only slow down, and cause no backlog. So write an amount of WAL that takes the link 6 s.
 	r.start(r.primary, "timeout 5 "+psql+` -c "select pg_logical_emit_message(false, '', repeat('x', 48000))"`)
 	return err
 }
@@ -113,6 +122,7 @@ func (r *round) lockTable(s step) error {
 	name := "lock." + s.arg(aTable)
 	ended := make(chan error, 1)
 	r.lab.write("shared/ctl/"+name, "")
+	// The session takes the lock, has the WAL sent, creates the file NAME.held, and then waits for the repair.
 	r.busy.Go(func() {
 		_, err := r.lab.exec(r.primary, labLimit, fmt.Sprintf("PGCONNECT_TIMEOUT=3 "+psql+
 			` -c 'begin; lock %s; select pg_switch_wal()' -c '\! echo held >/lab/ctl/%s.held; `+untilRepair+"'",
@@ -134,7 +144,7 @@ func (r *round) lockTable(s step) error {
 // help, unless an earlier fault of the round may have left the primary without a synchronous standby.
 func (r *round) blackoutNoPrimary(step) {
 	// The nodes must take writes only if this is the first fault of the round.
-	must := r.injectedAt.IsZero()
+	mustRecover := r.injectedAt.IsZero()
 	r.cutPower(r.shape.nodes()...)
 	r.keepOff(r.primary)
 	r.zvm("guest", guest(r.primary), "off")
@@ -145,10 +155,10 @@ func (r *round) blackoutNoPrimary(step) {
 		}
 	}
 	limit := patience
-	if must {
+	if mustRecover {
 		limit = r.limit
 	}
-	if err := r.until(limit, func() error { return r.writable(off) }); err != nil && must {
+	if err := r.until(limit, func() error { return r.writable(off) }); err != nil && mustRecover {
 		r.broken = fmt.Errorf("two nodes are back with the synchronous standby, but %w", err)
 	}
 }

@@ -1,5 +1,7 @@
 // This file takes snapshots of the machines' disks, puts them back, copies them and damages them. A "machine" is one
 // of the lab's containers, n1 to n9. The first ones are the cluster's nodes, and the others can boot copies of those.
+//
+// A lab controls the machines. A cluster is a lab that is up, and a round is one sequence of faults on a cluster.
 
 package main
 
@@ -17,7 +19,7 @@ import (
 // withSysinfo can replace one by the other in the binary.
 const sysinfo = "/etc/_sysinfo"
 
-// withSysinfo returns a copy of the lab's build that reads sysinfo. The caller removes it.
+// withSysinfo returns a copy of the lab's build that reads sysinfo. The caller removes it, even after an error.
 func (l *lab) withSysinfo() (build string, err error) {
 	build, err = os.MkdirTemp(filepath.Dir(l.build), "sysinfo.")
 	if err != nil {
@@ -38,8 +40,8 @@ func (l *lab) disk(machine string) string { return filepath.Join(l.dir, machine,
 
 // root is the root folder of a machine that is running.
 func (l *lab) root(machine string) string {
-	_, leader := l.state(machine)
-	return "/proc/" + leader + "/root"
+	_, systemdPID := l.state(machine)
+	return "/proc/" + systemdPID + "/root"
 }
 
 // install writes a file on a machine that is off.
@@ -59,7 +61,8 @@ func (c *cluster) snapshotFolder(node string, number int) string {
 	return filepath.Join(c.lab.dir, "snapshots", node, fmt.Sprint(number))
 }
 
-// takeSnapshots saves the disks of all nodes. A file that vanishes meanwhile is left out.
+// takeSnapshots saves the disks of all nodes. The nodes may be running, so a file can vanish during the copy, which is
+// why an error is only logged.
 func (r *round) takeSnapshots() {
 	r.snapshots++
 	for _, n := range r.shape.nodes() {
@@ -69,7 +72,8 @@ func (r *round) takeSnapshots() {
 	}
 }
 
-// putBack gives a machine that is off the disk that a node had so many snapshots ago, or else its oldest.
+// putBack restores a snapshot of node on machine, which must be off. age counts back from the newest snapshot, which
+// is 0, and stops at the oldest.
 func (c *cluster) putBack(node string, age int, machine string) error {
 	number := max(c.snapshots-age, 1)
 	err := c.lab.shell(`mkdir -p "$1"; cd "$1"; rm -rf etc var/lib; cp -a "$2/." .`,
@@ -81,13 +85,15 @@ func (c *cluster) putBack(node string, age int, machine string) error {
 // copiesOf returns the machines in which the copies of nodes boot: n5 for n1, n6 for n2, and so on.
 func copiesOf(nodes []string) (machines []string) {
 	for _, n := range nodes {
-		machines = append(machines, fmt.Sprintf("n%c", n[1]+maxCopied))
+		digit := n[1] // Only clusters of up to maxCopied nodes are copied, so the sum is a digit too.
+		machines = append(machines, fmt.Sprintf("n%c", digit+maxCopied))
 	}
 	return machines
 }
 
 // withCopies boots copies of nodes, calls do, and switches them off. They have the host names of their originals, and
-// those names lead to them.
+// on the copies those names resolve to the copies. The arguments of s say where they boot (aPlace), and how old their
+// snapshots are (aMoment).
 func (r *round) withCopies(s step, nodes []string, do func(copies []string) error) error {
 	copies, renames := copiesOf(nodes), ""
 	// renames is a script of sed for /etc/hosts. It deletes the line of each original, and gives that name to the line
@@ -125,12 +131,13 @@ func (l *lab) clusterFiles(machine string) (folders [][]string) {
 	for _, top := range []string{"etc/cluster", "etc/corosync", "var/lib/haobox"} {
 		var files []string
 		_ = fs.WalkDir(os.DirFS(l.root(machine)), top, func(path string, d fs.DirEntry, err error) error {
-			if err == nil && d.Type().IsRegular() {
+			if err == nil && d.Type().IsRegular() { // What is missing or has just vanished is skipped.
 				files = append(files, "/"+path)
 			}
 			return nil
 		})
-		// The files of a history must not crowd the others out, so only the last one of each counts.
+		// Numbered files, such as those of a history, must not crowd the others out. So of the names that differ only
+		// in their digits, only the last one is kept.
 		slices.Reverse(files)
 		files = slices.CompactFunc(files, func(a, b string) bool { return withoutDigits(a) == withoutDigits(b) })
 		if files != nil {
@@ -144,7 +151,8 @@ func withoutDigits(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(c rune) bool { return '0' <= c && c <= '9' }), "")
 }
 
-// pickFile returns the file of a rank, or "" if there is none. The ranks take the folders in turn.
+// pickFile maps any rank from 0 up to one of the files, or to "" if there are none. Consecutive ranks take the folders
+// in turn, so each folder is picked equally often, however many files it has.
 func pickFile(folders [][]string, rank int) string {
 	if len(folders) == 0 {
 		return ""
@@ -167,7 +175,7 @@ func spoilFile(file, damage string, choice int) error {
 		data = nil
 	case damage == "truncate":
 		data = data[:len(data)/2]
-	case len(data) > 0:
+	case len(data) > 0: // The damage is "flip".
 		data[choice/8%len(data)] ^= 1 << (choice % 8)
 	}
 	return os.WriteFile(file, data, 0o600)

@@ -3,7 +3,11 @@
 // never make such a round, so the planner draws them on purpose.
 //
 // An "order" is a request to z/VM to log a guest off. "power" is z/VM's log, with lines such as "12:00:00.000 N1
-// logoff".
+// logoff". The planner draws actions from its "bag", and selects them by their traits:
+//
+//   - needsFencing: a node fails, but keeps its power.
+//   - delaysFencing: z/VM switches a node off late, or not at all.
+//   - outlives: z/VM executes the orders that it received during the fault, even after the repair.
 
 package main
 
@@ -18,11 +22,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// fencingEvery says that every fourth round is one of fencing, unless it is one of operations.
+// fencingEvery says that every fourth round tests fencing, unless a round of the operator's commands is due.
 const fencingEvery = 4
 
-// A fault that lasts for a fencing goes on for a time between these two after corosync has made a new ring. The longer
-// one gives both sides of a fence race their turn.
+// The faults of such a round go on for a time between these two after corosync has formed a new ring. The longer one
+// gives both sides of a fence race their turn.
 const shortestFencing, longestFencing = 5 * time.Second, 20 * time.Second
 
 // orderDelays are the times after which a slow z/VM executes an order. The first is from the HAO manual's figure 21.
@@ -64,8 +68,8 @@ func (p plan) onlyFailure() (step, bool) {
 	return others[0], true
 }
 
-// awaitEmergencyStop checks that a failed node which has lost quorum stops its services while the faults last.
-// So must one whose rgmanager no longer answers.
+// awaitEmergencyStop checks that a failed node which has lost quorum stops its services while the faults last. So must
+// a node whose rgmanager no longer answers.
 func (r *round) awaitEmergencyStop() error {
 	failure, found := r.onlyFailure()
 	if !found {
@@ -73,7 +77,8 @@ func (r *round) awaitEmergencyStop() error {
 	}
 	node := failure.node()
 	return r.until(r.limit, func() error {
-		if s, _ := r.lab.status(node); s.Quorate || !r.lab.is(node, "on") {
+		s, _ := r.lab.status(node) // No answer counts as no quorum.
+		if s.Quorate || !r.lab.is(node, "on") {
 			return nil
 		}
 		for part, holder := range readParts(r.lab.read("watch.log")) {
@@ -105,22 +110,23 @@ func (p plan) nextBoot(power string) error {
 		if len(f) != 3 {
 			continue
 		}
-		at, _ := time.Parse(time.TimeOnly, f[0])
-		logon, booted := logons[f[1]]
-		if f[2] == "logon" {
-			logons[f[1]] = at
+		at, _ := time.Parse(time.TimeOnly, f[0]) // The simulated z/VM writes only valid times.
+		node, event := f[1], f[2]
+		logon, booted := logons[node]
+		if event == "logon" {
+			logons[node] = at
 			continue
 		}
 		tooSoon := booted && (at.Sub(logon)+day)%day < p.orderDelay()
-		if tooSoon && p.mustReturn(f[1], power) {
-			return fmt.Errorf("an order for an earlier boot has logged %s off again", f[1])
+		if tooSoon && p.mustReturn(node, power) {
+			return fmt.Errorf("an order for an earlier boot has logged %s off again", node)
 		}
 	}
 	return nil
 }
 
-// mustReturn reports whether the cluster itself has to log a node on again: it has fenced only that one, with slow
-// orders.
+// mustReturn reports whether the cluster itself has to log a node on again. That is so if z/VM executes orders late,
+// one node has failed, and no other node than this one was logged off.
 func (p plan) mustReturn(node, power string) bool {
 	_, found := p.onlyFailure()
 	logoffs := logoffsOf(node, power)
@@ -147,8 +153,8 @@ func (p plan) oneWinner(power string) error {
 // logoffsOf counts the logoffs of a node in z/VM's log.
 func logoffsOf(node, power string) int { return strings.Count(power, guest(node)+" logoff") }
 
-// doomForSplit accepts the loss of a node that only the other nodes cannot reach. Clients still can, so it may also
-// win against the others: as one of a pair, or as the master of a quorum disk.
+// doomForSplit allows a node that is cut off from the other nodes to lose its power in this round. It can still reach
+// z/VM, so it may also win and fence the others: as one of a pair, or as the master of a quorum disk.
 func (r *round) doomForSplit(node string) {
 	r.doom(node)
 	if r.shape.count == 2 || r.isDiskMaster(node) {
@@ -156,6 +162,7 @@ func (r *round) doomForSplit(node string) {
 	}
 }
 
+// isDiskMaster reports whether the quorum disk names a node as its master. The node nN has the ID N.
 func (r *round) isDiskMaster(node string) bool {
 	return r.shape.qdisk && node != "" &&
 		r.on(node, "haobox quorum disk show /dev/quorum | grep -q '^ *"+

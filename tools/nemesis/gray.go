@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// lengths are those of a gray fault, in percent of the token timeout, which most of haobox's limits follow.
+// lengths are the possible durations of a gray fault, in percent of the token timeout. Most of haobox's limits are
+// derived from that timeout.
 var lengths = []string{"10%", "40%", "75%", "130%", "270%", "600%"}
 
 // These are the allowances, before LAB_SLACK.
@@ -42,8 +43,12 @@ const (
 // systemDisks are the folders in which the daemons keep their state.
 var systemDisks = []string{"/var/lib/corosync", recordDisk}
 
+// grayFault are the traits of all these actions. hidden says that "haobox status" cannot know of the fault.
 const grayFault = gray | hidden
 
+// Each row has a name, the kinds of its arguments (N is a node, and L one of lengths), a weight that says how often it
+// is drawn, its traits, and the function that injects it. The trait severs says that the other nodes may take the node
+// for failed while the fault lasts. An optional action is drawn only on request.
 var grayActions = []*action{
 	{"blink", "NL", 3, grayFault | severs, lasting(func(r *round, s step) func() {
 		r.setPorts("down", s.node())
@@ -72,14 +77,16 @@ var grayActions = []*action{
 	{"freeze-qdiskd", "NL", 1, grayFault | needsDisk, lasting(freezeDaemon)},
 }
 
-// lasting makes an action of a fault that returns how it ends.
+// lasting turns a fault into an action that begins it, waits for the length of the step, and ends it. begin injects
+// the fault, and returns the function that ends it.
 func lasting(begin func(*round, step) (end func())) func(*round, step) {
 	return func(r *round, s step) {
 		if s.is(severs) {
 			r.mustHeal = true
-			r.doom(r.mayBeFenced(s)...)
+			r.doom(r.mayBeFenced(s)...) // These nodes may lose their power without failing the round.
 		}
-		began, end := time.Now(), begin(r, s)
+		began := time.Now()
+		end := begin(r, s)
 		r.sleep(r.length(s))
 		end()
 		r.grayEnd = time.Now()
@@ -89,21 +96,26 @@ func lasting(begin func(*round, step) (end func())) func(*round, step) {
 	}
 }
 
+// setPorts applies "ip link set" to the ports of some nodes at the lab's bridge br0, which plays the switch.
 func (r *round) setPorts(how string, nodes ...string) {
 	for _, n := range nodes {
 		r.lab.host(slices.Concat([]string{"ip", "-n", r.lab.name, "link", "set", "v" + n}, strings.Fields(how))...)
 	}
 }
 
+// filter returns a fault that has the lab's script drop some frames of a node.
 func filter(command, value string) func(*round, step) func() {
 	return func(r *round, s step) func() {
 		r.lab.do(command, s.node(), value)
-		r.lab.remove(s.node() + "/failed") // It may hand its services over.
+		// The script marks the node as failed, so that no service may leave it while it has power. But this node still
+		// works, and may hand its services over.
+		r.lab.remove(s.node() + "/failed")
 		return func() { r.lab.do("heal") }
 	}
 }
 
-// suspend is "lab freeze" and "lab thaw" without their marks, and fast.
+// suspend stops a node as a hypervisor would: it freezes its processes, and drops all that its kernel sends. Unlike
+// "lab freeze", it does not mark the node as failed, and it is fast enough for short faults.
 func suspend(r *round, s step) func() {
 	r.setFrozen(s.node(), true)
 	r.lab.loadRules(s.node(), "frozen.nft")
@@ -125,7 +137,7 @@ func (r *round) setFrozen(node string, frozen bool) {
 	if frozen || r.hasFailed(node) {
 		value = "1"
 	}
-	_ = os.WriteFile(r.lab.group(node)+"/cgroup.freeze", []byte(value), 0) // It may be off.
+	_ = os.WriteFile(r.lab.group(node)+"/cgroup.freeze", []byte(value), 0) // The node may be off.
 }
 
 // throttle does what cpu.max does, also where the lab has no controller for the processor.
@@ -151,7 +163,7 @@ func limitMemory(r *round, s step) func() {
 	if err != nil {
 		r.notes = append(r.notes, "the memory could not be limited")
 	}
-	return func() { _ = os.WriteFile(group+"/memory.high", []byte("max"), 0) } // It may be off.
+	return func() { _ = os.WriteFile(group+"/memory.high", []byte("max"), 0) } // The node may be off.
 }
 
 func canLimitMemory() bool {
@@ -186,11 +198,13 @@ type grayState struct {
 	grayEnd  time.Time
 }
 
+// percent returns the length of a step in percent of the token timeout, or 0 if it has none.
 func (s step) percent() int {
 	n, _ := strconv.Atoi(strings.TrimSuffix(s.arg(aLength), "%"))
 	return n
 }
 
+// length returns how long a step lasts. It uses the token timeout, in milliseconds, with which the round began.
 func (r *round) length(s step) time.Duration {
 	return time.Duration(r.first.number("token")*s.percent()/100) * time.Millisecond
 }
@@ -210,12 +224,13 @@ func (p plan) tolerable() bool {
 	return p.onlyGray() && sum < 100
 }
 
-// mayBeFenced returns the nodes that may be fenced while a step lasts. Behind a dead switch nobody reaches z/VM.
+// mayBeFenced returns the nodes that may be fenced while a step with the trait severs lasts.
 func (p plan) mayBeFenced(s step) []string {
 	hitsOneNode := s.node() != "" && len(p.steps) <= 1
+	onlyDeadSwitch := s.node() == "" && len(p.steps) == 1 // Nobody reaches z/VM then, so nobody can fence.
 	losesFrames := s.name == "loss" || s.name == "small-mtu"
 	switch {
-	case p.tolerable(), s.node() == "" && len(p.steps) == 1:
+	case p.tolerable(), onlyDeadSwitch:
 		return nil
 	case !hitsOneNode, p.shape.count == 2, losesFrames:
 		return p.shape.nodes() // Either side may lose the fence race, or be the one that corosync drops.
@@ -243,7 +258,8 @@ func (r *round) harmless(client, power string) error {
 		fencedTooLate(power, r.grayEnd.Add(orderAllowance*r.lab.slack)))
 }
 
-// lostTooMuch adds up the outages of each service in the client's log.
+// lostTooMuch returns an error if the outages of a service add up to more than cost, the time of the faults, plus the
+// allowance. In the client's log, an outage ends with "TIME up SERVICE OLD-NODE NEW-NODE SECONDS".
 func lostTooMuch(client string, cost, allowance time.Duration) error {
 	lost := map[string]time.Duration{}
 	for line := range strings.Lines(client) {
@@ -251,17 +267,19 @@ func lostTooMuch(client string, cost, allowance time.Duration) error {
 		if len(f) != 6 || f[1] != "up" {
 			continue
 		}
-		gap, _ := time.ParseDuration(f[5] + "s")
-		lost[f[2]] += gap
-		if lost[f[2]] > cost+allowance {
+		service, seconds := f[2], f[5]
+		gap, _ := time.ParseDuration(seconds + "s")
+		lost[service] += gap
+		if lost[service] > cost+allowance {
 			return fmt.Errorf("the clients of %s have lost %s, although the faults lasted %s and the allowance is %s",
-				f[2], lost[f[2]], cost.Round(100*time.Millisecond), allowance)
+				service, lost[service], cost.Round(100*time.Millisecond), allowance)
 		}
 	}
 	return nil
 }
 
-// fencedTooLate finds a logoff after a time in z/VM's log, which has only the time of day.
+// fencedTooLate returns an error if z/VM's log has a line "TIME GUEST logoff" after the time last. The log has only
+// the time of day, so "after" means within the next twelve hours.
 func fencedTooLate(power string, last time.Time) error {
 	const day = 24 * time.Hour
 	limit, _ := time.Parse(time.TimeOnly, last.Format("15:04:05.000"))

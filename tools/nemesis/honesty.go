@@ -1,6 +1,9 @@
 // This file checks that "haobox status" does not hide an outage. While the lab's client gets no answer from a service,
 // the round runs that command on every node. A "page" is its output. A page "conceals" the outage if the command exits
 // with 0. That is allowed only for the time that the cluster needs to notice the fault, the "allowance".
+//
+// A round injects one or more faults, its "steps". A step has the trait spoils if it breaks the application of a
+// service, and also the trait blocks if it does so by blocking the port.
 
 package main
 
@@ -30,8 +33,9 @@ type allowance struct {
 	onlyTotal bool
 }
 
-// allowanceOf computes that of a service from its check. ring is the time in which corosync misses a node, and margin
-// the time in which a node learns what another one knows. Status may be good for the sum of:
+// allowanceOf computes the allowance of a service from the times of its health check. ring is the time in which
+// corosync misses a node, and margin the time in which a node learns what another one knows. Status may be good for
+// the sum of:
 //   - the margin;
 //   - ring, if the round has any step that is not a fault of an application, because a node may then be lost;
 //   - the time in which a check detects a fault, if the application of this service has one. Only another node can
@@ -40,6 +44,8 @@ type allowance struct {
 // Beyond that, status may exit 0 during one slow move for each step of the former kind, and for the grace period of
 // the service's check.
 func (p plan) allowanceOf(service string, ring, margin time.Duration) allowance {
+	// The service has the health check of the lab's cluster.conf, or else haobox's built-in one. The latter also holds
+	// for a service that the round has added.
 	own := configured
 	if service == uncheckedService || !slices.Contains(p.shape.services(), service) {
 		own = builtIn
@@ -64,7 +70,8 @@ func (p plan) allowanceOf(service string, ring, margin time.Duration) allowance 
 	return a
 }
 
-// allowance leaves room for the longer token of the action "totem".
+// allowance returns that of a service in this round. It goes by corosync's token timeout at the start of the round,
+// which each step "totem" makes longer.
 func (r *round) allowance(service string) allowance {
 	token := r.first.number("token")
 	for _, s := range r.steps {
@@ -72,15 +79,17 @@ func (r *round) allowance(service string) allowance {
 			token += longerToken
 		}
 	}
-	return r.allowanceOf(service, ringTime(token), grace*r.lab.slack)
+	margin := grace * r.lab.slack // slack is a factor that stretches the time limits of the lab.
+	return r.allowanceOf(service, ringTime(token), margin)
 }
 
 // An outage is a time in which a service does not answer, with what one node has said meanwhile.
 type outage struct {
 	since time.Time
-	// number tells it from the next one: so often had the service come up before.
+	// number is how often the service had come up before. If that changes, another outage has begun.
 	number int
-	// last is the time of the last page if that has concealed the outage, and else zero. wasGood is its level.
+	// last is the time of the last page if that has concealed the outage, and else zero. wasGood says that this page
+	// had the level good.
 	last    time.Time
 	wasGood bool
 	// concealed is the sum of the times between two such pages.
@@ -90,7 +99,7 @@ type outage struct {
 // silence has the outage of each service that does not answer.
 type silence map[string]*outage
 
-// update reads the client's log.
+// update begins and ends outages according to the client's log, which has a line whenever a service goes up or down.
 func (q silence) update(now time.Time, services []string, log string) {
 	owners := readClients(log)
 	for _, s := range services {
@@ -107,7 +116,8 @@ func (q silence) update(now time.Time, services []string, log string) {
 // have just woken up.
 func (q silence) checkPage(now time.Time, p page, allow func(service string) allowance) error {
 	for _, s := range slices.Sorted(maps.Keys(q)) {
-		o, a, good := q[s], allow(s), p.good() == nil
+		o, a := q[s], allow(s)
+		good := p.good() == nil // The error says why the page is not good.
 		if !p.conceals(s) {
 			o.last = time.Time{}
 			continue
@@ -132,8 +142,9 @@ func (q silence) checkPage(now time.Time, p page, allow func(service string) all
 func (r *round) watchStatus(ctx context.Context, node string) {
 	services, q := r.shape.services(), silence{}
 	if slices.ContainsFunc(r.steps, func(s step) bool { return s.name == "add-service" }) {
-		services = names("s", r.shape.count+1)
+		services = names("s", r.shape.count+1) // The services are s1, s2 and so on, and the step adds the next.
 	}
+	// The client's log is read often, because that is cheap. A page is only asked for during an outage.
 	for asked := time.Now(); r.sleep(2*pollInterval) && ctx.Err() == nil; {
 		q.update(time.Now(), services, r.lab.read("client.log"))
 		if len(q) == 0 {
@@ -147,13 +158,13 @@ func (r *round) watchStatus(ctx context.Context, node string) {
 		q.update(asked, services, r.lab.read("client.log"))
 		if err := q.checkPage(asked, p, r.allowance); err != nil {
 			r.lab.log(node+": haobox status --json", p.text, err)
-			r.lie.Store(&final{fmt.Errorf("on %s, %w", node, err)})
+			r.lie.Store(&final{fmt.Errorf("on %s, %w", node, err)}) // A final error ends the round's wait at once.
 			return
 		}
 	}
 }
 
-// honest returns what watchStatus has found.
+// honest returns an error if watchStatus has caught haobox status concealing an outage for too long.
 func (r *round) honest() error {
 	if lie := r.lie.Load(); lie != nil {
 		return *lie

@@ -4,6 +4,13 @@
 //
 // The operator repairs nothing but the network, and otherwise only types the commands that haobox advises (the
 // "tips"). That must lead to a healthy cluster, and no service may run twice on the way.
+//
+// The file uses these helpers of a round:
+//
+//   - r.until repeats a function until it returns nil or an error of the type final, or the time is up.
+//   - r.consult runs "haobox status" on some machines, and returns their tips and their first complaint.
+//   - r.doom accepts that a node loses its power in this round. For any other node, that fails the round.
+//   - r.sleep(again) is the short pause between two looks. rest, grace and patience are times too.
 
 package main
 
@@ -27,8 +34,13 @@ const (
 	thinking = 4 * time.Second
 )
 
+// identityFault has the traits of these actions: they need a lab of their own, "haobox status" cannot know of the
+// fault, and they are drawn only on request.
 const identityFault = identity | hidden | optional
 
+// identityActions has, for each action, its name, its arguments, how often it is drawn, its traits and its function.
+// Each letter stands for an argument: N the node, M how many snapshots ago, F a file, D the kind of damage, E what
+// happens to the node afterwards, G where a copy boots, B the barrier, and A the node on which a command is typed.
 var identityActions = slices.Concat(identityChanges, []*action{
 	{"restore", "NM", 8, identityFault, checked((*round).restore)},
 	{"damage", "NFDE", 12, identityFault, checked((*round).damage)},
@@ -57,7 +69,7 @@ type identityState struct {
 	watchFrom, powerFrom int
 }
 
-// identityRound draws a fault, and in every other round a change before it.
+// identityRound draws a change and a fault. In about half of the rounds, it drops the change.
 func (p planner) identityRound(random *rand.Rand) plan {
 	steps := []step{p.draw(identityChanges, random), p.draw(p.bag, random)}
 	return plan{shape: p.shape, steps: steps[random.IntN(2):]}
@@ -68,6 +80,7 @@ func checked(inject func(*round, step) error) func(*round, step) {
 	return func(r *round, s step) { r.failure = inject(r, s) }
 }
 
+// change returns the action that types a command on the node that its step names.
 func change(command string) func(*round, step) {
 	return checked(func(r *round, s step) error { return r.must(s.arg(aCaller), command) })
 }
@@ -80,8 +93,8 @@ func (r *round) must(node, line string) error {
 	return nil
 }
 
-// forIdentity makes the file independent of the members, and adds s0. That service has no address, whose agent would
-// notice that it is running elsewhere.
+// forIdentity removes the failover domains from cluster.conf, so that any node can be removed, and adds the service
+// s0. That service has no IP address, because the agent of an address would notice a second copy and so prevent it.
 func (c conf) forIdentity() conf {
 	return c.replace(`(?s) *<failoverdomains>.*</failoverdomains>\n| domain="d\d"`, "").
 		replace(`  </rm>`, `    <service name="s0"><script name="s0" file="/lab/svc/s0"/></service>`+"\n$0")
@@ -105,8 +118,10 @@ func edited(script string) string {
 	return "haobox config show --secrets | sed '" + script + "' | haobox config apply -"
 }
 
+// playIdentity injects the steps of a round, and then follows the tips until the cluster is healthy. A breach of
+// safety is reported in preference to any other error.
 func (r *round) playIdentity() error {
-	r.lab.remove("n?/expendable")
+	r.lab.remove("n?/expendable") // These files mark the doomed nodes, and there are none yet.
 	r.watchFrom, r.powerFrom = len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
 	for _, s := range r.steps {
 		r.takeSnapshots()
@@ -129,7 +144,8 @@ func (r *round) safe() error {
 	return nil
 }
 
-// united wants all nodes in one cluster that serves. It starts no process.
+// united fails unless each node sees all others as members, and the services s0 and s1 are running. It starts no
+// process.
 func (r *round) united() error {
 	for _, n := range r.shape.nodes() {
 		s, err := r.lab.status(n)
@@ -148,7 +164,7 @@ func (r *round) united() error {
 	return nil
 }
 
-// healthy wants a united cluster for which "haobox status" is good on every node.
+// healthy fails unless the cluster is united, and "haobox status" has no complaint on any node.
 func (r *round) healthy() error {
 	err := r.united()
 	if err == nil {
@@ -172,13 +188,14 @@ func (r *round) tryTakeover(tips []tip) error {
 		final{fmt.Errorf("%s advises %q while all nodes are alive", tips[i].from, tips[i].command)})
 }
 
-// observe leaves a fault in place for a time, and then until the first machine has a page with a problem.
+// observe leaves a fault in place for at least the time least, and then until "haobox status" on machines[0] reports a
+// problem. Meanwhile, no machine may advise a takeover.
 func (r *round) observe(least time.Duration, machines ...string) error {
 	began := time.Now()
 	return r.until(r.limit, func() error {
 		r.sleep(again)
 		first, complaint := r.consult(machines[:1])
-		others, _ := r.consult(machines[1:])
+		others, _ := r.consult(machines[1:]) // These need not notice the fault.
 		if err := r.tryTakeover(append(first, others...)); err != nil {
 			return err
 		}
@@ -262,7 +279,7 @@ func (r *round) damage(s step) error {
 	if s.arg(aSequel) == "reboot" {
 		return r.whileOff(node, func() error { return nil })
 	}
-	_ = r.on(node, "systemctl restart haobox-fenced haobox-rgmanager") // If that fails, status must lead on.
+	_ = r.on(node, "systemctl restart haobox-fenced haobox-rgmanager") // If it fails, the tips must help.
 	return nil
 }
 
@@ -323,6 +340,7 @@ func (r *round) split(s step) error {
 	if r.shape.count == 2 { // Either may lose the fence race afterwards.
 		r.doom(nodes...)
 	}
+	// z/VM answers each request to log a guest off with the return code for an internal error.
 	r.zvm("fault", "function=Image_Deactivate,do=code,rc=396,rs=0")
 	defer r.zvm("unfault")
 	r.lab.separate(nodes[:1], nodes[1:], barriers[s.arg(aBarrier)])

@@ -16,22 +16,27 @@ import (
 	"github.com/haobox/haobox/internal/config/whatif"
 )
 
-// readClients reads the log of "labtool client", and gives the node that answers for each service that does. The
-// lines are "TIME up SERVICE OLD-NODE NEW-NODE SECONDS" and "TIME down SERVICE NODE".
+// readClients reads the log of "labtool client", and maps each service that is answering to its node. The lines are
+// "TIME up SERVICE OLD-NODE NEW-NODE SECONDS" and "TIME down SERVICE NODE".
 func readClients(log string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(log) {
-		if f := strings.Fields(line); len(f) == 6 && f[1] == "up" {
-			all[f[2]] = f[4]
-		} else if len(f) == 4 && f[1] == "down" {
-			delete(all, f[2])
+		f := strings.Fields(line)
+		switch {
+		case len(f) == 6 && f[1] == "up":
+			service, node := f[2], f[4]
+			all[service] = node
+		case len(f) == 4 && f[1] == "down":
+			service := f[2]
+			delete(all, service)
 		}
 	}
 	return all
 }
 
-// readParts reads the watcher's log, and gives the node that has it for each address and each server of a service. The
-// lines that count are "TIME ip ADDRESS: OLD-NODE -> NEW-NODE" and "TIME server SERVICE: ...". "-" is no node.
+// readParts reads the watcher's log, and maps each "part" to the node that has it now. A part is an IP address, or the
+// server of a service under the name of that service. The lines that count are "TIME ip ADDRESS: OLD-NODE -> NEW-NODE"
+// and "TIME server SERVICE: OLD-NODE -> NEW-NODE". "-" is no node.
 func readParts(log string) map[string]string {
 	all := map[string]string{}
 	for line := range strings.Lines(log) {
@@ -40,7 +45,8 @@ func readParts(log string) map[string]string {
 			continue
 		}
 		if f[1] == "ip" || f[1] == "server" {
-			all[strings.TrimSuffix(f[2], ":")] = f[5]
+			part, node := strings.TrimSuffix(f[2], ":"), f[5]
+			all[part] = node
 		}
 	}
 	maps.DeleteFunc(all, func(_, node string) bool { return node == "-" })
@@ -85,13 +91,16 @@ type status struct {
 	}
 }
 
+// replication is the state of a replicated database.
 type replication struct {
+	// Followers are the standbys that stream from the primary.
 	Followers []struct{}
-	Data      []struct{ Node, Holds string }
+	// Data says in words what each node holds. Holds is "" until the node has reported that.
+	Data []struct{ Node, Holds string }
 }
 
-// newest gives the node whose data go furthest on the highest timeline, if all have said what they hold. It does
-// not wait for the node whose disk is known to be damaged.
+// newest returns the node whose data go furthest on the highest timeline, or "" unless all have said what they hold.
+// It does not wait for the node damaged, whose disk is known to be faulty.
 func (r *replication) newest(damaged string) (node string) {
 	var furthest []int
 	for _, d := range r.Data {
@@ -152,16 +161,18 @@ var (
 	noVictims  = regexp.MustCompile(`(?ms)^victim count +0$.*^wait state +none$`)
 )
 
-// toolsAgree compares what "clustat; fence_tool ls" printed with what the clients see.
+// toolsAgree compares what "clustat; fence_tool ls" printed with what the clients see. count is the number of nodes,
+// and owners is from readClients.
 func toolsAgree(text string, count int, owners map[string]string) error {
 	if len(onlineRow.FindAllString(text, -1)) != count {
 		return errors.New("clustat does not show rgmanager on all nodes")
 	}
 	shown := map[string]string{}
 	for _, m := range serviceRow.FindAllStringSubmatch(text, -1) {
-		shown[m[1]] = m[2]
-		if m[3] != "started" {
-			return fmt.Errorf("clustat shows %s as %s", m[1], m[3])
+		service, owner, state := m[1], m[2], m[3]
+		shown[service] = owner
+		if state != "started" {
+			return fmt.Errorf("clustat shows %s as %s", service, state)
 		}
 	}
 	if !maps.Equal(shown, owners) {
@@ -201,7 +212,7 @@ func readPage(text string, oracle bool) (p page, err error) {
 	return p, nil
 }
 
-// good says why a page is not good.
+// good returns nil if the page has the level "good", and otherwise an error with its first problem.
 func (p page) good() error {
 	switch {
 	case p.Level == "good":
@@ -222,15 +233,16 @@ func (p page) in(state string) (all []string) {
 	return all
 }
 
-// conceals says whether status exits 0 although a service does not answer. One that is disabled need not, nor one
-// that the node has not heard of.
+// conceals reports whether "haobox status" hides the outage of a service by exiting with 0. The caller knows that the
+// service does not answer. That is no fault if it is disabled, or if the node has not heard of it.
 func (p page) conceals(service string) bool {
 	return p.exitsZero && slices.ContainsFunc(p.Services, func(s struct{ Name, State string }) bool {
 		return s.Name == service && s.State != "disabled"
 	})
 }
 
-// victim returns one of the nodes that can be lost, except keep, or "". rank counts them from 1, and wraps around.
+// victim picks one of the nodes that status says the cluster can lose, but never keep. It returns "" if there is none.
+// rank counts them from 1, and wraps around.
 func (p page) victim(rank int, keep string) string {
 	all := slices.DeleteFunc(slices.Clone(p.CanLose), func(n string) bool { return n == keep })
 	if len(all) == 0 {
@@ -239,6 +251,7 @@ func (p page) victim(rank int, keep string) string {
 	return all[(rank-1)%len(all)]
 }
 
+// wasWell matches the watcher's complaint that a node went down although it had not failed.
 var wasWell = regexp.MustCompile(`VIOLATION (n\d) was well`)
 
 // blameless returns an error if the logs of the watcher and of z/VM show harm that the round does not excuse. doomed

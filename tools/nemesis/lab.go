@@ -24,23 +24,22 @@ import (
 	"time"
 )
 
-// Limits of single commands, before LAB_SLACK. Those of the operator wait for services; the lab's own have limits
-// themselves.
+// These are the time limits of single commands, before LAB_SLACK stretches them.
 const (
-	askLimit     = 2 * time.Second // rgmanager answers on its socket
-	toolLimit    = 20 * time.Second
-	commandLimit = 100 * time.Second
-	labLimit     = 5 * time.Minute
+	askLimit     = 2 * time.Second   // for an answer on rgmanager's socket
+	toolLimit    = 20 * time.Second  // for a program that does not wait for the cluster
+	commandLimit = 100 * time.Second // for an operator's command, which may wait for services
+	labLimit     = 5 * time.Minute   // for the script, which has limits of its own
 )
 
-// A lab is one of tools/lab/lab. That script costs 50 ms of processor time for each call, so whatever is asked again
-// and again is read from the lab's folder, or run without it.
+// lab is one set of machines that the script has made. The script costs 50 ms of processor time for each call, so
+// frequent questions bypass it: they read the lab's folder, or run their program directly.
 type lab struct {
 	ctx               context.Context
 	script, name, dir string
 	build, network    string
-	env               []string      // is for every program
-	slack             time.Duration // a factor
+	env               []string      // is added to the environment of every program
+	slack             time.Duration // is LAB_SLACK: a factor, and not a time
 	commands          io.Writer     // gets each command that changes something or fails, with its output
 	writer            *exec.Cmd     // the client of a database, or nil
 }
@@ -66,18 +65,20 @@ func (l *lab) log(what, out string, err error) {
 	fmt.Fprintf(l.commands, "%s %s: %v\n%s", time.Now().Format("15:04:05.000"), what, cmp.Or[any](err, "done"), out)
 }
 
-// do calls the script. A fault cannot always be made, as on a node that is off; the judgement does not depend on it.
+// do calls the script, and only logs a failure. A fault cannot always be injected, for example on a node that is off,
+// and the verdict on the cluster does not depend on that.
 func (l *lab) do(args ...string) {
 	out, err := l.run(l.ctx, labLimit, nil, append([]string{l.script}, args...)...)
 	l.log("lab "+strings.Join(args, " "), out, err)
 }
 
-// host is do for a program of this computer.
+// host runs a program on this computer, outside the machines, and only logs a failure.
 func (l *lab) host(argv ...string) {
 	out, err := l.run(l.ctx, toolLimit, nil, argv...)
 	l.log(strings.Join(argv, " "), out, err)
 }
 
+// zvm sends a control command to the simulated z/VM.
 func (l *lab) zvm(args ...string) error {
 	argv := append([]string{l.build + "/usr/sbin/smapid", "ctl", "--control", l.dir + "/zvm.sock"}, args...)
 	_, err := l.run(l.ctx, commandLimit, nil, argv...)
@@ -91,11 +92,12 @@ func (l *lab) ask(node string, limit time.Duration, line string) (string, error)
 	if state != "on" {
 		return "", fmt.Errorf("%s is %s", node, state)
 	}
-	// The shell joins the group itself. If Go began it there, a machine that freezes just then would stop this
-	// program.
-	const enter = `{ [ -d "$1" ] || mkdir -p "$1"; ` +
-		`} && echo $$ >"$1/cgroup.procs" && { [ ! -e "$4" ] || . "$4"; ` +
-		`} && exec nsenter -t "$2" -m -u -i -n -p -C -w sh -c "$3"`
+	// The shell joins the machine's control group $1, and reads the profile $4 if the machine is hardened. Then it
+	// runs the line $3 in the namespaces of the process $2. If Go started it in that group, a machine that freezes
+	// just then would stop this program.
+	const enter = `{ [ -d "$1" ] || mkdir -p "$1"; } && echo $$ >"$1/cgroup.procs" && ` +
+		`{ [ ! -e "$4" ] || . "$4"; } && ` +
+		`exec nsenter -t "$2" -m -u -i -n -p -C -w sh -c "$3"`
 	profile := filepath.Join(l.dir, node, "hardened/etc/profile.d/hardened.sh")
 	return l.run(l.ctx, limit, nil, "sh", "-c", enter, "sh", l.group(node)+"/entered", leader, line, profile)
 }
@@ -107,11 +109,13 @@ func (l *lab) exec(node string, limit time.Duration, line string) (string, error
 	return out, err
 }
 
+// address returns the IP address of a node. That of n2 ends in .12.
 func (l *lab) address(node string) string { return l.network + ".1" + node[1:] }
 
 func (l *lab) group(node string) string { return filepath.Join(cgroups, l.name, node) }
 
-// state is that of "lab status", with the machine's systemd if it has one.
+// state returns "off", "booting", "frozen" or "on", as "lab status" does. leader is the process ID of the machine's
+// systemd, or "" in the first two states.
 func (l *lab) state(node string) (state, leader string) {
 	if leader = l.recorded(node + "/leader.pid"); leader == "" {
 		if l.recorded(node+"/nspawn.pid") == "" {
@@ -166,10 +170,11 @@ func dropped(from, to []string, match string) string {
 	return dropAt("forward", "iifname "+ports(from)+" oifname "+ports(to)+" "+match)
 }
 
+// ports returns the switch's ports of some machines, as a set of nft.
 func ports(machines []string) string { return "{ v" + strings.Join(machines, ", v") + " }" }
 
-// recorded gives the process of a record, if it still runs. The record has its number and its start time, field 22 of
-// stat.
+// recorded returns the process ID in a pid file of the lab, or "" if that process no longer runs. The file also has
+// its start time, which is field 22 of /proc/PID/stat.
 func (l *lab) recorded(file string) string {
 	pid, began, _ := strings.Cut(strings.TrimSpace(l.read(file)), " ")
 	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
@@ -214,7 +219,8 @@ func (l *lab) read(file string) string {
 	return string(text)
 }
 
-// tail gives the end of such a file. Of the writer's history, that is about a second.
+// tail returns the last 4 KiB of a file of the lab's folder. In the log of the database's client, that is about a
+// second.
 func (l *lab) tail(file string) string {
 	f, err := os.Open(filepath.Join(l.dir, file))
 	if err != nil {
@@ -241,7 +247,8 @@ func (l *lab) remove(pattern string) {
 
 func (l *lab) clients() map[string]string { return readClients(l.read("client.log")) }
 
-// up boots a cluster that has a secret key, and gives its configuration. identity selects the cluster of identity.go.
+// up boots a cluster that has a secret key, and returns its configuration. identity selects the cluster for the
+// rounds in which a machine is not the one that its disk says, for example because it was restored from an image.
 //  1. "lab conf" writes a configuration, from the variables in env and services.
 //  2. That is adapted to the kind of cluster.
 //  3. "lab up" boots it, with the variables in upEnv. The clients ask for one service more than the file has, which

@@ -8,6 +8,7 @@
 //   - A round plays one plan, ends its faults (the repair), and waits until the cluster is healthy ("well") again.
 //   - A stop is a round in which the cluster has done something wrong.
 //   - A promise is a statement of "haobox status" that the cluster would survive some loss.
+//   - A shape is the kind of cluster, as the option -n describes it.
 package main
 
 import (
@@ -97,6 +98,7 @@ func parseOptions(args []string) (o options, err error) {
 		fmt.Fprintln(f.Output())
 	}
 	_ = f.Parse(args) // It exits after an error.
+	// This action is optional only because it needs the memory controller, so draw it wherever that exists.
 	if o.only == nil && canLimitMemory() {
 		o.with = append(o.with, "little-memory")
 	}
@@ -115,7 +117,7 @@ func parseOptions(args []string) (o options, err error) {
 		o.shapes = append(o.shapes, s)
 	}
 	for _, line := range f.Args() {
-		p, err := parsePlan(line, o.shapes[0])
+		p, err := parsePlan(line, o.shapes[0]) // A line that names no cluster is for the first one.
 		if err != nil {
 			return o, fmt.Errorf("cannot play %q: %w", line, err)
 		}
@@ -168,7 +170,8 @@ func (o options) hardens(seed, number int) bool {
 	return (seed+(number-1)/stretch)%2 == 0
 }
 
-// slack returns LAB_SLACK, the factor for time limits on a slow computer. It is 1 unless that is a larger number.
+// slack returns LAB_SLACK, the factor for time limits on a slow computer. It is at least 1. It is a plain
+// number, and has the type Duration only so that limits can be multiplied by it.
 func slack() time.Duration {
 	n, _ := strconv.Atoi(os.Getenv("LAB_SLACK"))
 	return time.Duration(max(n, 1))
@@ -211,13 +214,14 @@ type campaign struct {
 	// booting lets the labs come up one by one: a boot needs more of the processors than a round does.
 	booting sync.Mutex
 	mu      sync.Mutex // guards the rest, and standard output
-	begun   int
+	begun   int        // the number of rounds that all labs together have begun
 	tally   tally
 }
 
 func run(o options) (stops int, err error) {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer cancel()
+	// Each lab begins as a copy of model.
 	model := lab{
 		ctx: ctx, name: "nemesis", network: cmp.Or(os.Getenv("LAB_NET"), "10.77.0"), slack: slack(),
 		build: os.Getenv("LAB_BUILD"),
@@ -349,14 +353,14 @@ func (c *campaign) boot(l *lab, p plan, folder string) (*cluster, error) {
 	c.booting.Lock()
 	l.down()
 	began := time.Now()
-	first, err := l.up(kind, c.identity, p.hardened)
+	firstConf, err := l.up(kind, c.identity, p.hardened)
 	c.booting.Unlock()
-	up := &cluster{options: c.options, lab: l, first: first, conf: first, version: 1, usage: usage{}}
+	up := &cluster{options: c.options, lab: l, first: firstConf, conf: firstConf, version: 1, usage: usage{}}
 	up.activated.Store(up.version, true) // All nodes boot with the first configuration.
 	if err == nil && kind.database {
 		err = up.addDatabase(kind)
 	}
-	r := up.newRound(plan{shape: kind})
+	r := up.newRound(plan{shape: kind}) // This round has no steps, and only lends its checks.
 	if err == nil && c.identity {
 		err = r.prepareIdentity()
 	} else if err == nil {

@@ -13,12 +13,17 @@ import (
 	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
 )
 
-// A round of operations calls two rows of the node API's table at once, from different nodes, and has a fault in the
-// middle. Either call may be refused or fail. Afterwards, the advice of haobox status must lead to a good cluster.
+// This file has the rounds that test the operations of the node API. Such a round calls two operations at once, from
+// different nodes, and injects a fault in the middle. Either call may be refused or fail. After the "repair", which
+// ends the fault, the advice of haobox status must lead to a healthy cluster.
+//
+// An action is a fault or a command, and a step is an action with its arguments. The traits of an action are flags:
+// calls marks an operation, fences one that may fence its node, and edits one that may change cluster.conf. hidden
+// keeps the round from testing the forecasts of haobox status.
 
 // A recipe says how an operator calls an operation.
 type recipe struct {
-	// takes has the kinds of its arguments, which are $1 and $2 in the commands.
+	// takes has a letter for the kind of each argument, such as N for a node. They are $1 and $2 in the commands.
 	takes  string
 	traits trait
 	// undo is typed after the repair until it succeeds. It may be empty.
@@ -45,7 +50,7 @@ const callerFile = "/run/nemesis-caller"
 // all operations have ended, because an operation may outlive its command and finish after the first undo.
 func (how recipe) call(r *round, s step) {
 	if s.is(fences) {
-		r.doom(s.node())
+		r.doom(s.node()) // It is no failure of the round if this node loses its power.
 	}
 	r.edited = r.edited || s.is(edits)
 	r.start(s.arg(aCaller), "echo $$ >"+callerFile+"; exec "+s.expand(how.command))
@@ -54,12 +59,17 @@ func (how recipe) call(r *round, s step) {
 	}
 }
 
-// callFaults hit the processes of an operation. They are drawn only in a round of operations.
+// callFaults hit the processes of an operation on one node. They are drawn only in a round of operations. The function
+// kill takes its systemd unit from the name of the action.
 var callFaults = []*action{
-	{"interrupt-caller", "N", 0, 0, func(r *round, s step) { r.on(s.node(), "pkill -INT -F "+callerFile) }},
-	{"kill-caller", "N", 0, 0, func(r *round, s step) { r.on(s.node(), "pkill -KILL -F "+callerFile) }},
-	{"kill-ricci", "N", 0, 0, kill},
-	{"kill-ricci-worker", "N", 0, 0, kill},
+	{name: "interrupt-caller", takes: "N", inject: func(r *round, s step) {
+		r.on(s.node(), "pkill -INT -F "+callerFile)
+	}},
+	{name: "kill-caller", takes: "N", inject: func(r *round, s step) {
+		r.on(s.node(), "pkill -KILL -F "+callerFile)
+	}},
+	{name: "kill-ricci", takes: "N", inject: kill},
+	{name: "kill-ricci-worker", takes: "N", inject: kill},
 }
 
 // otherFaults are the other actions that happen in the middle of operations.
@@ -77,17 +87,20 @@ func (p planner) operationRound(random *rand.Rand) plan {
 	}
 	fault := p.draw(faults, random)
 	if random.IntN(2) == 0 {
-		fault.args[0] = first.arg(aCaller)
+		fault.args[0] = first.arg(aCaller) // The only argument of each of these faults is its node.
 	}
+	// A pause comes after its step. The second one is spread from 50 ms to 6.4 s, so that the fault hits both short
+	// and long operations in their middle.
 	first.pause = time.Duration(random.IntN(3)) * 100 * time.Millisecond
-	second.pause = 50 * time.Millisecond << random.IntN(8) // Operations take from 0.1 s to a minute.
+	second.pause = 50 * time.Millisecond << random.IntN(8)
 	fault.pause = time.Duration(random.IntN(5)) * time.Second
 	return plan{shape: p.shape, steps: []step{first, second, fault}}
 }
 
+// operationAdvice finds the commands in a remedy that resume or cancel an operation.
 var operationAdvice = regexp.MustCompile(`"(haobox (?:cluster operation (?:resume|cancel)|roll --(?:resume|abort)))"`)
 
-// advice returns the commands that a page recommends for an operation that has not finished.
+// advice returns the commands that a page of haobox status recommends for an operation that has not finished.
 func (p page) advice() (commands []string) {
 	for _, x := range p.Problems {
 		for _, m := range operationAdvice.FindAllStringSubmatch(x.Remedy, -1) {
@@ -97,7 +110,8 @@ func (p page) advice() (commands []string) {
 	return commands
 }
 
-// noneUnfinished judges the output of "haobox cluster operation list --json".
+// noneUnfinished returns an error if the output of "haobox cluster operation list --json" is unreadable, or lists an
+// unfinished operation.
 func noneUnfinished(text string) error {
 	var list longop.Listing
 	if json.Unmarshal([]byte(text), &list) != nil {
@@ -118,7 +132,7 @@ func (o *operator) endOperations() error {
 	if !o.has(calls) {
 		return nil
 	}
-	o.sleep(again) // What follows starts processes, so it is not repeated at every poll.
+	o.sleep(again) // The caller polls quickly, and each call starts a process on every node.
 	for _, n := range o.shape.nodes() {
 		text, err := o.lab.ask(n, toolLimit, "haobox cluster operation list --json")
 		if err == nil {

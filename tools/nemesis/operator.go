@@ -1,6 +1,9 @@
 // This file has the simulated operator. After the repair, which ends the faults of a round, the round calls attend
 // again and again until the cluster is healthy. The operator does only what the documentation asks of a person: boot
 // the nodes that stay off, take back commands, and clean up services whose stop was made to fail.
+//
+// Three times set its pace. again is the pause before commands are repeated. It revives missing nodes after patience,
+// or already after rest if the cluster has nothing left to do. lab.slack is a factor that stretches time limits.
 
 package main
 
@@ -17,7 +20,7 @@ type operator struct {
 	*round
 	// helped is when nodes were last revived, tried when commands were last typed.
 	helped, tried time.Time
-	// scene is what the lab has looked like since changed.
+	// scene is a text with the states of all nodes, and changed is when that last differed from the one before.
 	scene   string
 	changed time.Time
 	// unwell is when the database was first seen to need a person, or zero.
@@ -29,8 +32,9 @@ type operator struct {
 // attend does what is due, and says what is not yet well. The errors of single commands are logged, and otherwise
 // ignored: what they leave undone keeps the cluster unwell, so a later call tries again or the round fails.
 func (o *operator) attend() error {
-	idle := o.busy.Load() == 0
+	idle := o.busy.Load() == 0 // No command is running in the background.
 	if idle {
+		// The round has taken these nodes out on purpose, so they do not come back by themselves.
 		for _, n := range o.away {
 			o.revive(n)
 		}
@@ -67,7 +71,8 @@ func (o *operator) attend() error {
 	if len(o.enabled) > 0 {
 		return fmt.Errorf("the unit of PostgreSQL cannot be disabled on %s", o.enabled[0])
 	}
-	// A token that was lost on the network is missed only later, and a fencing may follow.
+	// If the round has disturbed the network (mustHeal), corosync notices a lost token only after its timeout, and a
+	// fencing may follow.
 	if o.mustHeal && time.Since(o.repaired) < o.ringLimit() {
 		return errors.New("the token may still time out")
 	}
@@ -81,6 +86,7 @@ func (o *operator) attend() error {
 // waiting is useless. idle says that no command is running. It is an error if a fenced node stays off although the
 // cluster should have switched it on again.
 func (o *operator) reviveIfDue(idle bool) error {
+	// A fault with the trait outlives makes z/VM execute its orders late, even after the repair.
 	if o.has(outlives) && time.Since(o.repaired) < logonLimit {
 		return nil // The cluster may still be holding a logon back, until z/VM has executed its late orders.
 	}
@@ -109,7 +115,7 @@ func (o *operator) reviveIfDue(idle bool) error {
 //   - All running nodes have noticed which nodes are absent.
 //   - Either no node has quorum, or no node is left to fence and all services answer.
 func (o *operator) pollForRest() bool {
-	var scene, quorate string
+	var scene, quorateNode string
 	var running []status
 	var absent []string
 	for _, n := range o.shape.nodes() {
@@ -122,7 +128,7 @@ func (o *operator) pollForRest() bool {
 		}
 		running = append(running, s)
 		if s.Quorate {
-			quorate = n
+			quorateNode = n
 		}
 	}
 	if scene != o.scene {
@@ -136,11 +142,11 @@ func (o *operator) pollForRest() bool {
 		return false
 	}
 	o.changed = time.Now() // What follows starts a process, so it is repeated only after another rest.
-	if quorate == "" {
+	if quorateNode == "" {
 		return true
 	}
 	owners := o.lab.clients()
-	text, _ := o.lab.ask(quorate, toolLimit, "fence_tool ls") // Without an answer, the text does not match.
+	text, _ := o.lab.ask(quorateNode, toolLimit, "fence_tool ls") // Without an answer, the text does not match.
 	return noVictims.MatchString(text) &&
 		!slices.ContainsFunc(o.conf.services(), func(s string) bool { return owners[s] == "" })
 }
@@ -153,7 +159,7 @@ func (o *operator) revive(node string) bool {
 		o.zvm("logon", guest(node))
 	case "frozen":
 		o.lab.do("reset", node)
-		o.doom(node) // The watcher forgets at each boot that the node may lose its power.
+		o.doom(node) // This allows the node to lose its power, which the lab's watcher forgets at each boot.
 	case "on":
 		units := "corosync haobox-fenced haobox-rgmanager"
 		if o.shape.qdisk {

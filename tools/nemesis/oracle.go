@@ -4,6 +4,10 @@
 //  2. It causes the loss.
 //  3. It waits, without any repair, and fails the round if the cluster was said to survive and does not.
 // A promise is "void" if a second fault comes before the outcome. It "binds" if it says "survives" and is not void.
+//
+// The "nemesis" is this program, which plays rounds of faults in a lab. r.until polls a condition until it returns nil
+// or a final error, or the time is over. r.doom allows nodes to lose their power without failing the round. r.oracle
+// says that promises are tested at all, and r.keep is a node that no fault may hit, or "".
 
 package main
 
@@ -22,7 +26,7 @@ import (
 )
 
 const (
-	// grace is the time for a node to learn what corosync or a check has found, before LAB_SLACK.
+	// grace is the time for a node to learn what corosync or a check has found. It is multiplied by lab.slack.
 	grace = 3 * time.Second
 	// slowPoll is added to the pause of round.until, so that a costly condition is checked only once a second.
 	slowPoll = again - pollInterval
@@ -50,7 +54,7 @@ type oracleState struct {
 // page returns what "haobox status --json" prints on a node.
 func (r *round) page(node string) (page, error) {
 	text, err := r.lab.ask(node, toolLimit, "haobox status --json")
-	if err != nil && text == "" { // its exit status is also 1 for a bad page
+	if err != nil && text == "" { // With an output, the exit status only says that status has found problems.
 		return page{}, fmt.Errorf("haobox status does not answer: %w", err)
 	}
 	exitsZero := err == nil
@@ -81,6 +85,7 @@ func (r *round) knowable(node string, missed map[string]bool) error {
 	s, _ := r.lab.status(node) // Without an answer, no node counts as missed in this call.
 	for _, x := range r.steps {
 		missed[x.node()] = missed[x.node()] || s.misses(x.node())
+		// These two traits mark the faults that the other nodes notice only after the token timeout.
 		unnoticed := x.is(stalls|late) && !missed[x.node()]
 		if unnoticed && time.Since(r.injectedAt) < r.noticeLimit() {
 			return fmt.Errorf("%s is not yet missed", x.node())
@@ -156,6 +161,7 @@ func (r *round) owesPromise() bool {
 // loseAfterwards tests a promise of the recovered cluster: it crashes a node, which the checksum of the plan selects.
 // That is a round of its own, so the earlier faults excuse nothing in it.
 func (r *round) loseAfterwards() error {
+	// The checksum is split into two independent choices: which node (its rank, from 1), and how it is lost.
 	sum, ways := r.checksum(), fixedChoices[aCrash]
 	rank, how := 1+sum%r.shape.count, ways[sum/r.shape.count%len(ways)]
 	loss := step{action: find("lose"), args: []string{fmt.Sprint(rank), how}}
@@ -191,7 +197,8 @@ func onlyFinal(err error) error {
 	return nil
 }
 
-// survey looks at the clients and the machines. It starts no process.
+// survey returns the present scene: where the services are served, which boot each machine is in, which members each
+// quorate node sees, and how often the watcher has logged the first address of each service. It starts no process.
 func (r *round) survey() scene {
 	now := scene{at: time.Now(), owners: r.served(), boots: map[string]string{}, members: map[string][]string{},
 		changes: map[string]int{}}
@@ -260,6 +267,7 @@ func (r *round) ask(nodes []string, kind whatif.Kind, name string) *promise {
 	for i, page := range pages {
 		if a, found := page.answer(kind, name); found && !p.Survives {
 			p.Answer, p.from = a, nodes[i]
+			// The promise covers those of the round's own services that are running now.
 			p.services = slices.DeleteFunc(page.in("started"), func(s string) bool {
 				return s != database && !slices.Contains(r.conf.services(), s)
 			})
@@ -273,7 +281,8 @@ func (r *round) expect(kind whatif.Kind, nodes []string, name string) *promise {
 	return r.hold(r.ask(r.shape.nodes(), kind, name), kind, nodes)
 }
 
-// hold makes a promise the one that awaitOutcome judges. Only the nodes that it gives up may lose their power.
+// hold makes a promise the one that awaitOutcome judges. nodes are those that the event hits. It also says which nodes
+// may lose their power: without sites only these, and with sites all that the promise does not name as survivors.
 func (r *round) hold(p *promise, kind whatif.Kind, nodes []string) *promise {
 	p.Event.Kind, p.Event.Nodes = kind, nodes
 	r.promises = append(r.promises, p)
@@ -320,11 +329,11 @@ func (r *round) awaitOutcome() error {
 	if onlyFinal(err) != nil {
 		return err
 	}
-	var rows error
+	var rowsErr error
 	if r.served()[database] != "" { // No commit may be lost, whatever was promised.
-		rows = r.checkRows(p.before.at)
+		rowsErr = r.checkRows(p.before.at)
 	}
-	err = cmp.Or(rows, err)
+	err = cmp.Or(rowsErr, err)
 	seemsBroken := err != nil && p.binds()
 	if seemsBroken && r.withdrawn(p) {
 		p.void = true
@@ -336,11 +345,11 @@ func (r *round) awaitOutcome() error {
 	}
 	// agree compares status with the other tools, such as "haobox doctor". That is fair only after a single fault,
 	// because doctor may find a second one that status does not.
-	wentWell := rows == nil && p.verdict == kept
+	wentWell := rowsErr == nil && p.verdict == kept
 	if wentWell && len(r.steps) == 1 {
 		return r.agree("while a node is lost")
 	}
-	return rows
+	return rowsErr
 }
 
 // withdrawn reports whether a primary gave up its standby between the question and the sudden loss of its site. The

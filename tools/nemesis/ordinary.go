@@ -13,7 +13,8 @@ import (
 // unit, or changes something else in cluster.conf. The same application runs beside the cluster meanwhile, and meets
 // the same event. The clients of the clustered application may lose no more time than the clients of that lone copy.
 //
-// An action returns nothing, so each one here leaves its error in round.harm. The round reports it after the recovery.
+// A round is one run of a few actions, each of which is a step. An action returns nothing, so each one here leaves its
+// error in round.harm. The round reports it after the recovery. LAB_SLACK is a factor for the limits on slow machines.
 
 const (
 	// databaseFault is how long the database fails. It is longer than the configured check needs to fail.
@@ -32,20 +33,28 @@ const (
 	noise = 300 * time.Millisecond
 )
 
+// ordinaryActions are drawn by their weights. Those that take "S" get a service as their argument. The traits mean:
+//   - hidden: "haobox status" cannot know of the fault.
+//   - spoils: the application does not serve. answers: it still answers. everywhere: no restart or move helps.
+//   - solitary: it is the only action of its round.
 var ordinaryActions = []*action{
-	{"db-down", "S", 4, hidden | spoils | answers | everywhere, failDatabase},
-	{"db-stall", "S", 4, hidden | spoils | answers | everywhere, failDatabase},
-	{"restart-unit", "", 5, hidden | solitary, restartUnit},
-	{"unrelated-change", "S", 5, hidden | solitary, changeSomethingElse},
+	{name: "db-down", takes: "S", weight: 4, traits: hidden | spoils | answers | everywhere, inject: failDatabase},
+	{name: "db-stall", takes: "S", weight: 4, traits: hidden | spoils | answers | everywhere, inject: failDatabase},
+	{name: "restart-unit", weight: 5, traits: hidden | solitary, inject: restartUnit},
+	{name: "unrelated-change", takes: "S", weight: 5, traits: hidden | solitary, inject: changeSomethingElse},
 }
 
+// failDatabase has the application of a service act for a while as if its database had failed. The application reads
+// the name of the fault from its file in the folder orders.
 func failDatabase(r *round, s step) {
 	fail := func(string) {
 		r.lab.write(orders+s.service(), s.name)
 		r.sleep(databaseFault)
 		r.lab.remove(orders + s.service())
 	}
-	if len(r.steps) > 1 || !s.restartsNothing() { // Then the clients lose more, and the other oracles judge that.
+	// If the round has other faults, or the cluster is meant to restart the service, its clients lose more than those
+	// of the lone copy. The round's general checks judge that case.
+	if len(r.steps) > 1 || !s.restartsNothing() {
 		fail("")
 		return
 	}
@@ -67,7 +76,7 @@ func restartUnit(r *round, _ step) {
 	}
 	r.harm = r.compare(service, unitRestarts*(unitStart+aftermath)+aftermath, func(node string) {
 		for range unitRestarts {
-			r.start(node, "systemctl restart alone")
+			r.start(node, "systemctl restart alone") // It runs in the background, so both restart at once.
 			r.on(node, "systemctl restart extra")
 			r.sleep(aftermath)
 		}
@@ -107,7 +116,7 @@ func (r *round) installUnit(node, name, command string) {
 // compare runs the application of a service a second time, as the unit "alone" on its owner. It lets an event happen
 // there, watches both for some time, and says whether the cluster has made the event worse.
 func (r *round) compare(service string, length time.Duration, event func(node string)) error {
-	node := r.lab.clients()[service]
+	node := r.lab.clients()[service] // That is the node from which the lab's client gets its answers.
 	alone := r.lab.address(node) + ":81"
 	// Under another name, the lab's watcher does not take it for a second server.
 	r.installUnit(node, "alone", "env LAB_ALONE=1 /run/alone/server serve "+alone+" "+service)
@@ -118,12 +127,12 @@ func (r *round) compare(service string, length time.Duration, event func(node st
 	defer r.on(node, "systemctl stop alone")
 
 	var counting sync.WaitGroup
-	var lost [2]time.Duration
+	var lost [2]time.Duration // Index 0 is the clustered application, and 1 the lone copy.
 	var errs [2]error
 	for i, address := range []string{r.conf.addresses()[service][0] + ":80", alone} {
 		counting.Go(func() { lost[i], errs[i] = r.lostBy(address, length) })
 	}
-	r.sleep(again)
+	r.sleep(again) // The clients get this head start, and lostBy counts for so much longer.
 	event(node)
 	counting.Wait()
 	r.notes = append(r.notes, fmt.Sprintf("clients lost %s, and %s without a cluster", lost[0], lost[1]))

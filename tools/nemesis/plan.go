@@ -1,6 +1,11 @@
 // This file draws the plans of rounds at random, and converts them to and from the lines of the log, so that a round
 // can be played again. A plan is a list of steps, and a step is an action (a fault or a command) with its arguments. A
 // "bag" is a list to draw from, which has each action as often as its weight says.
+//
+// Each action has traits, which are bits such as calls or stalls. a.is and plan.has report whether any of the given
+// bits is set. An action's field takes has one letter for each argument, from the kinds aNode, aPeer and so on. A
+// cluster with two sites plays "stories", which are patterns of whole rounds, instead of single actions. With the
+// option oracle, a round also tests what "haobox status" has promised about the loss of a node.
 
 package main
 
@@ -19,9 +24,10 @@ import (
 	"time"
 )
 
-// A shape is a kind of cluster: "3" has three nodes, "2q" two and a quorum disk, "3d" three and a database.
-// That has the layout of Debian's packages; in "3r" it has RHEL's.
-// With an "m" it has min_copies=2. "2+1" and "2+1d" have two nodes in one site, and one in another.
+// A shape is a kind of cluster. Its name is the number of nodes, with these additions:
+//   - "2q" has a quorum disk.
+//   - "2+1" has two nodes in one site and one in another. That implies a quorum disk.
+//   - "3d" has a database with the layout of Debian's packages, "3r" one with RHEL's, and "3m" one with min_copies=2.
 type shape struct {
 	count                            int
 	qdisk, database, rhel, twoCopies bool
@@ -33,9 +39,11 @@ var shapeName = regexp.MustCompile(`^([1-8])(?:\+([1-8])|(q))?([drm]?)$`)
 
 func parseShape(text string) (s shape, err error) {
 	if m := shapeName.FindStringSubmatch(text); m != nil {
-		s = shape{qdisk: m[2] != "" || m[3] != "", database: m[4] != "", rhel: m[4] == "r", twoCopies: m[4] == "m"}
-		s.count, _ = strconv.Atoi(m[1])
-		if inB, _ := strconv.Atoi(m[2]); inB > 0 {
+		nodes, secondSite, disk, db := m[1], m[2], m[3], m[4]
+		s = shape{qdisk: secondSite != "" || disk != "", database: db != "", rhel: db == "r", twoCopies: db == "m"}
+		s.count, _ = strconv.Atoi(nodes) // The pattern matches only digits.
+		inB, _ := strconv.Atoi(secondSite)
+		if inB > 0 {
 			s.inA, s.count = s.count, s.count+inB
 		}
 	}
@@ -118,7 +126,7 @@ func (s step) service() string { return cmp.Or(s.arg(aService), s.arg(aDiskServi
 // A plan is a round. Its line has all that is needed to play it again: "3 on n1,n1,n3: logoff n1 +0.7 move s2 n3 +4".
 type plan struct {
 	shape shape
-	// hardened says that the machines are. The line then begins with "3 hardened".
+	// hardened says that the lab's machines are hardened. The line then begins with "3 hardened".
 	hardened bool
 	// owners are the nodes of s1, s2, ... when the round begins. Without them the services stay where they are.
 	owners []string
@@ -201,7 +209,7 @@ func parseStep(words []string, seconds string, cluster shape) (s step, err error
 
 // canBeReplayedOn reports whether a line may name the action for a cluster. That allows more than a planner draws.
 func (a *action) canBeReplayedOn(cluster shape) bool {
-	if cluster.hasSites() && a.inject == nil {
+	if cluster.hasSites() && a.inject == nil { // Only the action "lose" has no function.
 		return false
 	}
 	if cluster.database || a.is(needsDatabase|needsSites|identity) {
@@ -253,6 +261,8 @@ var fixedChoices = map[byte][]string{
 	aDiskService: {"s1"},
 }
 
+// choices returns the values that an argument of a kind can have. A cluster with a database names its nodes by their
+// roles: primary, standby and spare. With sites, it has the first two besides the names of the nodes.
 func choices(kind byte, cluster shape) []string {
 	switch {
 	case kind == aCrash && cluster.hasSites():
@@ -287,13 +297,14 @@ type planner struct {
 
 // These say how often something is drawn, in percent.
 const (
-	// secondAction is for all rounds.
+	// secondAction is how often an ordinary round gets a second action.
 	secondAction = 65
-	// lastForFencing is for the rounds in which a node fails and keeps its power.
+	// lastForFencing is how often a fault lasts until its node is fenced. It is for the rounds in which a node fails
+	// and keeps its power.
 	lastForFencing = 60
-	// askOracle is for the rounds whose faults "haobox status" can know of.
+	// askOracle is how often the step "lose" is added. It is for the rounds whose faults "haobox status" can know of.
 	askOracle = 60
-	// heedAdvice is for the other rounds that stall the ring.
+	// heedAdvice is how often the step "advice" is added. It is for the other rounds that stall corosync's ring.
 	heedAdvice = 30
 )
 
@@ -450,7 +461,8 @@ func senseless(a, b step) bool {
 	return a.name == "remove-service" && b.is(lasts) && a.service() == b.service()
 }
 
-// checksum makes a choice that is the same whenever the round is played.
+// checksum returns a number for choices that must be the same whenever the round is played. The shift keeps it
+// positive in a 32-bit int.
 func (p plan) checksum() int { return int(crc32.ChecksumIEEE([]byte(p.String())) >> 1) }
 
 func (p plan) has(t trait) bool {

@@ -30,7 +30,7 @@ const (
 // A promise is what a node has said about a loss, with the state of the lab at that time.
 type promise struct {
 	whatif.Answer
-	// from is that node. It is "" if no node had an answer.
+	// from is the node that has given the answer. It is "" if no node had an answer.
 	from string
 	// void says that another fault has come with the loss, so that the answer does not apply.
 	void bool
@@ -70,7 +70,9 @@ func (p page) answer(kind whatif.Kind, name string) (whatif.Answer, bool) {
 // binds reports whether the cluster has to survive. The lab meets all conditions that status can name for it.
 func (p *promise) binds() bool { return p.Survives && !p.void }
 
-// sides returns the sets of nodes of which one has to go on.
+// sides returns the sets of nodes of which one has to go on. If the promise binds and names the survivors, that is the
+// only set. After the loss of a link, either side will do. Otherwise it is the nodes that were not lost. nodes are all
+// nodes of the lab, and are used only if no node had an answer.
 func (p *promise) sides(nodes []string) [][]string {
 	if p.from != "" {
 		nodes = p.before.members[p.from]
@@ -85,12 +87,13 @@ func (p *promise) sides(nodes []string) [][]string {
 	return [][]string{others}
 }
 
+// without returns the elements of all that are not in some.
 func without(all, some []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(x string) bool { return slices.Contains(some, x) })
 }
 
-// survived says why a scene does not show that the cluster has survived. Excused nodes have had a fault of their own,
-// so they may come and go.
+// survived returns nil if a scene shows that one of the sides has gone on, and otherwise why none has. Excused nodes
+// have had a fault of their own, so they may come and go.
 func (p *promise) survived(now scene, nodes, excused []string) (err error) {
 	for _, side := range p.sides(nodes) {
 		why := p.goesOn(now, side, excused)
@@ -105,6 +108,8 @@ func (p *promise) survived(now scene, nodes, excused []string) (err error) {
 	return err
 }
 
+// goesOn returns nil if one side carries the cluster: it serves all services, and has quorum without the lost nodes.
+// If the promise binds, none of its nodes may have rebooted either.
 func (p *promise) goesOn(now scene, side, excused []string) error {
 	allowed := slices.Concat(side, excused)
 	if len(allowed) == 0 {

@@ -1,10 +1,17 @@
 package main
 
-// recipes says how each operation of the node API is called. TestOperations_AreDrawn has the reasons for the others.
+// recipes says how the fault tests call each operation of the node API that changes a cluster. Operations without a
+// recipe must be listed in notDrawn, with a reason; a test checks that. A row has four fields:
+//
+//  1. The kinds of the arguments, which are $1 and $2 in the commands. S is a service, N a node to which something
+//     happens, and T the target node of the operation.
+//  2. The traits. edits may change cluster.conf, and fences may fence the node. needsDatabase needs a cluster with a
+//     database, and needsScripts one without.
+//  3. The shell command.
+//  4. The command that undoes it after the faults are repaired, or "".
 var recipes = map[string]recipe{
 	"service.start":       {"S", 0, "haobox service start $1 --yes", ""},
 	"service.stop":        {"S", 0, "haobox service stop $1 --yes", "haobox service start $1 --yes"},
-	"service.restart":     {"S", 0, "haobox service restart $(echo $1 | sed s/db/db-data/) --yes", ""},
 	"service.move":        {"ST", 0, "haobox service move $1 $2 --yes", ""},
 	"service.freeze":      {"S", 0, "haobox service freeze $1", "haobox service thaw $1"},
 	"service.thaw":        {"S", 0, "haobox service thaw $1", ""},
@@ -13,6 +20,8 @@ var recipes = map[string]recipe{
 	"service.promote":     {"T", needsDatabase, "haobox service promote db $1 --yes", ""},
 	"service.add":         {"", edits, "haobox service add extra --yes --script /bin/true", ""},
 	"service.set":         {"S", edits, "haobox service set $1 --yes priority=7", ""},
+	// For the database db, the restart goes to db-data, the clone that runs its servers.
+	"service.restart": {"S", 0, "haobox service restart $(echo $1 | sed s/db/db-data/) --yes", ""},
 	"service.remove": {
 		"S", edits | needsScripts, "haobox service remove $1 --yes", "haobox service start $1 --yes",
 	},

@@ -10,6 +10,10 @@
 // The lab keeps three logs: client.log of a client of all services, watch.log of the "watcher", which sees where each
 // server and address is, and power.log of z/VM's logons and logoffs. The errors of commands that inject or end faults
 // are only logged, because a fault cannot always be made (its node may be off), and the checks do not depend on it.
+//
+// A "promise" is a statement of "haobox status" about what the cluster would survive, and the option oracle has it
+// tested. A "gray" fault is a short or partial one. LAB_SLACK (lab.slack) is a factor that stretches the time limits
+// on a slow computer.
 
 package main
 
@@ -80,6 +84,7 @@ func (j *jobs) Go(f func()) {
 type round struct {
 	*cluster
 	plan
+	// busy counts the commands that are running in the background.
 	busy jobs
 	// doomed are the nodes that may lose their power in this round. panicked are those that stay frozen at the repair.
 	// away are those that the round has taken out, and that the operator has to bring back.
@@ -100,7 +105,8 @@ type round struct {
 	// mayFail are the services whose stop was made to fail; undo has the commands that the operator has still to type.
 	mayFail map[string]bool
 	undo    []string
-	notes   []string
+	// notes are remarks for the log that do not fail the round.
+	notes []string
 	// missed has the actions that could not be made.
 	missed []string
 	// followed has the advice that was typed.
@@ -108,7 +114,7 @@ type round struct {
 	// mend ends faults at the repair, which is at the time repaired.
 	mend     []func()
 	repaired time.Time
-	// spoiled has the faults of applications that still last.
+	// spoiled has the faults of applications that have not ended yet.
 	spoiled []*applicationFault
 	// harm says what an action of ordinary.go has cost beyond what it costs without a cluster, or is nil.
 	harm error
@@ -117,6 +123,7 @@ type round struct {
 	moved int
 	// lostParts are those of a site that is lost piece by piece.
 	lostParts []string
+	// These belong to the tests of promises, to gray faults, and to the rounds with cloned machines.
 	oracleState
 	grayState
 	identityState
@@ -129,16 +136,19 @@ func (c *cluster) newRound(p plan) *round {
 
 func (r *round) zvm(args ...string) error { return r.lab.zvm(args...) }
 
-// on runs a short command; start begins a long one.
+// on runs a short command on a node, and waits for it.
 func (r *round) on(node, line string) error {
 	_, err := r.lab.exec(node, toolLimit, line)
 	return err
 }
 
+// start begins a long command on a node, in the background.
 func (r *round) start(node, line string) { r.busy.Go(func() { r.lab.exec(node, commandLimit, line) }) }
-func (r *round) operator(line string)    { r.start(r.console(), line) }
 
-// console is a node where the operator can type.
+// operator is start on the operator's console.
+func (r *round) operator(line string) { r.start(r.console(), line) }
+
+// console returns a node where the operator can type: one that the round leaves alone, or else n1.
 func (r *round) console() string {
 	for _, n := range append([]string{r.keep}, r.shape.nodes()...) {
 		if n != "" && !r.touched(n) {
@@ -189,19 +199,20 @@ func (r *round) twice(condition func() error) error {
 	return condition()
 }
 
-// play gives the reason of a stop, or nil.
+// play plays the round and judges it. It returns why the round has failed, or nil.
 func (r *round) play() error {
 	r.powerBefore = len(r.lab.read("power.log"))
 	err := r.playSteps()
+	// A late order that has logged off the next boot of a node is reported first, because it may be the cause of err.
 	err = cmp.Or(r.nextBoot(r.power()), err)
 	r.fencings = max(strings.Count(r.power(), " logoff")-r.ownLogoffs, 0)
-	if err == nil && r.owesPromise() {
+	if err == nil && r.owesPromise() { // No promise has been tested yet, so one more node is crashed for that.
 		err = r.loseAfterwards()
 	}
 	if err != nil {
 		return err
 	}
-	return r.agree("after the round")
+	return r.agree("after the round") // All tools, including luci, must show the same state.
 }
 
 // power returns what z/VM has logged in this round.
@@ -224,12 +235,12 @@ func (r *round) playApplications() error {
 	if err := r.arrange(); err != nil {
 		return fmt.Errorf("beforehand %w", err)
 	}
-	r.lab.remove("n?/expendable") // No node is doomed yet.
+	r.lab.remove("n?/expendable") // These files mark the doomed nodes, and there are none yet.
 	begin := logMarks{
 		watch: len(r.lab.read("watch.log")), power: len(r.lab.read("power.log")),
 		client: len(r.lab.read("client.log")),
 	}
-	r.lab.remove(orders + "starts")
+	r.lab.remove(orders + "starts") // The applications note each of their starts there.
 	watching, stop := context.WithCancel(r.lab.ctx)
 	defer stop()
 	for _, n := range r.shape.nodes() {
@@ -255,10 +266,10 @@ func (r *round) injectAndRecover(begin logMarks) error {
 		return err
 	}
 	r.repair()
-	recovery := r.recover()
-	starts := r.needlessStarts(r.starts())
+	recoveryErr := r.recover()
+	startsErr := r.needlessStarts(r.starts())
 	grayHarm := r.harmless(r.lab.read("client.log")[begin.client:], r.lab.read("power.log")[begin.power:])
-	if err := cmp.Or(r.harm, recovery, starts, grayHarm); err != nil {
+	if err := cmp.Or(r.harm, recoveryErr, startsErr, grayHarm); err != nil {
 		return err
 	}
 	return r.moveOne()
@@ -274,6 +285,7 @@ func (r *round) checkLogs(begin logMarks) error {
 		}
 	}
 	seen := r.lab.read("watch.log")[begin.watch:]
+	// No safety rule may be violated, and only doomed nodes may lose their power.
 	if err := blameless(seen, logoffs, r.doomed, nil); err != nil {
 		return err
 	}
@@ -387,13 +399,14 @@ func (r *round) thaw() {
 
 // recover waits until the cluster is well with the round's configuration, and then with the first one.
 func (r *round) recover() error {
-	if r.typo { // z/VM's password will not change, so this file cannot be well
+	if r.typo { // The cluster cannot become well with a wrong password, so the operator corrects it first.
 		r.configure(r.conf.replace(`passwd="SECERT"`, `passwd="SECRET"`))
 		r.undo = append(r.undo, loginAgain)
 	}
 	op := operator{round: r, helped: time.Now()}
 	limit := r.limit
-	if r.spoiled != nil || r.has(calls|outlives) { // these have not ended yet
+	// Faults of applications, running operations and z/VM's late orders go on after the repair, so they get more time.
+	if r.spoiled != nil || r.has(calls|outlives) {
 		limit *= 2
 	}
 	if err := r.until(limit, op.attend); err != nil {
@@ -421,7 +434,8 @@ func (r *round) quiet() error {
 	for _, n := range r.shape.nodes() {
 		s, err := r.lab.status(n)
 		if err == nil {
-			err = s.settled(r.conf, !strings.Contains(string(r.conf), `fence_events="0"`))
+			needsSuccessors := !strings.Contains(string(r.conf), `fence_events="0"`)
+			err = s.settled(r.conf, needsSuccessors)
 		}
 		if err != nil {
 			return fmt.Errorf("on %s: %w", n, err)
@@ -439,7 +453,7 @@ func (r *round) well() error {
 		}
 		for _, n := range r.shape.nodes() {
 			if err := r.toolsWell(n); err != nil {
-				r.sleep(again)
+				r.sleep(again) // The tools are expensive, so the caller must not poll them at its usual rate.
 				return fmt.Errorf("on %s: %w", n, err)
 			}
 		}
@@ -471,8 +485,9 @@ func (r *round) toolsWell(node string) error {
 	return toolsAgree(text, r.shape.count, r.lab.clients())
 }
 
-// moveOne moves a service, which the round's line chooses. It also moves each one that was recovered for its
-// application, because the back-off would otherwise last into the next rounds.
+// moveOne tests that the recovered cluster can still move a service. The plan's checksum chooses the service and its
+// new node, so that a replay makes the same move. moveOne also moves each service that was restarted for a fault of
+// its application, because the back-off would otherwise last into the next rounds.
 func (r *round) moveOne() error {
 	r.moved = len(r.lab.read("watch.log"))
 	sum, starts := r.checksum(), r.starts()
@@ -493,7 +508,8 @@ func (p plan) nodesExcept(node string) []string {
 	return slices.DeleteFunc(p.shape.nodes(), func(n string) bool { return n == node })
 }
 
-// move also waits for the watcher and for the new successor, so that each round begins alike.
+// move relocates a service, and waits until its clients find it there and the cluster is quiet. Each round then begins
+// alike.
 func (r *round) move(service, node string) error {
 	_, err := r.lab.exec(node, moveLimit, "clusvcadm -r "+service+" -m "+node)
 	if err == nil {

@@ -15,6 +15,11 @@ import (
 
 // A cluster such as "2+1" is stretched over the sites A and B. Each has a z/VM system of its own. The clients and the
 // quorum disk are at a third place, and fence_qdisk is the second method. Its rounds are the stories of stories.go.
+//
+// A round injects faults into the lab, repairs them, and judges what the cluster has done. Before a loss, round.expect
+// asks "haobox status" whether the cluster would survive it. That answer is the "promise", which the cluster must then
+// keep. A second fault makes it void. The repair at the end of a round runs the functions in round.mend, and restores
+// the network if round.mustHeal is set.
 
 const (
 	// siteServices is the number of scripts in such a cluster: enough for one in each site.
@@ -85,6 +90,14 @@ func (l *lab) prepareSites(cluster shape) []string {
 // siteActions has for each action its name, the kinds of its arguments, its weight, its traits and its function. The
 // weights are 0, because only stories draw them. Two wrappers take a function that can fail: with attempt, an error
 // means that the fault was missed; with checked, it is stored in round.failure, and playStory ends the round with it.
+//
+// Each letter is one argument: X is a site, N a node, H the way in which a node ends, I one of parts, U one of cuts,
+// and Z one of pathStates. These are the traits, besides those that say what kind of cluster an action needs:
+//   - asks: the action asks for a promise, or judges one.
+//   - voids: it is a second fault, so the last promise no longer applies.
+//   - benign: it is no fault at all.
+//   - harmless: it is a fault, but must not interrupt a service by itself.
+//   - needsPerson: the manual has a step for an administrator after it.
 var siteActions = []*action{
 	// Before each of these, status is asked whether the cluster survives it.
 	{"lose-site", "X", 0, needsSites | asks, func(r *round, s step) {
@@ -110,7 +123,9 @@ var siteActions = []*action{
 	{"cut-link", "U", 0, needsSites | asks, func(r *round, s step) {
 		p := r.expect(whatif.LinkLoss, r.shape.nodesOf("A"), "")
 		r.cutLink(s.arg(aCut))
-		if p.binds() && !p.EitherSide { // The watcher wants the others to be reset before their services move.
+		// If the promise names the survivors, the others are marked as failed. The lab's watcher then objects if their
+		// services move before they are reset.
+		if p.binds() && !p.EitherSide {
 			for _, n := range without(r.shape.nodes(), p.Survivors) {
 				r.lab.write(n+"/failed", "")
 			}
@@ -147,6 +162,7 @@ var siteActions = []*action{
 			r.lab.separate(r.shape.nodesOf("A"), r.shape.nodesOf("B"), match)
 		}
 	}},
+	// Without qdiskd, a node gives no guarantee about its watchdog for fence_qdisk to rely on.
 	{"no-pledge", "N", 0, needsSites, func(r *round, s step) { r.stopQdiskd(s.node()) }},
 	{"no-watchdog", "N", 0, needsSites, func(r *round, s step) {
 		r.lab.write(s.node()+"/no-watchdog", "")
@@ -217,11 +233,14 @@ func silentZVM(site string, nodes []string) string {
 		dropAt("output", fmt.Sprintf("oifname %s tcp sport %d", ports(nodes), smapiPort[site]))
 }
 
+// hideZVM makes the z/VM of a site unreachable for all nodes.
 func (r *round) hideZVM(site string) {
 	r.mustHeal = true
 	r.lab.filter(silentZVM(site, r.shape.nodes()))
 }
 
+// cutLink breaks the link between the sites; cut is one of cuts. Unless only corosync's frames are lost, neither site
+// reaches the z/VM of the other.
 func (r *round) cutLink(cut string) {
 	r.mustHeal = true
 	a, b := r.shape.nodesOf("A"), r.shape.nodesOf("B")
@@ -239,6 +258,7 @@ func (r *round) cutLink(cut string) {
 	r.lab.filter(rules...)
 }
 
+// setPaths puts the nodes' paths to the quorum disk into one of pathStates, until the repair.
 func (r *round) setPaths(nodes []string, state string) {
 	for _, n := range nodes {
 		r.lab.do("path", n, state)
@@ -277,6 +297,7 @@ func (r *round) losePart(s step) {
 	r.lostParts = append(r.lostParts, s.arg(aPart))
 }
 
+// loseMaster waits until the quorum disk has exactly one master, and ends that node.
 func (r *round) loseMaster(s step) error {
 	var master []string
 	if err := r.until(patience, func() error {
@@ -318,7 +339,8 @@ func (l *lab) writeDisk(data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// playSites is play for a cluster with sites.
+// playSites plays one round in a cluster with sites. It brings the cluster into a good state, injects the faults,
+// repairs them, and waits for the recovery.
 func (r *round) playSites() error {
 	// The action old-disk writes back what the disk had before the previous round. "lab up" has made the image, which
 	// is larger than diskInUse.
@@ -336,13 +358,14 @@ func (r *round) playSites() error {
 	if r.shape.database {
 		return r.playDatabase()
 	}
-	r.lab.remove("n?/expendable")
+	r.lab.remove("n?/expendable") // These files mark the nodes that may lose their power, and there are none yet.
 	r.watchFrom, r.powerFrom = len(r.lab.read("watch.log")), len(r.lab.read("power.log"))
 	err := r.injectFaults()
 	if err == nil {
 		r.repair()
 		err = r.recover()
 	}
+	// A service that has run twice, or a healthy guest that was logged off, matters more than any other failure.
 	return cmp.Or(r.safe(), err)
 }
 
@@ -363,8 +386,9 @@ func (r *round) retryServices() error {
 
 // promisesAll wants a healthy cluster to promise everything. A status that promised nothing would pass every round.
 func (r *round) promisesAll() error {
-	p, err := r.page("n1")
+	p, err := r.page("n1") // If status does not answer, there are no promises.
 	for _, a := range p.Promises {
+		// With min_copies=2, one survivor is not enough for the database, so status is right to promise nothing.
 		tooFewCopies := r.shape.twoCopies && len(a.Survivors) == 1
 		if !a.Survives && !tooFewCopies {
 			r.sleep(again)
@@ -374,7 +398,7 @@ func (r *round) promisesAll() error {
 	return err
 }
 
-// playStory is injectFaults for a story.
+// playStory injects the steps of a story. If all of them are harmless, it fails if a service was interrupted.
 func (r *round) playStory() error {
 	before := r.survey()
 	for _, s := range r.steps {

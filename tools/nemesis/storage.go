@@ -13,6 +13,9 @@ import (
 // None of the faults destroys a commit. The disks are changed from outside, so a node may be off meanwhile.
 // The "record" is the file in which rgmanager remembers the last primary and the position of its data. The errors of
 // commands that inject a fault are only logged, because no check depends on the fault having been made.
+//
+// A round is one series of faults. At its repair, the functions in r.mend end them, and the operator, a simulated
+// person, does what is left. The log "rows" has the history of the clients' writes.
 
 const (
 	dataDisk   = "/srv"
@@ -31,10 +34,13 @@ const (
 var outages = []string{"restart", "reset", "blackout", "cascade"}
 
 const (
+	// These are the traits of the faults that change the record or the data.
 	changesRecord = needsDatabase | needsPerson | stalls
 	changesData   = changesRecord | hidesData
 )
 
+// Each of storageActions has a name, the kinds of its arguments (N is a node, and O one of outages), a weight for the
+// random choice, its traits, and the function that injects it.
 var storageActions = []*action{
 	{"lost-record", "NO", 2, changesRecord, changeRecord("rm -f $record")},
 	{"damaged-record", "NO", 2, changesRecord, changeRecord("truncate -s 100 $record")},
@@ -50,7 +56,7 @@ var storageActions = []*action{
 	{"failed-promotion", "", 3, needsDatabase | needsPerson, func(r *round, _ step) {
 		r.blockPromotion()
 		r.operator("clusvcadm -r " + database + " -m " + r.standby)
-		r.sleep(again)
+		r.sleep(again) // It gives the cluster time to notice the fault.
 	}},
 }
 
@@ -60,7 +66,8 @@ func (r *round) blockPromotion() {
 	r.mend = append(r.mend, func() { r.onDisks(r.standby, "chmod u+w srv/*/pg_wal") })
 }
 
-// onDisks runs a line of shell in the folder below which the disks of a node are mounted.
+// onDisks runs a line of shell in the folder below which the disks of a node are mounted. In the line, $record is the
+// path of the record.
 func (r *round) onDisks(node, line string) error {
 	out, err := r.lab.run(r.lab.ctx, toolLimit, []string{"record=." + recordFile},
 		"sh", "-c", `cd "$0" || exit; `+line, r.lab.dir+"/"+node+"/disks")
@@ -68,6 +75,7 @@ func (r *round) onDisks(node, line string) error {
 	return err
 }
 
+// fill fills a disk of a node until the repair.
 func (r *round) fill(node, disk string) {
 	r.lab.do("fill", node, disk)
 	r.mend = append(r.mend, func() { r.lab.do("free", node, disk) })
@@ -97,11 +105,13 @@ func (r *round) backUp() {
 	}
 }
 
+// changeRecord returns a fault that runs a line of shell on a node's disks while its rgmanager is down.
 func changeRecord(line string) func(*round, step) {
 	return func(r *round, s step) { r.whileDown(s, func() { r.onDisks(s.node(), line) }) }
 }
 
-// hideData shows the folder srv/backup in the place of the data, as when their disk is not mounted.
+// hideData returns a fault that shows the folder srv/backup in the place of the data, as when their disk is not
+// mounted. prepare is a line of shell that runs first, or "".
 func hideData(prepare string) func(*round, step) {
 	return func(r *round, s step) {
 		if prepare != "" {
@@ -116,17 +126,18 @@ func hideData(prepare string) func(*round, step) {
 	}
 }
 
-// whileDown makes a change while the rgmanager of the step's node does not run.
+// whileDown makes a change while the rgmanager of the step's node does not run. The step's outage says how it is taken
+// down. A stopped rgmanager is killed after the change, so that it restarts, and a node that was reset boots again.
 func (r *round) whileDown(s step, change func()) {
 	switch s.arg(anOutage) {
 	case "restart":
 		r.signal(s.node(), "STOP", "haobox-rgmanager")
 		defer r.signal(s.node(), "KILL", "haobox-rgmanager")
 	case "reset":
-		r.doom(s.node())
+		r.doom(s.node()) // It tells the watcher, which checks the nodes, that this one may lose its power.
 		r.lab.do("crash", s.node())
 		defer r.bootIfLoggedOn(s.node())
-	case "cascade": // the first primary does not know that another node has taken commits since
+	case "cascade": // A failover precedes the blackout, so the first primary misses the later commits.
 		r.failOver(r.primary)
 		fallthrough
 	case "blackout":
@@ -153,11 +164,12 @@ func (r *round) bootIfLoggedOn(node string) {
 		return
 	}
 	r.lab.do("boot", node)
-	r.doom(node) // a boot makes the watcher forget
+	r.doom(node) // The watcher forgets at each boot that the node may lose its power.
 }
 
-// acknowledgedSince wants the history to have a write of a writer that began after a time, and was acknowledged. The
-// history has a line "call ID MICROSECONDS" when a write begins, and a line "ok ID ... WRITER" when it has succeeded.
+// acknowledgedSince returns nil if the history has a write of a writer that began after a time, and was acknowledged.
+// The history has a line "call ID MICROSECONDS" when a write begins, and a line "ok ID ... WRITER" when it has
+// succeeded.
 func acknowledgedSince(history, writer string, since time.Time) error {
 	later := map[string]bool{}
 	for line := range strings.Lines(history) {
@@ -185,10 +197,11 @@ func (o *operator) repairDatabase() {
 	}
 	s, err := o.lab.status(o.console())
 	allBack := err == nil && !slices.ContainsFunc(o.shape.nodes(), s.misses)
-	if !allBack || o.quiet() == nil {
+	if !allBack || o.quiet() == nil { // quiet returns nil once the database replicates again.
 		o.unwell = time.Time{}
 		return
 	}
+	// unwell is when the database was first seen to need a person.
 	if o.unwell.IsZero() {
 		o.unwell = time.Now()
 	}
@@ -235,7 +248,8 @@ func (o *operator) promote(known *replication) {
 	}
 }
 
-// showData brings hidden data back, unless a primary has acknowledged a write without them. It says whether it did.
+// showData brings hidden data back, unless a primary has acknowledged a write without them. It reports whether it has
+// tried. After a failure, the next call tries again.
 func (o *operator) showData() bool {
 	if o.hidden == "" || acknowledgedSince(o.lab.read("rows"), anyWriter, o.hiddenAt) == nil {
 		o.hidden = ""

@@ -1,5 +1,11 @@
-// This file counts what a run has played, for the summary at its end. A "stop" is a round that went wrong. A "missed"
-// action could not be injected, for example because its node was off.
+// This file counts what a run has played, for the summary at its end. A run consists of rounds, each of which plays
+// some actions (faults and commands) against a cluster.
+//
+//   - A "stop" is a round that went wrong.
+//   - A "missed" action could not be injected, for example because its node was off.
+//   - A "shape" is a kind of cluster, such as two nodes with a quorum disk.
+//   - A "promise" is what "haobox status" says about whether the cluster would survive a loss.
+//   - A "hardened" round runs on machines that are locked down as the CIS benchmarks demand.
 
 package main
 
@@ -32,27 +38,30 @@ func (c counts) describe(what string) string {
 type tally struct {
 	rounds, hardened, stops int
 	took                    time.Duration
-	// fenced counts the rounds whose own steps have made the cluster log a node off, and promised those that have
-	// tested a promise to survive.
-	fenced, promised int
-	// unpromised counts the rounds that were right, but in which haobox status never promised to survive a loss.
+	// fenced counts the rounds whose own steps have made the cluster log a node off.
+	fenced int
+	// promised counts the rounds that have tested a promise to survive.
+	promised int
+	// unpromised counts the rounds that went well, but in which haobox status never promised to survive a loss. The
+	// caller of add counts them.
 	unpromised int
 	// These count by action.
 	actions, missed, faults counts
-	// These count the faults and the acknowledged rows by shape.
-	clusters, rows counts
-	// outcomes counts the verdicts. A round without a loss counts as one without a promise.
+	// These count by shape. The rows are those that a database has acknowledged.
+	roundsByShape, faultsByShape, rowsByShape counts
+	// outcomes counts the verdicts on the promises. A round without a loss counts as one without a promise.
 	outcomes counts
-	// shapes counts the rounds.
-	shapes counts
 }
 
 func newTally() tally {
-	return tally{actions: counts{}, missed: counts{}, faults: counts{}, clusters: counts{}, rows: counts{},
-		outcomes: counts{}, shapes: counts{}}
+	return tally{
+		actions: counts{}, missed: counts{}, faults: counts{}, outcomes: counts{},
+		roundsByShape: counts{}, faultsByShape: counts{}, rowsByShape: counts{},
+	}
 }
 
-// faults lists the actions of a round that are no commands, and were not missed.
+// faults lists the faults that a round has injected: its actions, except for commands, harmless steps and those that
+// were missed. An action that was played twice is listed twice.
 func (r *round) faults() (names []string) {
 	commands := slices.Concat(operatorActions, configActions, operationActions)
 	for _, s := range r.steps {
@@ -68,13 +77,14 @@ func (r *round) faults() (names []string) {
 	return names
 }
 
+// add counts a round that has ended. stop says that it went wrong.
 func (t *tally) add(r *round, took time.Duration, stop bool) {
 	t.rounds++
 	if r.hardened {
 		t.hardened++
 	}
 	t.took += took
-	t.rows[r.shape.String()] += r.newRows
+	t.rowsByShape[r.shape.String()] += r.newRows
 	for _, s := range r.steps {
 		t.actions[s.name]++
 	}
@@ -83,9 +93,9 @@ func (t *tally) add(r *round, took time.Duration, stop bool) {
 	}
 	for _, name := range r.faults() {
 		t.faults[name]++
-		t.clusters[r.shape.String()]++
+		t.faultsByShape[r.shape.String()]++
 	}
-	t.shapes[r.shape.String()]++
+	t.roundsByShape[r.shape.String()]++
 	for _, p := range r.promises {
 		t.outcomes[string(p.verdict)]++
 	}
@@ -108,8 +118,8 @@ func (t tally) tooFewPromises() bool { return 2*t.unpromised > t.rounds }
 
 func (t tally) String() string {
 	return t.actions.describe("actions") + t.missed.describe("missed") + t.faults.describe("faults") +
-		t.clusters.describe("faults by cluster") + t.rows.describe("acknowledged rows") +
-		t.shapes.describe("rounds by cluster") + t.outcomes.describe("outcomes") +
+		t.faultsByShape.describe("faults by cluster") + t.rowsByShape.describe("acknowledged rows") +
+		t.roundsByShape.describe("rounds by cluster") + t.outcomes.describe("outcomes") +
 		fmt.Sprintf("%d rounds had hardened machines\n", t.hardened) +
 		fmt.Sprintf("%d rounds led to a fencing, and %d tested a promise to survive\n", t.fenced, t.promised) +
 		fmt.Sprintf("nemesis: %d rounds, %d stops, %d promises kept, %.0f s a round\n",

@@ -1,5 +1,5 @@
 // Testgate runs test commands, prints what a person wants to see of them, and
-// judges their skips.
+// judges their skips. A stage is one run of tests in one environment, such as a virtual machine with another kernel.
 //
 //	testgate run -stage NAME -out FILE -- go test -json ...
 //	testgate report [-partial] FILE...
@@ -80,11 +80,12 @@ func run(w io.Writer, args []string) (int, error) {
 	command := fs.Args()
 	results, code, err := execute(w, *stage, command)
 	if again := timedOut(results); err == nil && len(again) > 0 {
-		code = 0
+		code = 0 // Time-outs explain all failures, so the second runs decide the exit status.
 		for _, k := range again {
 			fmt.Fprintf(w, "%s: %s of %s timed out, and runs once more\n", *stage, k.test, k.pkg)
-			second, status, e := execute(w, *stage, append(withoutPackages(command), "-run", "^"+k.test+"$", k.pkg))
-			results, code, err = merge(results, second), max(code, status), errors.Join(err, e)
+			alone := append(withoutPackages(command), "-run", "^"+k.test+"$", k.pkg)
+			second, secondCode, secondErr := execute(w, *stage, alone)
+			results, code, err = merge(results, second), max(code, secondCode), errors.Join(err, secondErr)
 		}
 	}
 	if err := write(*out, results); err != nil {
@@ -183,7 +184,7 @@ func merge(first, second []result) []result {
 			first = append(first, r)
 			continue
 		}
-		if first[at].Action == "fail" && r.Action == "skip" {
+		if first[at].Action == "fail" && r.Action == "skip" { // A skip does not clear a failure.
 			continue
 		}
 		r.Unsteady = r.Action == "pass" && first[at].Action == "fail"
@@ -362,8 +363,8 @@ func report(w io.Writer, args []string, absent string) (int, error) {
 
 // checkSkips lists the skips and returns how many are not acceptable.
 func checkSkips(w io.Writer, all []result, absent map[string]bool, partial bool) int {
-	passed := map[key][]string{}
-	excused := map[key]string{}
+	passed := map[key][]string{} // the stages in which each test has passed
+	excused := map[key]string{}  // the feature that a test needs and that no stage has
 	for _, r := range all {
 		k := key{r.Package, r.Test}
 		if r.Action == "pass" {

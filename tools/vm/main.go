@@ -70,6 +70,27 @@ type options struct {
 	limit                    time.Duration
 }
 
+// testSelection has the flags of "vm test" that choose tests, as those of "go test" do.
+type testSelection struct {
+	short     bool
+	run, skip string
+}
+
+// args returns the selection as arguments of a test binary.
+func (s testSelection) args() (args []string) {
+	if s.short {
+		args = append(args, "-test.short")
+	}
+	if s.run != "" {
+		args = append(args, "-test.run="+s.run)
+	}
+	if s.skip != "" {
+		args = append(args, "-test.skip="+s.skip)
+	}
+	return args
+}
+
+// vm carries out a command line, and returns the exit status.
 func vm(ctx context.Context, args []string) (int, error) {
 	usage := errors.New("usage: vm run [options] -- COMMAND [ARG], or vm test [options] PACKAGE")
 	if len(args) == 0 {
@@ -93,11 +114,12 @@ func vm(ctx context.Context, args []string) (int, error) {
 	fs.IntVar(&o.cpus, "cpus", 2, "processors of the guest")
 	fs.BoolVar(&o.refresh, "refresh", false, "fetch the kernel and the packages again")
 	fs.DurationVar(&o.limit, "limit", 10*time.Minute, "time limit of each command, or of each package's tests")
-	short := fs.Bool("short", false, "test: go test -short")
-	runOnly := fs.String("run", "", "test: go test -run")
-	skip := fs.String("skip", "", "test: go test -skip")
+	var selection testSelection
+	fs.BoolVar(&selection.short, "short", false, "test: go test -short")
+	fs.StringVar(&selection.run, "run", "", "test: go test -run")
+	fs.StringVar(&selection.skip, "skip", "", "test: go test -skip")
 	if err := fs.Parse(args[1:]); err != nil {
-		return 2, nil
+		return 2, nil // Parse has printed the error.
 	}
 	if fs.NArg() == 0 {
 		return 2, usage
@@ -105,7 +127,7 @@ func vm(ctx context.Context, args []string) (int, error) {
 	if args[0] == "run" {
 		return o.run(ctx, fs.Args())
 	}
-	return o.test(ctx, fs.Args(), *short, *runOnly, *skip)
+	return o.test(ctx, fs.Args(), selection)
 }
 
 // config prepares a guest: its kernel, its init program, which is built into
@@ -198,7 +220,7 @@ func (o *options) run(ctx context.Context, args []string) (int, error) {
 		return 1, err
 	}
 	fmt.Fprintln(os.Stderr, times(report))
-	r := report.Results[0]
+	r := report.Results[0] // There is one result for each command.
 	switch {
 	case r.Fault != "":
 		return r.Code, fmt.Errorf("start %s: %s", args[0], r.Fault)
@@ -222,7 +244,7 @@ type pkg struct {
 }
 
 // test is "vm test".
-func (o *options) test(ctx context.Context, patterns []string, short bool, runOnly, skip string) (int, error) {
+func (o *options) test(ctx context.Context, patterns []string, selection testSelection) (int, error) {
 	dir, err := os.MkdirTemp("", "haobox-vm-test-")
 	if err != nil {
 		return 1, err
@@ -257,18 +279,10 @@ func (o *options) test(ctx context.Context, patterns []string, short bool, runOn
 		guest := fmt.Sprintf("/test/%d/%s", i, filepath.Base(p.binary))
 		cfg.Files = append(cfg.Files, boot.File{Name: guest, Source: p.binary, Mode: 0o755})
 		args := []string{guest, "-test.v=test2json", "-test.paniconexit0", "-test.timeout=" + o.limit.String()}
-		if short {
-			args = append(args, "-test.short")
-		}
-		if runOnly != "" {
-			args = append(args, "-test.run="+runOnly)
-		}
-		if skip != "" {
-			args = append(args, "-test.skip="+skip)
-		}
+		args = append(args, selection.args()...)
 		cfg.Commands = append(cfg.Commands, wire.Command{
 			Args: args, Dir: filepath.Join(source, rel), Env: []string{"HAOBOX_GUEST=1"},
-			// The tests' own limit tells more: it comes first.
+			// The tests' own timeout must expire first, because it prints where they hang.
 			Limit: o.limit + 10*time.Second,
 		})
 		conv[i] = &converter{pkg: p.ImportPath}
@@ -299,7 +313,7 @@ func (o *options) test(ctx context.Context, patterns []string, short bool, runOn
 	return 0, nil
 }
 
-// packagesWithTests asks go list, for the guest.
+// packagesWithTests returns the packages that match the patterns and have tests for the guest's architecture.
 func (o *options) packagesWithTests(ctx context.Context, patterns []string) ([]pkg, error) {
 	cmd := exec.CommandContext(ctx, "go",
 		append([]string{"list", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
@@ -350,8 +364,8 @@ func (o *options) build(ctx context.Context, dir string, packages []pkg) error {
 	return errors.Join(errs...)
 }
 
-// tracked are the files of the source tree that git knows, but no programs of
-// other machines that lie about.
+// tracked returns the files of the source tree for the guest: those that git tracks, and new ones. It leaves out those
+// that git ignores, such as built programs.
 func tracked(ctx context.Context, root string) ([]boot.File, error) {
 	cmd := exec.CommandContext(ctx, "git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
 	out, err := cmd.Output()

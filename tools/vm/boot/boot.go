@@ -37,12 +37,10 @@ const (
 	// machines have faults of their own, and a guest that dies before its
 	// first command says nothing about the tests.
 	bootTries = 3
-	// kernelLine is what every kernel is told. One processor alone loads the
-	// modules, the guest's init program adds the others: under qemu's
-	// multi-threaded emulation a second one may run the init code of an
-	// earlier module once more, from translations of an address that was
-	// given again (qemu 7.2, s390x: one boot in ten). An oops ends the guest
-	// at once.
+	// kernelLine is the command line of every kernel. An oops ends the guest at once. The guest boots with one
+	// processor, and its init program adds the others after it has loaded the modules. Otherwise qemu's multi-threaded
+	// emulation may run the init code of an earlier module again, from a stale translation of a reused address (qemu
+	// 7.2 on s390x: one boot in ten).
 	kernelLine = "quiet maxcpus=1 oops=panic panic=-1 rdinit=/init"
 	// bootLimit bounds the time from the emulator's start to the guest's
 	// first word. It takes about 3 s on an idle machine; the rest is for a
@@ -175,17 +173,7 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	console := &tail{}
-	args := append([]string{}, cfg.Arch.args...)
-	args = append(args,
-		"-m", strconv.FormatInt(memoryBase+2*(info.Size()>>20), 10), "-smp", strconv.Itoa(max(cfg.CPUs, 1)),
-		"-display", "none", "-monitor", "none", "-no-reboot", "-nodefaults", "-serial",
-		"file:"+filepath.Join(dir, "console"),
-		"-kernel", cfg.Kernel.Image, "-initrd", initrd, "-append", "console="+cfg.Arch.console+" "+kernelLine,
-		"-device", cfg.Arch.serial,
-		"-chardev", "socket,id=port,path="+filepath.Join(dir, "port"),
-		"-device", "virtserialport,chardev=port,name="+wire.Port)
-	args = append(args, cfg.Emulator...)
-	cmd := exec.CommandContext(ctx, cfg.Arch.qemu, args...)
+	cmd := exec.CommandContext(ctx, cfg.Arch.qemu, emulatorArgs(cfg, dir, initrd, info.Size())...)
 	cmd.Stdout, cmd.Stderr = console, console
 	cmd.WaitDelay = endLimit
 	start := time.Now()
@@ -193,12 +181,15 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, fmt.Errorf("start the emulator: %w", err)
 	}
 	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait(); listener.Close() }()
+	go func() {
+		exited <- cmd.Wait()
+		listener.Close() // If the emulator has never connected, this ends the wait in follow.
+	}()
 
 	s := &session{cfg: cfg, report: &Report{Results: make([]Result, len(cfg.Commands))}, start: start}
 	runErr := s.follow(listener)
 	cancel()
-	<-exited
+	<-exited // The emulator was killed, so its exit status says nothing.
 	s.report.Total = time.Since(start)
 	if runErr != nil {
 		text, _ := os.ReadFile(filepath.Join(dir, "console"))
@@ -208,7 +199,25 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 	return s.report, nil
 }
 
-// session reads the guest's frames.
+// emulatorArgs returns the arguments of qemu. In dir, it writes the guest's console to the file "console", and
+// connects to the socket "port". initrdSize is in bytes.
+func emulatorArgs(cfg Config, dir, initrd string, initrdSize int64) []string {
+	memoryMiB := memoryBase + 2*(initrdSize>>20)
+	return slices.Concat(cfg.Arch.args, []string{
+		"-m", strconv.FormatInt(memoryMiB, 10),
+		"-smp", strconv.Itoa(max(cfg.CPUs, 1)),
+		"-display", "none", "-monitor", "none", "-no-reboot", "-nodefaults",
+		"-serial", "file:" + filepath.Join(dir, "console"),
+		"-kernel", cfg.Kernel.Image,
+		"-initrd", initrd,
+		"-append", "console=" + cfg.Arch.console + " " + kernelLine,
+		"-device", cfg.Arch.serial,
+		"-chardev", "socket,id=port,path=" + filepath.Join(dir, "port"),
+		"-device", "virtserialport,chardev=port,name=" + wire.Port,
+	}, cfg.Emulator)
+}
+
+// session reads the guest's frames: lines of JSON that its init program writes to the serial port.
 type session struct {
 	cfg    Config
 	report *Report
@@ -261,7 +270,7 @@ func (s *session) follow(l net.Listener) error {
 			s.report.Release, s.report.Boot = f.Text, time.Since(s.start)
 		case wire.Stdout, wire.Stderr:
 			s.output(f)
-			continue
+			continue // Output does not extend the command's time limit.
 		case wire.Exit:
 			res := &s.report.Results[f.Command]
 			res.Code, res.TimedOut, res.Elapsed, res.Fault = f.Code, f.TimedOut, f.Elapsed, f.Text
@@ -319,8 +328,7 @@ func writeInitrd(name string, cfg Config) error {
 	defer out.Close()
 	buf := bufio.NewWriterSize(out, 1<<20)
 	w := &archive{w: cpio.NewWriter(buf), dirs: map[string]bool{"/": true}}
-	modules, err := cfg.Kernel.Resolve(
-		append(append([]string{}, cfg.Arch.transport...), append([]string{"virtio_console"}, cfg.Modules...)...))
+	modules, err := cfg.Kernel.Resolve(slices.Concat(cfg.Arch.transport, []string{"virtio_console"}, cfg.Modules))
 	if err != nil {
 		return err
 	}
@@ -366,6 +374,8 @@ type archive struct {
 	dirs map[string]bool
 }
 
+// file adds a file, or the whole tree below f.Source. It follows a symbolic link only if that is f.Source itself, and
+// leaves out devices, sockets and pipes.
 func (a *archive) file(f File) error {
 	if f.Source == "" {
 		return a.data(f.Name, f.Data, f.Mode)

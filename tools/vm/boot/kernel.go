@@ -1,3 +1,6 @@
+// This file downloads Debian's kernel and other packages for a virtual machine, and finds the kernel modules that it
+// must load.
+
 package boot
 
 import (
@@ -160,7 +163,7 @@ Acquire::Retries "3";
 }
 
 // tree is the folder that holds the unpacked packages of one set, with all
-// that they depend on.
+// that they depend on. It reorders set.
 func (s *Store) tree(set []string) string {
 	slices.Sort(set)
 	return filepath.Join(s.dir, "tree", strings.Join(slices.Compact(set), "+"))
@@ -177,7 +180,8 @@ func (s *Store) Packages(ctx context.Context, set []string, refresh bool) (strin
 		}
 		var names []string
 		for line := range strings.Lines(out) {
-			if f := strings.Fields(line); len(f) > 1 && f[0] == "Inst" {
+			f := strings.Fields(line) // apt-get prints "Inst NAME ..." for each package that it would install.
+			if len(f) > 1 && f[0] == "Inst" {
 				names = append(names, f[1])
 			}
 		}
@@ -209,7 +213,8 @@ func (s *Store) Kernel(ctx context.Context, refresh bool) (*Kernel, error) {
 	return openKernel(dir)
 }
 
-// fetch makes the folder dir of the packages that names returns.
+// fetch downloads the packages that names returns, unpacks them into dir, and returns dir. If that exists and refresh
+// is false, it does nothing. names runs with the lock held, after the package lists have been updated.
 func (s *Store) fetch(ctx context.Context, dir string, refresh bool, names func() ([]string, error)) (string, error) {
 	unlock, err := s.lock()
 	if err != nil {
@@ -241,7 +246,7 @@ func (s *Store) fetch(ctx context.Context, dir string, refresh bool, names func(
 	}
 	// apt-get checks the packages against the signed lists as it downloads.
 	cmd := append([]string{"-q", "-o", "Dir::Cache::archives=" + debs, "download"}, list...)
-	if _, err := s.aptIn(ctx, debs, cmd); err != nil {
+	if err := s.aptIn(ctx, debs, cmd); err != nil {
 		return "", err
 	}
 	files, err := filepath.Glob(filepath.Join(debs, "*.deb"))
@@ -260,15 +265,15 @@ func (s *Store) fetch(ctx context.Context, dir string, refresh bool, names func(
 }
 
 // aptIn is apt-get in another working directory: "download" writes there.
-func (s *Store) aptIn(ctx context.Context, dir string, args []string) (string, error) {
+func (s *Store) aptIn(ctx context.Context, dir string, args []string) error {
 	cmd := exec.CommandContext(ctx, "apt-get", args...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "APT_CONFIG="+filepath.Join(s.dir, "apt.conf"), "LC_ALL=C")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return "", fmt.Errorf("apt-get %s for %s: %w\n%s", strings.Join(args, " "), s.arch.Debian, err, out)
+		return fmt.Errorf("apt-get %s for %s: %w\n%s", strings.Join(args, " "), s.arch.Debian, err, out)
 	}
-	return string(out), nil
+	return nil
 }
 
 // Kernel is an unpacked kernel package.
@@ -335,53 +340,61 @@ func moduleName(path string) string {
 // no modules.dep (depmod writes it at installation), so the order comes from
 // where depmod takes it, the modules' own information.
 func (k *Kernel) Resolve(names []string) ([]string, error) {
-	var out []string
-	done := map[string]bool{}
-	var add func(name, by string) error
-	add = func(name, by string) error {
-		name = strings.ReplaceAll(name, "-", "_")
-		if done[name] || k.builtin[name] {
-			return nil
-		}
-		done[name] = true
-		file, ok := k.modules[name]
-		if !ok {
-			return fmt.Errorf("%w: %s (wanted by %s) in %s", ErrNoModule, name, by, k.Release)
-		}
-		data, err := readModule(file)
-		if err != nil {
-			return err
-		}
-		info, err := modinfo(data)
-		if err != nil {
-			return fmt.Errorf("read %s: %w", file, err)
-		}
-		for _, soft := range info.before {
-			// As with modprobe, what is missing may be inside the kernel.
-			n, err := k.named(soft)
-			if err != nil {
-				return err
-			}
-			if n != "" {
-				if err := add(n, name); err != nil {
-					return err
-				}
-			}
-		}
-		for _, n := range info.needs {
-			if err := add(n, name); err != nil {
-				return err
-			}
-		}
-		out = append(out, file)
-		return nil
-	}
-	for _, n := range names {
-		if err := add(n, "the caller"); err != nil {
+	r := moduleResolver{kernel: k, seen: map[string]bool{}}
+	for _, name := range names {
+		if err := r.add(name, "the caller"); err != nil {
 			return nil, err
 		}
 	}
-	return out, nil
+	return r.files, nil
+}
+
+// moduleResolver is one call of Resolve.
+type moduleResolver struct {
+	kernel *Kernel
+	seen   map[string]bool
+	// files are in the order to load them.
+	files []string
+}
+
+// add appends the file of a module, after those of its dependencies. wantedBy is for the error.
+func (r *moduleResolver) add(name, wantedBy string) error {
+	name = strings.ReplaceAll(name, "-", "_")
+	if r.seen[name] || r.kernel.builtin[name] {
+		return nil
+	}
+	r.seen[name] = true
+	file, ok := r.kernel.modules[name]
+	if !ok {
+		return fmt.Errorf("%w: %s (wanted by %s) in %s", ErrNoModule, name, wantedBy, r.kernel.Release)
+	}
+	data, err := readModule(file)
+	if err != nil {
+		return err
+	}
+	deps, err := modinfo(data)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", file, err)
+	}
+	for _, soft := range deps.before {
+		module, err := r.kernel.named(soft)
+		if err != nil {
+			return err
+		}
+		if module == "" {
+			continue // As with modprobe, a missing soft dependency is no error. It may be inside the kernel.
+		}
+		if err := r.add(module, name); err != nil {
+			return err
+		}
+	}
+	for _, module := range deps.needs {
+		if err := r.add(module, name); err != nil {
+			return err
+		}
+	}
+	r.files = append(r.files, file)
+	return nil
 }
 
 // readModule returns a module's object code. Newer Debian kernels compress it.
@@ -424,7 +437,7 @@ func (k *Kernel) named(name string) (string, error) {
 			}
 		}
 	}
-	// Of several drivers of one thing, the one for every machine.
+	// If several modules have the alias, prefer the generic one, which needs no special hardware.
 	found := slices.Sorted(slices.Values(k.aliases[name]))
 	for _, m := range found {
 		if strings.HasSuffix(m, "_generic") {
@@ -439,8 +452,8 @@ func (k *Kernel) named(name string) (string, error) {
 
 // info is what a module says of itself.
 type info struct {
-	// needs are the modules whose symbols it uses, before those it wants to
-	// find loaded, aliases its other names.
+	// needs are the modules whose symbols it uses. before are its soft dependencies, which should be loaded first if
+	// they exist. aliases are its other names.
 	needs, before, aliases []string
 }
 

@@ -36,7 +36,7 @@ const portLimit = 30 * time.Second
 
 func main() {
 	if os.Getpid() == 1 {
-		first()
+		runAsInit()
 	}
 	if err := work(); err != nil {
 		fmt.Fprintln(os.Stderr, "guest:", err)
@@ -44,9 +44,9 @@ func main() {
 	}
 }
 
-// first is process 1. It never returns.
-func first() {
-	if err := second(); err != nil {
+// runAsInit is process 1. It never returns, because the kernel would panic.
+func runAsInit() {
+	if err := superviseWorker(); err != nil {
 		fmt.Fprintln(os.Stderr, "guest:", err)
 	}
 	err := unix.Reboot(unix.LINUX_REBOOT_CMD_POWER_OFF)
@@ -54,9 +54,9 @@ func first() {
 	select {}
 }
 
-// second prepares the file systems, starts the second process and collects
-// the dead until that one is among them.
-func second() error {
+// superviseWorker mounts the file systems, starts the second process, and reaps all processes until that one has
+// ended.
+func superviseWorker() error {
 	if err := mounts(); err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func mounts() error {
 	return unix.Sethostname([]byte("guest"))
 }
 
-// work is the second process: the plan.
+// work is the second process. It carries out the plan, and reports to the host through a virtio port.
 func work() error {
 	data, err := os.ReadFile(wire.PlanFile)
 	if err != nil {
@@ -125,7 +125,7 @@ func work() error {
 	if err := json.Unmarshal(data, &plan); err != nil {
 		return fmt.Errorf("read %s: %w", wire.PlanFile, err)
 	}
-	// Modules come first: one of them drives the port to the host.
+	// Modules come first, because one of them drives the port. A fault is kept until it can be sent through that port.
 	fault := load(plan.Modules)
 	if fault == nil {
 		fault = online("/sys/devices/system/cpu")
@@ -173,8 +173,8 @@ func load(names []string) error {
 	return nil
 }
 
-// online starts the processors that the kernel left off; dir is its folder of
-// processors. The first one has no file to switch it with on some machines.
+// online starts the processors that the kernel has left off. dir is their folder in sysfs. On some machines, the first
+// processor has no file "online", and is always running.
 func online(dir string) error {
 	switches, err := filepath.Glob(filepath.Join(dir, "cpu[0-9]*", "online"))
 	if err != nil {
@@ -262,7 +262,8 @@ func (s stream) Write(p []byte) (int, error) {
 
 var _ io.Writer = stream{}
 
-// run runs one command and returns its closing frame.
+// run runs the command with the index i, and returns the frame that reports its end. The exit status is as in a shell:
+// 127 if the command could not be started, and 128 plus the number of a signal that has ended it.
 func run(out *sender, i int, c wire.Command) wire.Frame {
 	end := wire.Frame{Kind: wire.Exit, Command: i, Code: 127}
 	if len(c.Args) == 0 {
@@ -284,7 +285,7 @@ func run(out *sender, i int, c wire.Command) wire.Frame {
 		end.Text = err.Error()
 		return end
 	}
-	var mu sync.Mutex
+	var mu sync.Mutex // It guards end, because the timer may still fire while the result is filled in.
 	timer := time.AfterFunc(c.Limit, func() {
 		mu.Lock()
 		end.TimedOut = true

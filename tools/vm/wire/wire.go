@@ -1,6 +1,5 @@
-// Package wire is what the host and the init program of a guest say to each
-// other: the guest finds a Plan in its initial file system and answers with
-// Frames, one JSON object a line, on the virtio port named Port.
+// Package wire defines the protocol between the host and the init program of an emulated guest. The guest finds a Plan
+// in its initial file system, and answers with Frames, one JSON object per line, on the virtio port named Port.
 package wire
 
 import "time"
@@ -13,7 +12,7 @@ const Port = "haobox.vm"
 
 // Plan is what a guest does between its start and its power off.
 type Plan struct {
-	// Modules are the kernel modules to load, files in the guest, in order.
+	// Modules are the paths, in the guest, of the kernel modules to load, in order.
 	Modules []string
 	// Commands run one after the other.
 	Commands []Command
@@ -28,7 +27,7 @@ type Command struct {
 	Dir string
 	// Env is added to the guest's environment as KEY=value.
 	Env []string
-	// Limit ends the command; it has to be above zero.
+	// Limit is how long the command may run. It must be positive.
 	Limit time.Duration
 }
 
@@ -52,15 +51,14 @@ type Frame struct {
 
 // The kinds of Frame.
 const (
-	// Ready: the modules are loaded, the commands follow. Text is the
-	// kernel's release.
+	// Ready says that the modules are loaded, and that the commands follow. Text is the kernel's release.
 	Ready = "ready"
 	// Stdout and Stderr carry Data.
 	Stdout, Stderr = "stdout", "stderr"
-	// Exit ends a command.
+	// Exit says that a command has ended. It carries Code, TimedOut and Elapsed, and Text after a fault.
 	Exit = "exit"
-	// Fault: the guest cannot go on, Text says why.
+	// Fault says that the guest cannot go on. Text says why.
 	Fault = "fault"
-	// Done: all commands have ended, so the host may kill the emulator.
+	// Done says that all commands have ended, so the host may kill the emulator.
 	Done = "done"
 )
