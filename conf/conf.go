@@ -1,9 +1,8 @@
-// Package conf holds the files that haobox ships as defaults: the metadata of
-// the resource agents and the grammar of cluster.conf. They are part of the
-// binary, and "haobox node install" copies them out.
+// Package conf embeds the metadata of the resource agents and the description of luci's API in the binary. Its folder
+// also has files that are only installed, such as cluster.rng, the grammar of cluster.conf.
 //
-// The grammar follows from the metadata: after a change of agents/*.xml, go
-// generate writes it and everything else that shows the metadata again.
+// That grammar follows from the metadata. After a change of agents/*.xml, run go generate: the tests below rewrite it
+// and everything else that shows the metadata.
 package conf
 
 //go:generate go test ../internal/config/resource -run TestBuiltin_Table -update
