@@ -16,8 +16,8 @@ func main() { os.Exit(run()) }
 
 // run returns the exit status of the applet chosen by os.Args.
 func run() int {
-	host.Settle()
+	host.Settle() // It makes the process independent of the caller's umask and PATH.
 	env := host.Env()
-	defer host.End(env)
+	defer host.End(env) // It flushes the log.
 	return exit.Status(applets.Main(host.Context(), env, os.Args), env.Stderr)
 }
