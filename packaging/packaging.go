@@ -1,6 +1,5 @@
-// Package packaging holds what belongs to an installation beside the binary, its
-// links and the documents: systemd units and their like. They are part of the
-// binary: "haobox node install" writes them, also where there is no source tree.
+// Package packaging has the system files of an installation, such as systemd units and firewalld services. They are
+// embedded in the binary, so that "haobox node install" can write them without a source tree.
 package packaging
 
 import (
@@ -12,24 +11,24 @@ import (
 //go:embed *.service *.socket *.target *.preset *.logrotate *.needrestart *.sysusers *.tmpfiles *.xml *.txt
 var files embed.FS
 
-// A File is one of these, and where it belongs: below the prefix, or at an
-// absolute path.
+// A File is an embedded file.
 type File struct {
+	// Path is where it is installed. A relative path is below the prefix of the installation, such as /usr.
 	Path string
 	Text []byte
 }
 
-// Files returns all of them, sorted by name.
+// Files returns all embedded files, sorted by name.
 func Files() []File {
 	names, err := fs.Glob(files, "*")
 	if err != nil {
-		panic(err) // the pattern is right
+		panic(err) // Glob fails only for a malformed pattern.
 	}
 	all := make([]File, len(names))
 	for i, name := range names {
 		all[i].Path = place(name)
 		if all[i].Text, err = files.ReadFile(name); err != nil {
-			panic(err) // the file is part of the program
+			panic(err) // An embedded file can always be read.
 		}
 	}
 	return all
@@ -47,6 +46,7 @@ func Aliases() (all []string) {
 // AliasTarget returns the name of the unit that an alias stands for. Both are in the same folder.
 func AliasTarget(alias string) string { return "haobox-" + path.Base(alias) }
 
+// place returns File.Path for an embedded file.
 func place(name string) string {
 	switch path.Ext(name) {
 	case ".preset":
@@ -59,7 +59,7 @@ func place(name string) string {
 		return "/etc/logrotate.d/haobox"
 	case ".needrestart":
 		return "/etc/needrestart/conf.d/haobox.conf"
-	case ".txt":
+	case ".txt": // These are SNMP MIBs.
 		return "share/snmp/mibs/" + name
 	case ".xml":
 		return "lib/firewalld/services/" + name
