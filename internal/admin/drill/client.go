@@ -35,6 +35,7 @@ func ping(ctx context.Context, host string) error {
 	if err != nil {
 		return err
 	}
+	// A lookup that succeeds has at least one address.
 	a := found[0].Unmap()
 	network, request, reply := "ip4:1", echoRequest4, echoReply4 // 1 is the protocol ICMP, and 58 is ICMPv6.
 	if a.Is6() {
@@ -45,7 +46,8 @@ func ping(ctx context.Context, host string) error {
 		return err
 	}
 	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
+	stopWatching := context.AfterFunc(ctx, func() { c.Close() }) // That ends the read below.
+	defer stopWatching()
 	// The message has a byte for the type, one for the code, and two for the checksum. The reply repeats the rest, so
 	// random bytes there tell it apart from the replies to other requests.
 	sent := make([]byte, 16)
@@ -80,7 +82,8 @@ type tally struct {
 	lastAnswer time.Time
 	// silence is the longest time between two answers.
 	silence time.Duration
-	// lastLost is when the newest request that was lost had been sent, and lastServed that of the newest answer.
+	// lastLost and lastServed are the times at which the newest lost request and the newest answered one were sent.
+	// Requests overlap, so only these times tell which of the two came later.
 	lastLost, lastServed time.Time
 	lastError            error
 }
@@ -110,7 +113,8 @@ func (t *tally) servedSince(since time.Time) bool {
 // outage returns the longest time without an answer, or 0 if a client would not have noticed it.
 func (t *tally) outage(now time.Time) time.Duration {
 	silence := t.silence
-	if !t.lastServed.After(t.lastLost) {
+	stillFailing := !t.lastServed.After(t.lastLost)
+	if stillFailing {
 		silence = max(silence, now.Sub(t.lastAnswer))
 	}
 	if t.lost == 0 && silence < noticeable+t.pause {
@@ -134,24 +138,31 @@ type Client struct {
 func StartClient(ctx context.Context, clock platform.Clock, t *Target, pause time.Duration) *Client {
 	sending, cancel := context.WithCancel(ctx)
 	c := &Client{target: t, clock: clock, cancel: cancel, seen: tally{lastAnswer: clock.Now(), pause: pause}}
-	c.running.Go(func() {
-		for next := clock.Now(); sending.Err() == nil; {
-			c.running.Go(func() {
-				sent := clock.Now()
-				err := t.Ask(context.WithoutCancel(ctx))
-				c.mu.Lock()
-				defer c.mu.Unlock()
-				c.seen.add(sent, clock.Now(), err)
-			})
-			now := clock.Now()
-			next = next.Add(pause)
-			if next.Before(now) {
-				next = now // It does not catch up after a pause.
-			}
-			_ = clock.Sleep(sending, next.Sub(now)) // The loop ends then.
-		}
-	})
+	c.running.Go(func() { c.keepAsking(sending, pause) })
 	return c
+}
+
+// keepAsking begins a request after each pause, until ctx ends. A request that is under way then is not cancelled,
+// because it would count as lost. It has a timeout of its own.
+func (c *Client) keepAsking(ctx context.Context, pause time.Duration) {
+	for next := c.clock.Now(); ctx.Err() == nil; {
+		c.running.Go(func() { c.askOnce(context.WithoutCancel(ctx)) })
+		now := c.clock.Now()
+		next = next.Add(pause)
+		if next.Before(now) {
+			next = now // If this process was held up, it does not send the missed requests in a burst.
+		}
+		_ = c.clock.Sleep(ctx, next.Sub(now)) // If ctx has ended, so does the loop.
+	}
+}
+
+// askOnce sends one request, and counts its result.
+func (c *Client) askOnce(ctx context.Context) {
+	sent := c.clock.Now()
+	err := c.target.Ask(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen.add(sent, c.clock.Now(), err)
 }
 
 // ServedSince returns nil if the client has been served without a fault since a time, or else why not.

@@ -1,3 +1,7 @@
+// This file has the handlers of the node API for drills. A drill causes failures on purpose, to show that a service
+// survives them. It is a long operation (Kind, of package longop): one node, its leader, takes the steps under the
+// cluster's lock, and records them so that another node can undo them.
+
 package drill
 
 import (
@@ -25,7 +29,8 @@ func (h Handlers) Plan(ctx context.Context, in Request) (api.Drill, error) {
 	return d.Drill, err
 }
 
-// Run asks, and leads a drill. The error is nil only if all steps have passed. A drill that has begun has a result.
+// Run asks for confirmation, and then leads a drill. The error is nil only if all steps have passed. Once the drill
+// has begun, its report is returned even with an error.
 func (h Handlers) Run(ctx context.Context, in Request) (api.Drill, error) {
 	opened, err := open(ctx, h.Operations.Node.Env, in)
 	if err != nil {
@@ -37,27 +42,29 @@ func (h Handlers) Run(ctx context.Context, in Request) (api.Drill, error) {
 		if err := d.plan(ctx); err != nil {
 			return err
 		}
-		_ = os.Chdir("/") // Without a worker this is the command, whose folder may be on a disk that has to move.
+		// This may be the process of the user's command. Its working directory could keep a file system of the service
+		// from being unmounted.
+		_ = os.Chdir("/")
 		return rpc.Confirm(ctx, rpc.Question{Plan: Lines(d.Drill),
 			Text: "This interrupts " + d.Service + ". Continue?"})
 	})
-	if d.run == nil { // The drill was refused before its first step.
+	if d.run == nil { // The drill was refused before its first step. Start never returns a nil d.
 		return opened.Drill, err
 	}
 	return d.report(d.run.Operation()), err
 }
 
-// report adds what package longop has recorded.
+// report returns the result of the drill, with the log and the outcome that package longop has recorded.
 func (d *drill) report(o api.Operation) api.Drill {
 	r := d.Drill
-	r.Log = append([]string{}, o.Log...)
+	r.Log = append([]string{}, o.Log...) // An empty log is [] in JSON, not null.
 	r.Done, r.Error = !o.Unfinished(), o.Fault
 	return r
 }
 
 // Last returns the cluster's latest drill.
 func (h Handlers) Last(context.Context, rpc.None) (api.Drill, error) {
-	o, d, err := Kind.Last(h.Operations.Node.Env)
+	o, d, err := Kind.Last(h.Operations.Node.Env) // d is not nil, even with an error.
 	return d.report(o), err
 }
 

@@ -41,7 +41,7 @@ type drill struct {
 	// FullName is that of the service, and Home is the node on which it ran at first.
 	FullName string `json:"full_name"`
 	Home     string `json:"home"`
-	// Faults are the steps to take.
+	// Faults are the steps to take. The results of the steps are in Steps.
 	Faults []api.DrillStep `json:"faults"`
 	// Site is nil unless this is the drill of a site, which uses none of the three fields above.
 	Site *siteLoss `json:"site,omitempty"`
@@ -62,7 +62,7 @@ type drill struct {
 	request Request
 	// local is this node, and away is where the first step moves the service.
 	local, away string
-	// target is nil if there is no client.
+	// target is what the client sends its requests to. It is nil if there is no client.
 	target *Target
 	// targets are what the clients ask in the drill of a site.
 	targets []*Target
@@ -119,21 +119,21 @@ func (d *drill) requestKill(ctx context.Context, node string, r api.KillRequest)
 	return t, nil
 }
 
-// chooseService returns the full name of the service that is meant.
+// chooseService returns the full name of the service called name. For "", that is the only service that is enabled.
 func chooseService(st *api.Status, name string) (string, error) {
-	var names, wanted []string
-	for _, g := range st.Services {
-		meant := g.Name == st.FullName(name) || g.InstanceOf == st.FullName(name)
-		if meant && g.InstanceOf != "" {
+	var names, enabled []string
+	for _, svc := range st.Services {
+		meant := svc.Name == st.FullName(name) || svc.InstanceOf == st.FullName(name)
+		if meant && svc.InstanceOf != "" {
 			return "", fmt.Errorf("a clone never moves, so it cannot be drilled: "+
-				"name a service that promotes or needs %s", status.Short(g.InstanceOf))
+				"name a service that promotes or needs %s", status.Short(svc.InstanceOf))
 		}
-		if g.InstanceOf != "" {
+		if svc.InstanceOf != "" {
 			continue
 		}
-		names = append(names, status.Short(g.Name))
-		if g.State != api.ServiceDisabled {
-			wanted = append(wanted, status.Short(g.Name))
+		names = append(names, status.Short(svc.Name))
+		if svc.State != api.ServiceDisabled {
+			enabled = append(enabled, status.Short(svc.Name))
 		}
 	}
 	switch {
@@ -143,10 +143,10 @@ func chooseService(st *api.Status, name string) (string, error) {
 		return "", fmt.Errorf("there is no service %q%s", name, suggest.Hint(name, names))
 	case name != "":
 		return st.FullName(name), nil
-	case len(wanted) != 1:
+	case len(enabled) != 1:
 		return "", fmt.Errorf("name the service to drill: %s", phrase.Names(names))
 	}
-	return st.FullName(wanted[0]), nil
+	return st.FullName(enabled[0]), nil
 }
 
 // obstacle returns the worst problem that forbids a step, or nil. Three kinds do not count: an earlier drill that
@@ -169,6 +169,7 @@ func obstacle(p *statuspage.Page) *api.Problem {
 func (d *drill) awaitHealthy(ctx context.Context) (p *statuspage.Page, err error) {
 	const thorough = true
 	setByOperator := []api.ProblemKind{statuspage.KindNodeStandby, statuspage.KindServiceFrozen, statuspage.KindLocked}
+	// await repeats the check until it returns true. An error beside false is returned only when the time is up.
 	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
 		if p, err = status.Page(ctx, d.env, thorough); err != nil {
 			return true, err
@@ -199,6 +200,7 @@ func (d *drill) plan(ctx context.Context) error {
 func (d *drill) warnOfOthers(ctx context.Context) error {
 	var texts []string
 	for _, step := range d.Faults {
+		// Both the move and the fencing begin by moving the service to d.away.
 		event := "relocate " + d.FullName + " " + d.away
 		if step == api.DrillKill {
 			event = "fail " + d.FullName
@@ -242,11 +244,11 @@ func (d *drill) planService(ctx context.Context) error {
 		return fmt.Errorf("the cluster would not survive the loss of a node. %s",
 			strings.TrimSuffix(strings.Join(page.Losses(), " "), "."))
 	}
-	st, g, err := d.awaitVerdict(ctx)
+	st, svc, err := d.awaitVerdict(ctx)
 	if err != nil {
 		return err
 	}
-	d.Home = g.OwnerName
+	d.Home = svc.OwnerName
 	places, err := d.places(ctx, st)
 	if err != nil {
 		return err
@@ -266,16 +268,17 @@ func (d *drill) planService(ctx context.Context) error {
 		// There is such a node, because places has at least two.
 		d.away = places[slices.IndexFunc(places, func(n string) bool { return n != d.Home })]
 	}
-	targets, err := d.listTargets(ctx, d.Home)
+	killable, err := d.listTargets(ctx, d.Home)
 	if err != nil {
 		return err
 	}
-	if err := d.chooseTarget(ctx, g); err != nil {
+	if err := d.chooseTarget(ctx, svc); err != nil {
 		return err
 	}
-	return d.chooseSteps(ctx, st, targets)
+	return d.chooseSteps(ctx, st, killable)
 }
 
+// asked reports whether the user wants a step. A request without steps means all of them.
 func (d *drill) asked(step api.DrillStep) bool {
 	return len(d.request.Steps) == 0 || slices.Contains(d.request.Steps, step)
 }
@@ -286,11 +289,11 @@ func (d *drill) serviceStatus(ctx context.Context) (*api.Status, *api.Service, e
 	if err != nil {
 		return nil, nil, err
 	}
-	g := st.Service(d.FullName)
-	if g == nil {
+	svc := st.Service(d.FullName)
+	if svc == nil {
 		return nil, nil, errors.New(cmp.Or(st.Error, "the service "+d.Service+" has been removed"))
 	}
-	return st, g, nil
+	return st, svc, nil
 }
 
 // forecast returns what an event would make of the service. It is nil if the service would stay as it is.
@@ -328,10 +331,10 @@ func (d *drill) places(ctx context.Context, st *api.Status) (all []string, err e
 
 // bystanders returns the other services of a node.
 func (d *drill) bystanders(st *api.Status, node string) (names []string) {
-	for _, g := range st.Services {
-		runsThere := g.OwnerName == node && g.State.Running()
-		if runsThere && g.Name != d.FullName {
-			names = append(names, status.Short(g.Name))
+	for _, svc := range st.Services {
+		runsThere := svc.OwnerName == node && svc.State.Running()
+		if runsThere && svc.Name != d.FullName {
+			names = append(names, status.Short(svc.Name))
 		}
 	}
 	return names
@@ -372,47 +375,47 @@ func canLose(page *statuspage.Page, node string) error {
 }
 
 // chooseTarget finds what the client asks, and refuses if that does not answer now.
-func (d *drill) chooseTarget(ctx context.Context, g *api.Service) (err error) {
+func (d *drill) chooseTarget(ctx context.Context, svc *api.Service) (err error) {
 	if d.request.URL != "" {
 		d.target, err = TryURL(ctx, d.request.URL)
 	} else {
 		set := d.conf.Set(localnode.Rules(ctx, d.env, d.conf.Doc, nil))
-		d.target, err = ChooseTarget(ctx, Targets(set.ByID(d.FullName), g.Health))
+		d.target, err = ChooseTarget(ctx, Targets(set.ByID(d.FullName), svc.Health))
 	}
 	if d.target != nil {
 		d.URL = d.target.String()
 	}
 	// A ping that cannot show anything is refused first, because it is pointless to repair a ping that has failed.
-	if refusal := d.refusePing(g); refusal != nil {
+	if refusal := d.refusePing(svc); refusal != nil {
 		return refusal
 	}
 	return err
 }
 
 // refusePing returns an error if the client pings a service that has a port.
-func (d *drill) refusePing(g *api.Service) error {
+func (d *drill) refusePing(svc *api.Service) error {
 	pings := d.target != nil && d.target.isPing()
-	if !pings || len(g.Health.Ports) == 0 {
+	if !pings || len(svc.Health.Ports) == 0 {
 		return nil
 	}
 	return fmt.Errorf("%s listens on port %d, so a ping does not show that it serves; repeat the drill without --url",
-		d.Service, g.Health.Ports[0])
+		d.Service, svc.Health.Ports[0])
 }
 
 // awaitVerdict waits while the health of the service is pending. It refuses a service that does not serve.
-func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, g *api.Service, err error) {
+func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, svc *api.Service, err error) {
 	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
-		st, g, err = d.serviceStatus(ctx)
+		st, svc, err = d.serviceStatus(ctx)
 		if err != nil {
 			return true, err
 		}
-		if !g.State.Running() {
-			return true, fmt.Errorf(`%s is %s: "haobox service start %[1]s" starts it`, d.Service, g.State)
+		if !svc.State.Running() {
+			return true, fmt.Errorf(`%s is %s: "haobox service start %[1]s" starts it`, d.Service, svc.State)
 		}
-		v := verify.Check(g)
+		v := verify.Check(svc)
 		return !v.Pending(), v.Err()
 	})
-	return st, g, err
+	return st, svc, err
 }
 
 // addStep adds a step to the drill, and the sentence that describes it to the plan.
@@ -479,7 +482,7 @@ func (d *drill) chooseSteps(ctx context.Context, st *api.Status, t api.KillTarge
 	return nil
 }
 
-// victims says what a kill ends.
+// victims names the processes or addresses that a kill ends. It has nothing to do with the node d.Victim.
 func victims(t api.KillTargets) string {
 	if len(t.Processes) > 0 {
 		return "the processes of " + phrase.Names(slices.Sorted(maps.Keys(t.Processes)))

@@ -22,7 +22,8 @@ type siteLoss struct {
 	Promise whatif.Answer `json:"promise"`
 	// Before has the services and instances that are running.
 	Before []placement `json:"before"`
-	// Only has the one fence method that fenced may use for a node. It lacks a node whose proof cannot be tested.
+	// Only maps a node to the one fence method that the fence daemon may use for it during the drill: the method that
+	// a real loss would need. It lacks the nodes for which the drill cannot test that method.
 	Only map[string]string `json:"only,omitempty"`
 	// Begun says that a fence agent may have run.
 	Begun bool `json:"begun,omitempty"`
@@ -39,14 +40,18 @@ type placement struct {
 	Since int64 `json:"since"`
 }
 
-// newSiteLoss also returns what the drill cannot test. canHold reports whether the drill can keep a node off.
+// newSiteLoss records the promise a, and where the services run. It also returns what the drill cannot test. canHold
+// reports whether the drill can keep a node off.
 func newSiteLoss(
 	a whatif.Answer, st *api.Status, layout whatif.Layout, canHold func(node string) bool,
 ) (s *siteLoss, untested []string) {
 	s = &siteLoss{Promise: a, Only: map[string]string{}}
-	for _, g := range st.Services {
-		if g.State == api.ServiceStarted {
-			s.Before = append(s.Before, placement{g.Name, g.OwnerName, g.InstanceOf != "", g.ChangedAt().Unix()})
+	for _, svc := range st.Services {
+		if svc.State == api.ServiceStarted {
+			s.Before = append(s.Before, placement{
+				Service: svc.Name, Node: svc.OwnerName,
+				IsInstance: svc.InstanceOf != "", Since: svc.ChangedAt().Unix(),
+			})
 		}
 	}
 	for _, f := range a.Fencings {
@@ -78,9 +83,10 @@ func needsLostHost(layout whatif.Layout, f whatif.Fencing) bool {
 	return true
 }
 
+// nodes returns the nodes of the lost site.
 func (s *siteLoss) nodes() []string { return s.Promise.Event.Nodes }
 
-// effect returns what the promise says about a service. It is nil if that is left alone.
+// effect returns what the promise says about a service. It is nil if the loss should not affect the service.
 func (s *siteLoss) effect(service string) *whatif.Effect {
 	all := s.Promise.Effects
 	if i := slices.IndexFunc(all, func(e whatif.Effect) bool { return e.Service == service }); i >= 0 {
@@ -97,26 +103,27 @@ func (s *siteLoss) broken(st *api.Status) error {
 		}
 	}
 	for _, was := range s.Before {
-		switch g := st.Service(was.Service); {
-		case g == nil || !st.Quorate:
+		switch svc := st.Service(was.Service); {
+		case svc == nil || !st.Quorate: // That may pass, so it is left to pending.
 			continue
-		case g.State == api.ServiceFailed || g.State == api.ServiceDisabled:
-			return verify.Check(g).Err()
+		case svc.State == api.ServiceFailed || svc.State == api.ServiceDisabled:
+			return verify.Check(svc).Err()
 		case s.effect(was.Service) != nil: // It is expected to move or to stop.
 			continue
-		case g.State == api.ServiceStarted && !was.unchanged(g):
-			return fmt.Errorf("%s was interrupted, although it was running on %s", status.Short(g.Name), was.Node)
+		case svc.State == api.ServiceStarted && !was.unchanged(svc):
+			return fmt.Errorf("%s was interrupted, although it was running on %s", status.Short(svc.Name), was.Node)
 		}
 	}
 	return nil
 }
 
-func (p placement) unchanged(g *api.Service) bool {
-	return g.OwnerName == p.Node && g.ChangedAt().Unix() == p.Since
+// unchanged reports whether a service is still on the same node, and has had no transition since.
+func (p placement) unchanged(svc *api.Service) bool {
+	return svc.OwnerName == p.Node && svc.ChangedAt().Unix() == p.Since
 }
 
 // serves returns nil if a service serves, with or without its optional parts, and otherwise says why not.
-func serves(g *api.Service) error { return verify.CheckOn(verify.Terms{Partial: true}, g).Err() }
+func serves(svc *api.Service) error { return verify.CheckOn(verify.Terms{Partial: true}, svc).Err() }
 
 // pending returns what the promise still lacks, or nil.
 func (s *siteLoss) pending(st *api.Status) error {
@@ -124,21 +131,22 @@ func (s *siteLoss) pending(st *api.Status) error {
 		return errors.New("the cluster has no quorum")
 	}
 	for _, was := range s.Before {
-		switch g, e := st.Service(was.Service), s.effect(was.Service); {
+		switch svc, e := st.Service(was.Service), s.effect(was.Service); {
 		case e != nil && e.To == "": // It is expected to stop, as an instance of a clone does with its node.
 			continue
-		case g == nil:
+		case svc == nil:
 			return fmt.Errorf("rgmanager does not say where %s is running", status.Short(was.Service))
-		case serves(g) != nil:
-			return serves(g)
-		case slices.Contains(s.nodes(), was.Node) && was.unchanged(g):
-			return fmt.Errorf("%s has not left %s", status.Short(g.Name), was.Node)
+		case serves(svc) != nil:
+			return serves(svc)
+		case slices.Contains(s.nodes(), was.Node) && was.unchanged(svc):
+			return fmt.Errorf("%s has not left %s", status.Short(svc.Name), was.Node)
 		}
 	}
 	return nil
 }
 
-// fenced judges the attempts that fenced has made since the fault. done says that waiting would change nothing.
+// fenced returns nil if the attempts of the fence daemon since the fault have proven all lost nodes off as promised.
+// done says that the result is final, so that waiting would change nothing.
 func (s *siteLoss) fenced(attempts []api.FenceOp) (done bool, err error) {
 	for _, f := range s.Promise.Fencings {
 		i := slices.IndexFunc(attempts, func(op api.FenceOp) bool { return op.Name == f.Node && op.OK })
@@ -155,8 +163,9 @@ func (s *siteLoss) fenced(attempts []api.FenceOp) (done bool, err error) {
 	return true, nil
 }
 
-// outcome says in clauses what has happened. Each single service that was running has a new node in the promise:
-// otherwise the cluster would not count as surviving the loss, and the drill would have been refused.
+// outcome says in clauses what has happened. Each service that has lost its node, apart from instances of clones, has
+// a new node in the promise: otherwise the cluster would not count as surviving the loss, and the drill would have
+// been refused.
 func (s *siteLoss) outcome(st *api.Status) (clauses []string) {
 	for _, f := range s.Promise.Fencings {
 		if s.Only[f.Node] != "" {
@@ -169,9 +178,9 @@ func (s *siteLoss) outcome(st *api.Status) (clauses []string) {
 		if e.IsInstance || e.From == "" {
 			continue
 		}
-		if g := st.Service(e.Service); g != nil {
-			text := status.Short(g.Name) + " came back on " + g.OwnerName
-			if g.OwnerName != e.To {
+		if svc := st.Service(e.Service); svc != nil {
+			text := status.Short(svc.Name) + " came back on " + svc.OwnerName
+			if svc.OwnerName != e.To {
 				text += " instead of " + e.To
 			}
 			clauses = append(clauses, text)

@@ -1,6 +1,9 @@
 // This file runs the steps of a drill, judges each, and puts the service back on its first node (Home). Each step is a
 // real fault: a move, a kill of the service's processes, or the fencing of its node (the Victim). A step passes if the
 // service then serves again, as the cluster and an optional client see it. A "look" is one poll of the cluster.
+//
+// The client sends its requests to d.target, and a *Client is nil if the drill has no target. The drill is a long
+// operation (package longop), whose "leader" is the node that runs the steps.
 
 package drill
 
@@ -52,7 +55,7 @@ var Kind = longop.Kind[drill]{
 	Policy: longop.Policy{Name: "drill", Permission: Run.Permission, OnLoss: longop.Fail, Repeatable: true},
 	Plan: func(run *longop.Run, d *drill) longop.Plan {
 		d.run, d.env, d.daemons = run, run.Node.Env, api.NewClient(run.Node.Env.FS)
-		if d.Site != nil {
+		if d.Site != nil { // This drill rehearses the loss of a whole site, and has steps of its own.
 			return longop.Plan{Steps: siteDrill{d}.steps()}
 		}
 		var steps []longop.Step
@@ -70,7 +73,8 @@ func sayf(ctx context.Context, format string, args ...any) {
 	rpc.Progress(ctx, fmt.Sprintf(format, args...))
 }
 
-// linger returns the context for work that has begun. If the drill is cancelled, it ends interruptLimit after ctx.
+// linger returns the context for work that should not be abandoned halfway. If a person cancels the drill, it ends
+// interruptLimit after ctx. If ctx ends for another reason, it ends at once.
 func (d *drill) linger(ctx context.Context) (lingering context.Context, release func()) {
 	lingering, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -179,10 +183,10 @@ func pauseAfter(look time.Duration) time.Duration {
 //   - not done, without an error: all is well, but has to last for longer. The limit does not end such a wait.
 func (d *drill) await(ctx context.Context, limit time.Duration, check func() (done bool, err error)) error {
 	reminder := remindEvery
-	var began time.Duration
-	pause := func(now time.Duration) time.Duration { return pauseAfter(now - began) }
+	var lookBegan time.Duration // All times count from the start of the wait.
+	pause := func(now time.Duration) time.Duration { return pauseAfter(now - lookBegan) }
 	for waited := range platform.PollPaced(ctx, d.env.Clock, pause, platform.NoLimit) {
-		began = waited
+		lookBegan = waited
 		done, err := check()
 		switch {
 		case done && err == nil:
@@ -195,7 +199,7 @@ func (d *drill) await(ctx context.Context, limit time.Duration, check func() (do
 			return fmt.Errorf("after %v, %w", phrase.Duration(limit), err)
 		case waited > reminder && err != nil:
 			sayf(ctx, "Still waiting after %v: %v.", phrase.Duration(reminder), err)
-			reminder += min(reminder, 4*remindEvery)
+			reminder += min(reminder, 4*remindEvery) // The interval doubles, up to a minute.
 		}
 	}
 	return ctx.Err()
@@ -215,24 +219,25 @@ func (d *drill) awaitWell(
 	var watch verify.Watch
 	err = d.await(ctx, d.Limit, func() (done bool, _ error) {
 		now := d.env.Clock.Now()
-		st, g, err := d.serviceStatus(ctx)
+		st, svc, err := d.serviceStatus(ctx)
 		if err != nil {
 			return false, err
 		}
-		if err := d.refusePing(g); err != nil {
+		if err := d.refusePing(svc); err != nil { // A ping proves nothing about a service that has a port.
 			return true, err
 		}
-		owner = g.OwnerName
-		doubt := findDoubt(st, g, checkRepair)
+		owner = svc.OwnerName
+		doubt := findDoubt(st, svc, checkRepair)
 		// A service that is down gets all of d.Limit to recover, unless it is disabled: nothing would start it then.
 		terms := verify.Terms{Hold: steadyTime, DownLimit: verify.Forever, Doubted: doubt != nil}
-		if g.State == api.ServiceDisabled {
+		if svc.State == api.ServiceDisabled {
 			terms.DownLimit = 0
 		}
 		if checkRepair != nil { // After a kill, the health fails until the cluster has noticed and repaired that.
 			terms.Patience = verify.Forever
 		}
-		switch v := watch.Judge(now, st, verify.Subject{Service: g, Terms: terms})[0]; {
+		v := watch.Judge(now, st, verify.Subject{Service: svc, Terms: terms})[0] // There is one verdict per subject.
+		switch {
 		case v.State == verify.Holding: // The service serves, but not yet for steadyTime.
 			return false, doubt
 		case v.State != verify.Passed: // Only a final verdict ends the wait.
@@ -250,11 +255,11 @@ func (d *drill) awaitWell(
 	return owner, err
 }
 
-// findDoubt returns why a step has not passed yet even if the drilled service g looks well, or nil. Either checkRepair
-// objects, or some service does not serve: a step may have restarted or moved other services too.
-func findDoubt(st *api.Status, g *api.Service, checkRepair func(owner string) error) error {
-	if checkRepair != nil && serves(g) == nil {
-		if err := checkRepair(g.OwnerName); err != nil {
+// findDoubt returns why a step has not passed yet even if the drilled service svc looks well, or nil. Either
+// checkRepair objects, or some service does not serve: a step may have restarted or moved other services too.
+func findDoubt(st *api.Status, svc *api.Service, checkRepair func(owner string) error) error {
+	if checkRepair != nil && serves(svc) == nil {
+		if err := checkRepair(svc.OwnerName); err != nil {
 			return err
 		}
 	}
@@ -290,6 +295,8 @@ func (d *drill) relocate(ctx context.Context, node string) error {
 	return nil
 }
 
+// move is the step that relocates the service to d.away. Like kill and fence, it returns the text for the result,
+// which counts only without an error.
 func (d *drill) move(ctx context.Context, c *Client) (string, error) {
 	sayf(ctx, "Moving %s from %s to %s.", d.Service, d.Home, d.away)
 	if err := d.relocate(ctx, d.away); err != nil {
@@ -303,13 +310,13 @@ func (d *drill) move(ctx context.Context, c *Client) (string, error) {
 }
 
 func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
-	_, g, err := d.serviceStatus(ctx)
+	_, svc, err := d.serviceStatus(ctx)
 	if err != nil {
 		return "", err
 	}
-	sayf(ctx, "Killing %s on %s.", d.Service, g.OwnerName)
-	d.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionKill, Node: g.OwnerName, Service: g.Name})
-	killed, err := d.requestKill(ctx, g.OwnerName, api.KillRequest{Service: d.FullName, Kill: true})
+	sayf(ctx, "Killing %s on %s.", d.Service, svc.OwnerName)
+	d.daemons.NoteRequest(ctx, api.RequestNote{Action: api.ActionKill, Node: svc.OwnerName, Service: svc.Name})
+	killed, err := d.requestKill(ctx, svc.OwnerName, api.KillRequest{Service: d.FullName, Kill: true})
 	if err != nil {
 		return "", err
 	}
@@ -319,13 +326,13 @@ func (d *drill) kill(ctx context.Context, c *Client) (string, error) {
 		if err != nil {
 			return err
 		}
-		if !repaired(killed, now, owner == g.OwnerName) {
+		if !repaired(killed, now, owner == svc.OwnerName) {
 			return failed("nothing has restored %s, and the check of %s on %s has not noticed that",
 				victims(killed), d.Service, owner)
 		}
 		return nil
 	})
-	return fmt.Sprintf("%s was killed on %s, and came back on %s", d.Service, g.OwnerName, owner), err
+	return fmt.Sprintf("%s was killed on %s, and came back on %s", d.Service, svc.OwnerName, owner), err
 }
 
 // repaired reports whether each resource that was killed has new processes, and all addresses are there.
@@ -342,12 +349,12 @@ func repaired(killed, now api.KillTargets, sameNode bool) bool {
 // prepareFencing brings the service to the victim, and makes sure once more that the cluster can lose that node. A
 // cancel ends ctx, and so the checks. The move uses lingering (see linger), so that it is not abandoned halfway.
 func (d *drill) prepareFencing(ctx, lingering context.Context) error {
-	_, g, err := d.serviceStatus(ctx)
+	_, svc, err := d.serviceStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if g.OwnerName != d.Victim {
-		sayf(ctx, "Moving %s from %s to %s, which is to be fenced.", d.Service, g.OwnerName, d.Victim)
+	if svc.OwnerName != d.Victim {
+		sayf(ctx, "Moving %s from %s to %s, which is to be fenced.", d.Service, svc.OwnerName, d.Victim)
 		if err := d.relocate(lingering, d.Victim); err != nil {
 			return d.record(lingering, api.DrillResult{Step: api.DrillMove}, err)
 		}
@@ -392,11 +399,12 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	// awaitWell would judge that old status.
 	limit := min(d.Limit, d.conf.Totem.Token+d.conf.Totem.Consensus+goneMargin)
 	err = d.await(ctx, limit, func() (bool, error) {
-		_, g, err := d.serviceStatus(ctx)
+		_, svc, err := d.serviceStatus(ctx)
 		if err != nil {
 			return false, err
 		}
-		unchanged := g.State == before.State && g.Owner == before.Owner && g.ChangedAt().Equal(before.ChangedAt())
+		unchanged := svc.State == before.State && svc.Owner == before.Owner &&
+			svc.ChangedAt().Equal(before.ChangedAt())
 		if unchanged {
 			return false, failed("%s is still running %s, although its fence agent reported success; "+
 				"check that the fence entry names the right machine", d.Victim, d.Service)
@@ -423,7 +431,7 @@ func (d *drill) awaitReturn(ctx context.Context, victims ...string) error {
 		if err != nil {
 			return false, err
 		}
-		if x := obstacle(page); x != nil {
+		if x := obstacle(page); x != nil { // It is the worst problem that would forbid a further step.
 			return false, failed("%s", x.Text)
 		}
 		return true, nil
@@ -433,20 +441,20 @@ func (d *drill) awaitReturn(ctx context.Context, victims ...string) error {
 // putBack moves the service back to d.Home. If the move fails, that is recorded as a failure of the step "move".
 func (d *drill) putBack(ctx context.Context) error {
 	d.returned = true
-	st, g, err := d.serviceStatus(ctx)
+	st, svc, err := d.serviceStatus(ctx)
 	if err != nil {
 		return fmt.Errorf("move %s back to %s: %w", d.Service, d.Home, err)
 	}
 	home := st.Node(d.Home)
 	homeWorks := home != nil && home.Online && home.RGManager
 	switch {
-	case g.OwnerName == d.Home && g.State == api.ServiceStarted:
+	case svc.OwnerName == d.Home && svc.State == api.ServiceStarted:
 		return nil
-	case verify.Check(g).State == verify.Down && !g.Up():
-		return fmt.Errorf(`%v: "haobox status" says what it needs`, verify.Check(g))
+	case verify.Check(svc).State == verify.Down && !svc.Up():
+		return fmt.Errorf(`%v: "haobox status" says what it needs`, verify.Check(svc))
 	case !homeWorks:
 		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %[1]s %[3]s"`,
-			d.Service, cmp.Or(g.OwnerName, "another node"), d.Home)
+			d.Service, cmp.Or(svc.OwnerName, "another node"), d.Home)
 	}
 	back := drain.Return{Service: d.FullName, Nodes: []string{d.Home}, NoMigration: true}
 	if err = maintenance.Drainer(ctx, d.env, d.Limit).MoveBack(ctx, back); err != nil {

@@ -4,6 +4,9 @@
 //  2. Switch the site's nodes off, without telling fenced.
 //  3. Check that fenced proves them off, and that the services recover as predicted.
 //  4. Switch the nodes on, and move the services back.
+//
+// The node that runs the drill is its leader. If that is lost, another node takes over with the saved state, and
+// undoes the drill. A client sends requests to a target throughout the drill, to measure the outage of a service.
 
 package drill
 
@@ -37,13 +40,13 @@ import (
 const (
 	// renewEvery is how often the restriction of fencing is renewed. Our choice: several calls may be lost.
 	renewEvery = api.RestrictionLease / 5
-	// maxClients is how many services are watched. Our choice: 800 requests a second.
+	// maxClients is how many services are watched. Our choice: together, they get 800 requests a second.
 	maxClients = 16
 	// switchOnPause is the time between two attempts to switch a node on. Our choice.
 	switchOnPause = 5 * time.Second
 )
 
-// siteDrill is a drill whose Site is set.
+// siteDrill is the drill of a site. Its Service is the name of that site, and its Site has the promise.
 type siteDrill struct{ *drill }
 
 func (d siteDrill) steps() []longop.Step {
@@ -74,6 +77,7 @@ func (d siteDrill) loadPromise(ctx context.Context) (*api.Status, error) {
 	return st, verify.AllServe(st)
 }
 
+// canHold reports whether a fence device can keep a node off, instead of rebooting it.
 func (d siteDrill) canHold(node string) bool { return method.CanHoldOff(d.conf, d.conf.Node(node)) }
 
 // plan chooses the clients, and puts the drill into words.
@@ -116,12 +120,14 @@ func (d siteDrill) chooseTargets(ctx context.Context, st *api.Status) error {
 		d.targets = []*Target{t}
 	}
 	set := d.conf.Set(localnode.Rules(ctx, d.env, d.conf.Doc, nil))
-	for _, affected := range []bool{true, false} {
+	// The services that the loss affects get their clients first, and the others get what is left of maxClients.
+	for _, wantAffected := range []bool{true, false} {
 		for _, p := range d.Site.Before {
 			if p.IsInstance || len(d.targets) == maxClients {
 				continue
 			}
-			if affected != (d.Site.effect(p.Service) != nil) {
+			isAffected := d.Site.effect(p.Service) != nil
+			if isAffected != wantAffected {
 				continue
 			}
 			t, err := ChooseTarget(ctx, Targets(set.ByID(p.Service), st.Service(p.Service).Health))
@@ -153,8 +159,9 @@ func (d siteDrill) lose(ctx context.Context) error {
 	}
 	detail, err := d.survive(ctx, clients)
 	r := api.DrillResult{Step: api.DrillSite, Detail: detail, Victims: d.Site.nodes()}
-	for _, c := range clients {
-		if seen := c.Stop(); r.Client == nil || seen.OutageMS > r.Client.OutageMS {
+	for _, c := range clients { // The result has the client with the longest outage.
+		seen := c.Stop()
+		if r.Client == nil || seen.OutageMS > r.Client.OutageMS {
 			r.Client = seen
 		}
 	}
@@ -179,6 +186,7 @@ func (d siteDrill) survive(ctx context.Context, clients []*Client) (detail strin
 	defer lift()
 	if err == nil {
 		err = d.switchOff(ctx)
+		// Some nodes may be off even after an error, so restore needs to know when corosync will have noticed that.
 		d.missedAt = d.env.Clock.Now().Add(d.conf.Totem.Token + d.conf.Totem.Consensus)
 	}
 	if err == nil {
@@ -200,7 +208,9 @@ func (d siteDrill) survive(ctx context.Context, clients []*Client) (detail strin
 	return detail, err
 }
 
-// watch is await for a check of the promise. What is missing at the limit is a failure.
+// watch polls check with the cluster's status until it is done. While it is not, its error says what is still missing,
+// and watch returns that at the limit. It ends early if the outcome is already worse than the promise. Both errors are
+// wrapped in failure, which blames the cluster and not the drill.
 func (d siteDrill) watch(ctx context.Context, limit time.Duration, check func(*api.Status) (bool, error)) error {
 	return d.await(ctx, limit, func() (bool, error) {
 		st, err := d.daemons.Status(ctx)
@@ -219,28 +229,34 @@ func (d siteDrill) watch(ctx context.Context, limit time.Duration, check func(*a
 }
 
 // awaitProofs waits until fenced knows that all nodes are off. Services are down meanwhile, so the limit is what
-// one attempt can take.
+// one attempt can take. earlier is the history of fencing from before the fault, which proves nothing.
 func (d siteDrill) awaitProofs(ctx context.Context, earlier []api.FenceOp) error {
-	limit := d.conf.Totem.Token + d.conf.Totem.Consensus + max(0, d.conf.FenceDaemon.PostFailDelay) + goneMargin
-	wait := method.DefaultAgentLimit
+	untilFencing := d.conf.Totem.Token + d.conf.Totem.Consensus + max(0, d.conf.FenceDaemon.PostFailDelay) + goneMargin
+	attemptLimit := method.DefaultAgentLimit
 	usesOtherAgent := func(f whatif.Fencing) bool { return f.Agent != config.AgentQdisk }
 	if q := d.conf.Quorumd; q != nil && !slices.ContainsFunc(d.Site.Promise.Fencings, usesOtherAgent) {
-		wait = config.QdiskFenceLimit(q.WatchdogTimeout)
+		attemptLimit = config.QdiskFenceLimit(q.WatchdogTimeout)
 	}
-	return d.watch(ctx, min(d.Limit, limit+wait), func(*api.Status) (bool, error) {
+	return d.watch(ctx, min(d.Limit, untilFencing+attemptLimit), func(*api.Status) (bool, error) {
 		attempts, err := d.daemons.FenceHistory(ctx)
 		if err != nil {
 			return false, fmt.Errorf("ask fenced: %w", err)
 		}
-		return d.Site.fenced(slices.DeleteFunc(attempts, func(op api.FenceOp) bool {
-			return slices.ContainsFunc(earlier, func(o api.FenceOp) bool {
-				return o.Node == op.Node && o.End.Equal(op.End)
-			})
-		}))
+		return d.Site.fenced(attemptsSince(earlier, attempts))
 	})
 }
 
-// restrict leaves the survivors only the methods of a real loss, until lift is called.
+// attemptsSince removes the entries of an earlier history of fencing from attempts, and returns the rest.
+func attemptsSince(earlier, attempts []api.FenceOp) []api.FenceOp {
+	return slices.DeleteFunc(attempts, func(op api.FenceOp) bool {
+		return slices.ContainsFunc(earlier, func(o api.FenceOp) bool {
+			return o.Node == op.Node && o.End.Equal(op.End)
+		})
+	})
+}
+
+// restrict leaves the survivors only the methods of a real loss, until lift is called. The caller must call lift even
+// after an error, because some survivors may be restricted.
 func (d siteDrill) restrict(ctx context.Context) (lift func(), err error) {
 	survivors, only := d.Site.Promise.Survivors, api.FenceRestriction{Methods: d.Site.Only}
 	renewing, stop := context.WithCancel(ctx)
@@ -249,17 +265,20 @@ func (d siteDrill) restrict(ctx context.Context) (lift func(), err error) {
 		if err := d.sendRestriction(ctx, survivors[i], only); err != nil {
 			return fmt.Errorf("prepare %s for the drill: %w", survivors[i], err)
 		}
-		renewers.Go(func() {
-			for d.env.Clock.Sleep(renewing, renewEvery) == nil {
-				_ = d.sendRestriction(renewing, survivors[i], only) // awaitProofs notices if another method was used.
-			}
-			lifting, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewEvery)
-			defer cancel()
-			_ = d.sendRestriction(lifting, survivors[i], api.FenceRestriction{}) // If this fails, its lease expires.
-		})
+		renewers.Go(func() { d.renewRestriction(renewing, survivors[i], only) })
 		return nil
 	})...)
 	return func() { stop(); renewers.Wait() }, err
+}
+
+// renewRestriction keeps the restriction of a node from expiring until ctx ends, and then lifts it.
+func (d siteDrill) renewRestriction(ctx context.Context, node string, r api.FenceRestriction) {
+	for d.env.Clock.Sleep(ctx, renewEvery) == nil {
+		_ = d.sendRestriction(ctx, node, r) // awaitProofs notices if another method was used.
+	}
+	lifting, cancel := context.WithTimeout(context.WithoutCancel(ctx), renewEvery)
+	defer cancel()
+	_ = d.sendRestriction(lifting, node, api.FenceRestriction{}) // If this fails, its lease expires.
 }
 
 // sendRestriction gives the fenced of a node a restriction.
@@ -275,6 +294,7 @@ func (d siteDrill) sendRestriction(ctx context.Context, node string, r api.Fence
 // in the usual way.
 func (d siteDrill) switchOff(ctx context.Context) error {
 	nodes := d.Site.nodes()
+	// The nodes are saved before they are touched, so that a later leader can switch them on.
 	d.Site.Off = slices.DeleteFunc(slices.Clone(nodes), func(node string) bool { return !d.canHold(node) })
 	d.Site.Begun = true
 	err := d.run.Save(ctx) // Only a leader with quorum and the lock may fence.
@@ -323,7 +343,7 @@ func (d siteDrill) switchOn(ctx context.Context) error {
 func (d siteDrill) finish(ctx context.Context) error {
 	lingering, release := d.linger(ctx)
 	defer release()
-	d.returned = true
+	d.returned = true // If the move fails, restore does not try it again.
 	return d.putAllBack(lingering)
 }
 
@@ -339,7 +359,7 @@ func (d siteDrill) restore(ctx context.Context) error {
 	if err := d.env.Clock.Sleep(ctx, max(0, d.missedAt.Sub(d.env.Clock.Now()))); err != nil {
 		return err
 	}
-	if d.run.Interrupted() {
+	if d.run.Interrupted() { // A cancelled drill must end soon, so its remaining waits are shorter.
 		d.Limit = min(d.Limit, 2*interruptLimit)
 	}
 	if err := d.awaitReturn(ctx, d.Site.nodes()...); err != nil {
@@ -385,7 +405,7 @@ func (d *drill) putBackIfPossible(ctx context.Context, lastRound bool) error {
 }
 
 // runAgents runs the fence agents of a node. Nothing interrupts them, which could leave the node off; they have
-// limits of their own. participle completes "could not be".
+// limits of their own. participle names the action in the error, as in "NODE could not be switched on".
 func (d *drill) runAgents(ctx context.Context, q ondemand.NodeRequest, participle string) error {
 	q.Drivers = hypervisor.Drivers()
 	r, err := ondemand.RunNode(context.WithoutCancel(ctx), d.env, q)

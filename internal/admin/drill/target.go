@@ -32,13 +32,14 @@ type Rejection string
 // Error returns what was wrong with the answer.
 func (r Rejection) Error() string { return string(r) }
 
-// Target is what a client asks. Its URL has a host, and may also have the scheme ping.
+// Target says where the client sends its requests, and which answers it accepts. Unlike in a configured health check,
+// the URL always has a host, and may have the scheme ping.
 type Target struct{ resource.HealthCheck }
 
-// anyAnswer are the statuses that a page without a health check may have, unless it has had a better one.
+// anyAnswer are the HTTP statuses that a page without a health check may return. Target.try may narrow them.
 const anyAnswer = "100-499"
 
-// plainTarget accepts any certificate, and anyAnswer.
+// plainTarget returns the target for a URL that has no health check. It accepts any certificate, and anyAnswer.
 func plainTarget(address string) *Target {
 	return &Target{resource.HealthCheck{URL: address, Timeout: answerLimit, Status: anyAnswer, CA: resource.NoCA}}
 }
@@ -102,8 +103,8 @@ func (t *Target) Hostname() string {
 
 func (t *Target) isPing() bool { return strings.HasPrefix(t.URL, "ping:") }
 
-// Ask sends one request over a new connection. The error has nothing that the application has written.
-// platform.Unknown reports true for it if this node could not ask.
+// Ask sends one request over a new connection. The error never quotes the application's answer. It is a
+// Rejection if the answer was wrong, and satisfies platform.Unknown if this node could not send the request.
 func (t *Target) Ask(ctx context.Context) error {
 	if t.isPing() {
 		ctx, cancel := context.WithTimeout(ctx, t.Timeout)
@@ -122,13 +123,15 @@ func (t *Target) Ask(ctx context.Context) error {
 	}
 }
 
-// remoteURL fills in the host of a URL. It returns "" if only the node that runs the service could ask it.
+// remoteURL puts the address of the service into a URL that has no host. It returns "" if only the node that runs the
+// service could ask it.
 func remoteURL(text string, service netip.Addr) string {
 	u, err := url.Parse(text)
 	if err != nil || text == "" {
 		return ""
 	}
 	if u.Hostname() == "" && service.IsValid() {
+		// JoinHostPort puts an IPv6 address in brackets. Without a port, it leaves a colon at the end.
 		u.Host = strings.TrimSuffix(net.JoinHostPort(service.String(), u.Port()), ":")
 	}
 	a, _ := netip.ParseAddr(u.Hostname()) // A name gives the zero value.
@@ -140,7 +143,8 @@ func remoteURL(text string, service netip.Addr) string {
 }
 
 // Targets returns what any node can ask of a service: its health check, or else its page, or else its ports. Only a
-// service that has none of these is pinged. top is the service in cluster.conf, or nil.
+// service that has none of these is pinged. top is the service in cluster.conf, or nil. h has the page and the ports
+// that rgmanager reports for it.
 func Targets(top *resource.Node, h api.ServiceHealth) (all []*Target) {
 	if top == nil {
 		return nil
@@ -171,8 +175,9 @@ func Targets(top *resource.Node, h api.ServiceHealth) (all []*Target) {
 	return all
 }
 
-// ChooseTarget returns the first of Targets that answers now. It returns nil if the service can have no client, and
-// an error if it has a check, a page or ports, and none answers.
+// ChooseTarget returns the first of Targets that answers now. If a health check, a page or a port is among them and
+// none answers, that is an error. If there are no targets, or only pings that fail, both results are nil: the service
+// then gets no client.
 func ChooseTarget(ctx context.Context, all []*Target) (*Target, error) {
 	var fault error
 	for _, t := range all {

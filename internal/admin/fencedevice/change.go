@@ -33,7 +33,7 @@ func IsInline(a config.Arg) bool {
 	return a.Value != "" && !named && IsPassword(a.Name)
 }
 
-// password is a new password in a document.
+// password is a new password in a document: the attribute attr of elem has it as its value.
 type password struct {
 	elem        *xmldoc.Element
 	attr, value string
@@ -50,16 +50,17 @@ type change struct {
 	created clusterops.NewSecrets
 }
 
-// run has the devices try the change before a secret is stored, so that a refusal leaves nothing behind.
+// run applies the change. It first has the cluster check the edit, before any secret is stored, so that a refusal
+// leaves nothing behind. If only one password changes, run updates its secret and leaves cluster.conf alone.
 func (c *change) run(ctx context.Context) (api.Change, error) {
-	var only *secrets.Change // It is set if a new value for one secret is all that the edit needs.
+	var secretOnly *secrets.Change // It is set if a new value for one secret is all that the edit needs.
 	check := c.Options
 	check.Check = true
 	result, err := clusterops.Change(ctx, c.Cluster, check, func(doc *xmldoc.Document) error {
 		before := doc.Clone()
 		passwords, err := c.edit(doc)
 		if err == nil {
-			only = onlySecret(before, doc, passwords)
+			secretOnly = onlySecret(before, doc, passwords)
 		}
 		return err
 	})
@@ -69,12 +70,12 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 	if !result.Changed || c.Options.Check {
 		return result, nil
 	}
-	if only != nil {
-		only.By, only.Force = c.Options.By, c.Options.Force
+	if secretOnly != nil {
+		secretOnly.By, secretOnly.Force = c.Options.By, c.Options.Force
 		// The check has counted on a new version of cluster.conf, but there will be none.
 		result = api.Change{Changed: true, Version: result.Version - 1}
-		result.Notes = []string{"the secret " + only.Name + " has the new password"}
-		return result, c.Secrets.Change(ctx, *only)
+		result.Notes = []string{"the secret " + secretOnly.Name + " has the new password"}
+		return result, c.Secrets.Change(ctx, *secretOnly)
 	}
 	result, err = clusterops.Change(ctx, c.Cluster, c.Options, func(doc *xmldoc.Document) error {
 		passwords, err := c.edit(doc)
@@ -92,7 +93,8 @@ func (c *change) run(ctx context.Context) (api.Change, error) {
 
 // edit changes a document. It returns the passwords that are new, which the document now has in plain text.
 func (c *change) edit(doc *xmldoc.Document) (fresh []password, err error) {
-	before, e := doc.Clone(), &editor{Spec: c.spec, doc: doc}
+	before := doc.Clone()
+	e := &editor{Spec: c.spec, doc: doc}
 	if err := e.edit(c.add); err != nil {
 		return nil, err
 	}
@@ -103,6 +105,7 @@ func (c *change) edit(doc *xmldoc.Document) (fresh []password, err error) {
 			fresh = append(fresh, p)
 		}
 	}
+	// Adding a device again is allowed if that changes nothing, so that the command can be repeated.
 	addsExisting := c.add && config.Decode(before).FenceDevice(e.Name) != nil
 	if addsExisting && confchange.Differs(before, doc) {
 		return nil, fmt.Errorf(`%s already exists, with different settings; see "haobox fence show %[1]s", `+
@@ -169,8 +172,8 @@ func (p password) secretName(device string) string {
 	return name
 }
 
-// Remove asks, and takes a device from some nodes, or without any out of the configuration. Only with Force may a
-// node lose its last device. The secrets stay, for "haobox config undo".
+// Remove asks for confirmation, and takes a device away from some nodes. If nodes is nil, it removes the device from
+// the configuration. Only with Force may a node lose its last device. The secrets stay, for "haobox config undo".
 func (o Operator) Remove(ctx context.Context, name string, nodes []string) (api.Change, error) {
 	edit := func(doc *xmldoc.Document) error {
 		unfenced, err := remove(doc, name, nodes)

@@ -17,6 +17,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// In cluster.conf, a <fencedevice> has the options that hold for all nodes. Each node has a <fence> with <method>
+// elements, which are tried in order. A <device> in a method, or in the node's <unfence>, is a "use" of the fence
+// device, and has the options for that node. Its port is the name by which the device knows the node.
+
 // Spec is what a person has said about a fence device. In each list of options, an empty value removes the option.
 type Spec struct {
 	Name string `json:"name"`
@@ -38,7 +42,8 @@ type Use struct {
 	Options []config.Arg `json:"options,omitempty"`
 }
 
-// ParseUse reads "NODE[=PORT][,KEY=VALUE...]". A piece that is no such pair belongs to the value before it.
+// ParseUse reads "NODE[=PORT][,KEY=VALUE...]". Values may contain commas, so a piece that is not KEY=VALUE
+// belongs to the value before it.
 func ParseUse(word string) (u Use, err error) {
 	pieces := strings.Split(word, ",")
 	node, port, hasPort := strings.Cut(pieces[0], "=")
@@ -70,7 +75,8 @@ func IsPassword(option string) bool {
 	return config.Sensitive("device", option) && !config.Secret("device", option)
 }
 
-// ownOptions are those that fenced reads itself. Unlike with an agent's, that of a node wins over the device's.
+// ownOptions are the options that the fence daemon reads itself. For these, a node's value overrides the device's. For
+// the options of an agent, it is the other way round.
 var ownOptions = []string{"verify", "agent_limit"}
 
 // AllOptions returns the options of the device, and those of its nodes.
@@ -124,6 +130,7 @@ func (e *editor) edit(add bool) error {
 		e.device = e.doc.Root.Ensure("fencedevices").Add("fencedevice", "name", e.Name)
 	}
 	e.setOptions(e.device, "", e.Options)
+	// If the Spec names no nodes, an add concerns all of them, and a change of the method those that use the device.
 	changesMethod := e.Method != "" || e.First
 	for _, n := range conf.Nodes {
 		moves := changesMethod && usesOf(n.Elem.Child("fence"), e.Name) != nil
@@ -142,7 +149,7 @@ func (e *editor) edit(add bool) error {
 
 func (e *editor) agent() string { return e.device.Get("agent") }
 
-// spelling returns the name under which an element has an option, or "".
+// spelling returns the name under which an element has an option, or "". Options have synonyms, such as port and plug.
 func (e *editor) spelling(elem *xmldoc.Element, option string) (name string) {
 	for _, a := range elem.Attrs {
 		if config.FenceOptionName(e.agent(), a.Name) == config.FenceOptionName(e.agent(), option) {
@@ -161,7 +168,9 @@ func (e *editor) setOptions(elem *xmldoc.Element, node string, options []config.
 			continue
 		}
 		if IsInline(a) {
-			e.passwords = append(e.passwords, password{elem, name, a.Value, elem.Get(name), node})
+			e.passwords = append(e.passwords, password{
+				elem: elem, attr: name, value: a.Value, old: elem.Get(name), node: node,
+			})
 		}
 		if elem.Get(name) != a.Value {
 			elem.SetAttr(name, a.Value)
@@ -190,7 +199,7 @@ func (e *editor) editNode(u Use) error {
 	}
 	fence := node.Elem.Ensure("fence")
 	uses := usesOf(fence, e.Name)
-	switch {
+	switch { // After this switch, the node has exactly one use, uses[0], and that is in the right method.
 	case len(uses) > 1:
 		return fmt.Errorf(`%s has %s %d times; change that with "haobox config edit"`, node.Name, e.Name, len(uses))
 	case uses == nil:
@@ -211,7 +220,8 @@ func (e *editor) editNode(u Use) error {
 	return nil
 }
 
-// editUnfencing makes the unfencing of a node follow its use of the device, and adds that if the agent needs it.
+// editUnfencing makes the unfencing of a node follow its use of the device, and adds an unfencing if the agent
+// fences by taking disk reservations away. The option action is not copied, because an unfencing has its own.
 func (e *editor) editUnfencing(node *config.Node, use *xmldoc.Element, u Use) {
 	all := usesOf(node.Elem.Child("unfence"), e.Name)
 	if all == nil && config.FenceAgentNamed(e.agent()).Reserves {
@@ -234,8 +244,9 @@ func methodNamed(fence *xmldoc.Element, name string) *xmldoc.Element {
 	return fence.Add("method", "name", name)
 }
 
-// defaultPort returns what another device of the same kind calls a node. Without one it is the node's name, if the
-// agent needs any.
+// defaultPort returns the port for a node's new use of the device. It is "" if the device itself has a port. Otherwise
+// it is the port that another device for the same kind of hypervisor has for the node. Failing that, it is the node's
+// short name, if the agent needs a port at all.
 func (e *editor) defaultPort(conf *config.Config, node *config.Node) string {
 	kind := config.FenceAgentNamed(e.agent())
 	if e.spelling(e.device, "port") != "" {
@@ -290,7 +301,7 @@ func checkTargets(conf *config.Config, device string) error {
 	return nil
 }
 
-// removeUse takes a device out of a method or an unfencing, and that out of its node if it is empty then.
+// removeUse takes a device out of its <method> or <unfence>. If that leaves the element empty, it is removed too.
 func removeUse(use *xmldoc.Element) {
 	list := use.Parent
 	list.Remove(use)
@@ -299,8 +310,8 @@ func removeUse(use *xmldoc.Element) {
 	}
 }
 
-// remove takes a device from some nodes, or without any out of the configuration. It returns the nodes that lose
-// their last device.
+// remove takes a device away from some nodes. If nodes is nil, it removes the device from the configuration. It
+// returns the nodes that lose their last device.
 func remove(doc *xmldoc.Document, name string, nodes []string) (unfenced []string, err error) {
 	conf := config.Decode(doc)
 	device, err := Find(conf, name)
@@ -321,7 +332,8 @@ func remove(doc *xmldoc.Document, name string, nodes []string) (unfenced []strin
 		for _, use := range uses {
 			removeUse(use)
 		}
-		if !slices.ContainsFunc(n.Devices(), func(d config.Device) bool { return d.Name != name }) {
+		hasOther := slices.ContainsFunc(n.Devices(), func(d config.Device) bool { return d.Name != name })
+		if !hasOther {
 			unfenced = append(unfenced, n.Name)
 		}
 	}

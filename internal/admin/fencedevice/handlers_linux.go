@@ -30,7 +30,7 @@ func (h Handlers) operator(ctx context.Context, o clusterops.ChangeOptions) Oper
 	return Operator{Cluster: h.Node, Secrets: clusterops.MemberSecrets{Node: h.Node.Node}, Options: o.Options(ctx)}
 }
 
-// Show calls Describe.
+// Show returns the options and the nodes of a device.
 func (h Handlers) Show(ctx context.Context, in DeviceName) (Info, error) {
 	conf, err := h.Node.ConfigWith(ctx, "")
 	if err != nil {
@@ -51,9 +51,9 @@ func (h Handlers) Set(ctx context.Context, in DeviceEdit) (DeviceResult, error) 
 	return h.edit(ctx, in, add)
 }
 
-// Remove calls Operator.Remove.
+// Remove takes a device from the nodes of the input, or out of the configuration if that names none.
 func (h Handlers) Remove(ctx context.Context, in DeviceRemoval) (api.Change, error) {
-	if len(in.Nodes) == 0 {
+	if len(in.Nodes) == 0 { // JSON may give an empty list, but Operator.Remove tests for nil.
 		in.Nodes = nil
 	}
 	return h.operator(ctx, in.ChangeOptions).Remove(ctx, in.Name, in.Nodes)
@@ -63,7 +63,9 @@ func (h Handlers) Remove(ctx context.Context, in DeviceRemoval) (api.Change, err
 func (in DeviceEdit) check(add bool) error {
 	all := in.AllOptions()
 	for _, a := range all {
-		if parsed, err := config.ParseArgs([]string{a.Name + "="}); err != nil || parsed[0].Name != a.Name {
+		// A name is valid if it comes back unchanged from the parser for KEY=VALUE.
+		parsed, err := config.ParseArgs([]string{a.Name + "="})
+		if err != nil || parsed[0].Name != a.Name {
 			return rpc.Errorf(rpc.Invalid, "the options of a fence agent have the form KEY=VALUE")
 		}
 	}
@@ -116,9 +118,11 @@ func (h Handlers) edit(ctx context.Context, in DeviceEdit, add bool) (out Device
 	if out.Missing != nil {
 		return out, fmt.Errorf("the %s is missing", out.Missing[0].Prompt)
 	}
+	// An option without a value is removed. These come last, or an unset password would count as a missing one.
 	for _, key := range in.Unset {
 		spec.Options = append(spec.Options, config.Arg{Name: key})
 	}
+	// runAnywhere is runAndProve, except on a machine that cannot join the cluster until this device is corrected.
 	return (&change{Operator: h.operator(ctx, in.ChangeOptions), spec: spec, add: add}).runAnywhere(ctx)
 }
 
@@ -140,7 +144,8 @@ func (h Handlers) completeFromAgent(ctx context.Context, name string, spec *Spec
 	return err
 }
 
-// missingPasswords returns those that have no value. user is the device's login, or "".
+// missingPasswords returns the password options that have no value, first those of the device and then those of each
+// node. user is the device's login, or "".
 func (s *Spec) missingPasswords(user string) (all []MissingPassword) {
 	for _, use := range append([]Use{{Options: s.Options}}, s.Nodes...) {
 		owner := cmp.Or(user, s.Name)
@@ -166,11 +171,11 @@ func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) 
 	if c.Options.Check || !out.Change.Changed {
 		return out, nil
 	}
-	out.Active = true
+	out.Active = true // All members have the change now, so a later error only says that it is not proven.
 	for _, note := range out.Change.Notes {
 		rpc.Progress(ctx, note)
 	}
-	if c.Options.Force { // A password that is not valid yet could lock the account.
+	if c.Options.Force { // A forced password may not be valid yet, and a proof with it could lock the account.
 		return out, nil
 	}
 	out.Proofs, err = c.prove(ctx)
@@ -186,10 +191,10 @@ func (c *change) runAndProve(ctx context.Context) (out DeviceResult, err error) 
 // prove returns the answers of the device for its nodes, and an error for the first that is a failure.
 func (c *change) prove(ctx context.Context) (rows []clusterops.FenceRow, err error) {
 	conf, err := c.Cluster.ConfigWith(ctx, "")
-	if err != nil || !conf.FenceDaemon.Prove {
+	if err != nil || !conf.FenceDaemon.Prove { // cluster.conf can turn proofs off.
 		return nil, err
 	}
-	const allNodes, insist = "", false
+	const allNodes, insist = "", false // To insist would send a password even after it has been refused.
 	proofs, err := c.Cluster.ProveFencing(ctx, allNodes, insist)
 	if err != nil {
 		return nil, fmt.Errorf("it is not proven: %w", err)
@@ -210,7 +215,7 @@ func (c *change) prove(ctx context.Context) (rows []clusterops.FenceRow, err err
 // blanket "yes" from the client is not enough. If a server presents another one, the result has its fingerprint, with
 // which the user can repeat the request.
 func (h Handlers) Trust(ctx context.Context, in DeviceTrust) (out DeviceResult, err error) {
-	more, err := in.fingerprints()
+	pins, err := in.fingerprints()
 	if err != nil {
 		return out, err
 	}
@@ -222,12 +227,13 @@ func (h Handlers) Trust(ctx context.Context, in DeviceTrust) (out DeviceResult, 
 		return out, err
 	}
 	if in.Certificate != nil {
-		more, err = h.successor(ctx, conf, in)
+		pins, err = h.successor(ctx, conf, in)
 	} else {
-		out.Untrusted, err = Untrusted(ctx, h.Node.Env, conf, in.Name, more)
+		out.Untrusted, err = Untrusted(ctx, h.Node.Env, conf, in.Name, pins)
 	}
+	// ErrNothingToTrust means that the servers' present certificates are trusted already.
 	switch trusted := errors.Is(err, ErrNothingToTrust); {
-	case trusted && len(more) == 0:
+	case trusted && len(pins) == 0:
 		return DeviceResult{Change: api.Change{Version: conf.Version}, Note: "No change: the servers of " + in.Name +
 			" are trusted. To trust the next certificate, use --certificate FILE."}, nil
 	case trusted:
@@ -236,7 +242,7 @@ func (h Handlers) Trust(ctx context.Context, in DeviceTrust) (out DeviceResult, 
 	case err != nil:
 		return out, err
 	}
-	spec, err := TrustSpec(conf, in.Name, more)
+	spec, err := TrustSpec(conf, in.Name, pins)
 	if err != nil {
 		return out, err
 	}
@@ -256,7 +262,7 @@ func (in DeviceTrust) fingerprints() ([]transport.Fingerprint, error) {
 	return given, nil
 }
 
-// successor checks the certificate of the input, and returns its fingerprint.
+// successor checks the certificate file of the input, which a server is going to use next. It returns its fingerprint.
 func (h Handlers) successor(
 	ctx context.Context, conf *config.Config, in DeviceTrust,
 ) ([]transport.Fingerprint, error) {

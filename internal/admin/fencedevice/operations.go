@@ -60,15 +60,17 @@ type DeviceEdit struct {
 // Target implements rpc.Targeted.
 func (in DeviceEdit) Target() string { return in.Name }
 
-// Supply gives a missing password its value.
+// Supply gives a missing password its value, so that the request can be repeated.
 func (s *Spec) Supply(p MissingPassword, value string) {
+	// The options of the device itself count as a Use without a node. Each Use shares its Options with s, so the
+	// assignment changes s. Index finds the option only while its value is empty.
 	for _, use := range append([]Use{{Options: s.Options}}, s.Nodes...) {
 		if i := slices.Index(use.Options, config.Arg{Name: p.Option}); i >= 0 && use.Node == p.Node {
 			use.Options[i].Value = value
 			return
 		}
 	}
-	s.Options = append(s.Options, config.Arg{Name: p.Option, Value: value}) // The agent needs one that nobody named.
+	s.Options = append(s.Options, config.Arg{Name: p.Option, Value: value}) // The request did not name this option.
 }
 
 // DeviceTrust is the input of Trust. Without a certificate, the node connects to the servers of the device.

@@ -36,13 +36,13 @@ type recovery struct {
 // answer. The usual change also reports a cluster.conf that cannot be read.
 func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
 	env := c.Cluster.Env
-	old, err := localnode.ReadConfig(env, config.Path, localnode.Running)
+	old, err := localnode.ReadConfig(env, config.Path, localnode.Running) // Running parses without validating.
 	if err != nil {
 		return c.runAndProve(ctx)
 	}
 	local, _ := localnode.LocalName(ctx, env, old) // Without a name there is nothing to compare.
 	verdict := machineid.Check(env.FS, old, local)
-	if verdict.Err() == nil {
+	if verdict.Err() == nil { // Nothing shows that this machine differs from its node.
 		return c.runAndProve(ctx)
 	}
 	doc := old.Doc.Clone()
@@ -50,13 +50,13 @@ func (c *change) runAnywhere(ctx context.Context) (DeviceResult, error) {
 	if err != nil {
 		return DeviceResult{}, err
 	}
-	r := recovery{c, c.Cluster.Node, old, local}
+	r := recovery{change: c, node: c.Cluster.Node, old: old, local: local}
 	// With --force, an edit that changes nothing says that the devices are still right after a move of the machine.
 	confirmsMove := verdict.Moved && c.Options.Force && !confchange.Differs(old.Doc, doc)
 	if confirmsMove {
 		return r.confirmMove(ctx)
 	}
-	if _, err := localnode.Status(ctx, env); err == nil {
+	if _, err := localnode.Status(ctx, env); err == nil { // corosync answers, so the usual change is possible.
 		return c.runAndProve(ctx)
 	}
 	config.Bump(doc)
@@ -74,7 +74,8 @@ func (r recovery) confirmMove(ctx context.Context) (DeviceResult, error) {
 	return out, err
 }
 
-// editFile makes next this machine's cluster.conf. The other nodes fetch it when this one has started.
+// editFile makes next this machine's cluster.conf. The other nodes fetch it when this one has started. fresh are
+// the new passwords, which next still has in plain text.
 func (r recovery) editFile(ctx context.Context, next *config.Config, fresh []password) (DeviceResult, error) {
 	if err := r.check(ctx, next); err != nil {
 		return DeviceResult{}, err
@@ -98,8 +99,9 @@ func (r recovery) editFile(ctx context.Context, next *config.Config, fresh []pas
 	if err := r.node.Store(ctx, next.Doc, configapply.StoreOptions{Replaces: &r.old.Version}); err != nil {
 		return DeviceResult{}, err
 	}
-	if v := machineid.Check(r.node.Env.FS, next, r.local); v.Err() != nil {
-		rpc.Progress(ctx, "Warning: "+v.Err().Error())
+	verdict := machineid.Check(r.node.Env.FS, next, r.local)
+	if verdict.Err() != nil { // The machine still differs from its node.
+		rpc.Progress(ctx, "Warning: "+verdict.Err().Error())
 	}
 	out.Note = fmt.Sprintf(`No cluster is running, so only this node has version %d. Run "haobox cluster start": `+
 		"the other nodes then fetch it, and fencing is proven.", next.Version)

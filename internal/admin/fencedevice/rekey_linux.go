@@ -24,8 +24,8 @@ func (h Handlers) Rekey(ctx context.Context, none rpc.None) (rpc.None, error) {
 	if err != nil {
 		return none, err
 	}
-	var agent driver.Agent
-	r := driver.KeyReplacement{
+	var agent driver.Agent // Only libvirt's agent can replace a key, so all accepted devices have the same one.
+	replacement := driver.KeyReplacement{
 		Progress: func(line string) { rpc.Progress(ctx, line) },
 		Share:    func(key []byte) error { return h.shareKey(ctx, key) },
 	}
@@ -40,19 +40,20 @@ func (h Handlers) Rekey(ctx context.Context, none rpc.None) (rpc.None, error) {
 				return none, fmt.Errorf(`haobox cannot change the key of the fence device %s: authorize a new key `+
 					`on all hosts, and give it to "haobox security secret set %s"`, d.Name, config.FenceKeyFile)
 			}
-			r.Devices = append(r.Devices, conf.FenceOptions(d))
+			replacement.Devices = append(replacement.Devices, conf.FenceOptions(d))
 		}
 	}
-	if r.Devices == nil {
+	if replacement.Devices == nil {
 		return none, fmt.Errorf(`no fence device uses %s; "haobox fence set" changes a password`, config.FenceKeyFile)
 	}
 	if err := (keystore.Store{Env: h.Node.Env}).Repair(ctx); err != nil {
 		return none, err
 	}
-	return none, agent.ReplaceKey(ctx, h.Node.Env, r)
+	return none, agent.ReplaceKey(ctx, h.Node.Env, replacement)
 }
 
-// shareKey fails unless all nodes have the key. One that is down may have to fence before it meets another.
+// shareKey gives the new key to the nodes, and fails unless all of them have it. A node that is down would come back
+// with only the old key, and may have to fence before it can get the new one from another node.
 func (h Handlers) shareKey(ctx context.Context, key []byte) error {
 	id := secrets.ID{Kind: secrets.File, Name: config.FenceKeyFile}
 	survey, err := h.Node.ChangeRecord(ctx, configapply.RecordChange{
@@ -62,12 +63,13 @@ func (h Handlers) shareKey(ctx context.Context, key []byte) error {
 			return nil
 		},
 	})
+	// The survey says which secrets each node has now. It is nil if this node is not a member.
 	if err == nil && survey == nil {
 		err = errors.New("the cluster is not running on this node")
 	}
-	for _, r := range survey {
-		if !slices.Equal(r.Out.Record.Get(id).Value, key) || slices.Contains(r.Out.Damaged, id) {
-			err = fmt.Errorf("%s does not have the new one", r.Node)
+	for _, answer := range survey { // A node that has not answered has an empty record, so it fails too.
+		if !slices.Equal(answer.Out.Record.Get(id).Value, key) || slices.Contains(answer.Out.Damaged, id) {
+			err = fmt.Errorf("%s does not have the new one", answer.Node)
 		}
 	}
 	if err != nil {

@@ -55,7 +55,8 @@ func CheckCanPin(conf *config.Config, name string) error {
 	return fmt.Errorf("the agent %s cannot pin a certificate; change its CA file on all nodes", device.Agent)
 }
 
-// Successor returns the first certificate of a file in PEM or DER form. It must be that of a server which is to come.
+// Successor parses a certificate that is going to replace the current one of a server. It takes the first one of a
+// file in PEM or DER form. It refuses one that has expired, but accepts one that is not valid yet.
 func Successor(text []byte, now time.Time) (*x509.Certificate, error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
@@ -73,7 +74,8 @@ func Successor(text []byte, now time.Time) (*x509.Certificate, error) {
 	return c, nil
 }
 
-// CheckNames returns an error unless a certificate names one of the hosts of a device.
+// CheckNames returns an error unless a certificate names one of the hosts of a device. If no node uses the device with
+// an address, there is nothing to compare, and it returns nil.
 func CheckNames(conf *config.Config, name string, c *x509.Certificate) error {
 	var hosts []string
 	for _, n := range conf.Nodes {
@@ -113,7 +115,9 @@ func Untrusted(
 	}
 	whyNothingNew, anyNew := ErrNothingToTrust, false
 	for _, c := range found {
-		sums, _ := transport.ParseFingerprints(c.Fingerprint) // It has one entry if a certificate was presented.
+		// Fault says why the device does not trust the certificate. Such a certificate was presented, so it has a
+		// fingerprint, and sums has exactly one entry.
+		sums, _ := transport.ParseFingerprints(c.Fingerprint)
 		switch {
 		case c.Expires.IsZero(): // The server has presented no certificate.
 			whyNothingNew = fmt.Errorf(`%s could not be reached; "haobox fence check" says why`, c.Address)

@@ -30,7 +30,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// Table returns all operations with their handlers on a node. It does no I/O and starts nothing.
+// Table returns all operations with their handlers on a node. It does no I/O and starts nothing. Each row binds an
+// operation, whose declaration has its name and permission, to the function that carries it out.
 func Table(node clusterops.Local) rpc.Table {
 	general, services := clusterops.Handlers{Node: node}, service.Handlers{Node: node}
 	upkeep, devices := maintenance.Handlers{Node: node}, fencedevice.Handlers{Node: node}
@@ -91,7 +92,7 @@ func Table(node clusterops.Local) rpc.Table {
 		clusterops.StoreConfig.Handle(general.StoreConfig),
 		clusterops.ChangeNode.Handle(general.ChangeNode),
 		clusterops.ListSecrets.Handle(general.ListSecrets),
-		clusterops.SetSecret.Handle(services.SetSecret),
+		clusterops.SetSecret.Handle(services.SetSecret), // It wraps general.SetSecret, and also waits for databases.
 		clusterops.RemoveSecret.Handle(general.RemoveSecret),
 		clusterops.ListAttributes.Handle(general.ListAttributes),
 		clusterops.GetAttribute.Handle(general.GetAttribute),

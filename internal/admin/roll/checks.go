@@ -1,6 +1,7 @@
 // This file has the checks of the cluster that a roll makes between its steps. A roll updates one node at a time. It
 // must not take the next node out while the cluster is weakened, so each step waits until one of these checks passes.
 // "Standby" has two meanings here: a node on standby gets no services, and the standby of a database is its replica.
+// A service is "excused" if the roll is known to stop it while the current node is drained.
 
 package roll
 
@@ -34,7 +35,7 @@ func harmless(kind api.ProblemKind) bool {
 		statuspage.KindDrillFailed, statuspage.KindEventsOff, statuspage.KindAlertMissing,
 		statuspage.KindAlertUndelivered, statuspage.KindSettingsDiffer, statuspage.KindCertificateExpires,
 		postgres.PendingRestart,
-		// The check of each drain says whether these matter there.
+		// These need not block here, because the method drained checks whether the cluster can lose each node.
 		statuspage.KindNoRedundancy, statuspage.KindStandbyQuorum,
 	}, kind)
 }
@@ -100,7 +101,8 @@ func (s snapshot) mustRun(r *Roll, g *api.Service) bool {
 	return !unwanted(g) && !s.excused(r, g.Name)
 }
 
-// unwanted reports whether a person has stopped a service, or has removed it, so that g is nil.
+// unwanted reports whether a person has stopped a service, or has removed it, so that g is nil. With
+// Failures.Disabled, it was the recovery policy that has disabled the service, so it is still wanted.
 func unwanted(g *api.Service) bool {
 	if g == nil {
 		return true
@@ -161,7 +163,7 @@ func (s snapshot) needs(r *Roll, node string) bool {
 // othersOnline checks that no node has left, other than the one whose turn it is.
 func (s snapshot) othersOnline(current string) error {
 	for _, n := range s.st.Nodes {
-		hasLeft := !n.QDisk && !n.Online
+		hasLeft := !n.QDisk && !n.Online // The quorum disk is listed among the nodes.
 		if hasLeft && n.Name != current {
 			return fmt.Errorf("%s has left the cluster while %s was being updated", n.Name, current)
 		}

@@ -64,11 +64,11 @@ type StartRequest struct {
 func (q StartRequest) Target() string { return strings.Join(q.Only, ",") }
 
 func (q StartRequest) check() error {
-	check := Check
+	validate := Check
 	if q.Resume {
-		check = checkValues // The record says what to do on each node, so the request need not.
+		validate = checkValues // The record says what to do on each node, so the request need not.
 	}
-	if err := check(q.Request); err != nil {
+	if err := validate(q.Request); err != nil {
 		return rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	return nil
@@ -130,7 +130,8 @@ func (h Handlers) plan(ctx context.Context, q StartRequest, r *Roll) (Plan, erro
 	return Plan{r, Describe(r, s.st, drains)}, s.checkNames(q.Interrupt)
 }
 
-// checkDrains judges the turn of each node as if it were the first.
+// checkDrains checks that each node could be drained now, as if it were the first of the roll. It returns the forecast
+// of each drain, by the name of the node.
 func checkDrains(ctx context.Context, env platform.Env, s snapshot, r *Roll) (map[string]whatif.Answer, error) {
 	if err := s.checkNames(r.Interrupt); err != nil {
 		return nil, err
@@ -142,7 +143,7 @@ func checkDrains(ctx context.Context, env platform.Env, s snapshot, r *Roll) (ma
 			return nil, err
 		}
 		switch err := s.mayDrain(r, drain); {
-		case errors.As(err, new(unaccepted)):
+		case errors.As(err, new(unaccepted)): // The person could allow this drain, so the advice below does not fit.
 			return nil, err
 		case err != nil:
 			return nil, fmt.Errorf("%w; fix that, or leave %s out with --nodes", err, n.Name)
@@ -233,7 +234,8 @@ func Last(ctx context.Context, env platform.Env) (api.Operation, error) {
 	return o, err
 }
 
-// unfinished returns the roll that is running or has stopped, or else ErrNoRoll.
+// unfinished returns the roll that is running or has stopped, or else ErrNoRoll. Last asks all members, and Kind.Last
+// then decodes the roll's state from this node's record.
 func unfinished(ctx context.Context, env platform.Env) (api.Operation, *Roll, error) {
 	o, err := Last(ctx, env)
 	if err != nil {
@@ -257,12 +259,17 @@ func Await(ctx context.Context, env platform.Env, from api.Operation, each func(
 	return resultOf(o, r), longop.Outcome(o.OperationSummary)
 }
 
+// resultOf describes a roll, with the command's words for two of its states. r must not be nil; Kind.Last never
+// returns nil, even with an error.
 func resultOf(o api.Operation, r *Roll) Result {
 	words := map[api.OperationState]api.OperationState{
 		api.OperationInterrupted: "stopped", api.OperationCancelled: "aborted",
 	}
 	o.State = cmp.Or(words[o.State], o.State)
-	return Result{o.OperationSummary, *r, o.Cluster, o.Attempt, append([]string{}, o.Log...), o.Dropped}
+	return Result{
+		OperationSummary: o.OperationSummary, Roll: *r, Cluster: o.Cluster, Attempt: o.Attempt,
+		Log: append([]string{}, o.Log...), Dropped: o.Dropped,
+	}
 }
 
 // prepare checks a new roll on all its nodes, and fills in r.
@@ -304,11 +311,11 @@ func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error)
 			return fatal{err}
 		}
 		err = s.healthy()
-		x := s.obstacle()
-		if x == nil {
+		problem := s.obstacle() // If there is one, err describes it.
+		if problem == nil {
 			return err
 		}
-		if x.Level == api.LevelBad || slices.Contains(setByOperator, x.Kind) {
+		if problem.Level == api.LevelBad || slices.Contains(setByOperator, problem.Kind) {
 			return fatal{err}
 		}
 		return err
@@ -325,7 +332,8 @@ func loadServices(ctx context.Context, env platform.Env) (*resource.Set, error) 
 	return conf.Set(localnode.Rules(ctx, env, conf.Doc, nil)), nil
 }
 
-// addServices notes which services run, and finds out where clients can ask them.
+// addServices records the running services and clones in r. It also chooses the targets that the roll requests as a
+// client would, to see interruptions: one for each of at most maxClients services, and each of r.URLs.
 func addServices(ctx context.Context, env platform.Env, r *Roll, st *api.Status) error {
 	set, err := loadServices(ctx, env)
 	if err != nil {

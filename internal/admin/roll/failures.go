@@ -4,6 +4,8 @@
 // There are two sources of evidence: the cluster's status, which package verify judges, and the roll's own clients,
 // which send requests to the services. The leader polls both; one poll is called a "look".
 // It does so only during the turn of a node, so Roll.Current is not nil then. A "row" is an entry of Roll.Services.
+// Its Home is the node on which the service served when the present turn began, and Prefers the last node to which it
+// has failed back. Node.Standby is set only if the roll itself, and not an administrator, has put a node on standby.
 
 package roll
 
@@ -28,7 +30,8 @@ type failure struct {
 	services []string
 }
 
-// patience is how long a service may be without a good answer, and how long it may answer with errors.
+// patience is how long a service may be without a good answer (silent), and how long it may answer with errors
+// (rejected).
 type patience struct{ silent, rejected time.Duration }
 
 // defaultPatience is that of a health check with all defaults.
@@ -71,7 +74,7 @@ func (m *monitor) patienceFor(g *api.Service) patience {
 	return patience{silent: silent, rejected: max(window, startMargin*lastStart)}
 }
 
-// serves reports whether the cluster sees a service serve now.
+// serves reports whether the cluster sees a service serve now, even if it runs without some of its subtrees.
 func serves(g *api.Service) bool {
 	return verify.CheckOn(verify.Terms{Partial: true}, g).State == verify.Passed
 }
@@ -93,8 +96,8 @@ func proofTime(check resource.HealthCheck, asked bool) time.Duration {
 	return DefaultSettle
 }
 
-// terms returns what the roll expects of a service. clients has an entry for each service that a client asks, which is
-// nil if that is being served.
+// terms returns what the roll expects of a service. clients has an entry for each service that one of the roll's
+// clients asks, by full name. The value is that client's error, or nil if it is being served.
 func (m *monitor) terms(r *Roll, g *api.Service, clients map[string]error) verify.Terms {
 	t := verify.Terms{
 		Failures:   api.Failures{Last: r.Failures[g.Name]}, // Only failures since this attempt began count.
@@ -103,7 +106,9 @@ func (m *monitor) terms(r *Roll, g *api.Service, clients map[string]error) verif
 		DownLimit:  verify.Forever,                         // The roll's own waits have limits.
 		ErrorLimit: m.patienceFor(g).rejected,
 	}
-	if n := r.Current(); n != nil { // A node in the middle of its update may reach nothing. The clients still ask.
+	if n := r.Current(); n != nil {
+		// Unreached waives the test that other nodes reach the service, because a node in the middle of its update may
+		// reach nothing. The roll's clients still ask.
 		t.Unreached = n.Standby && updated(r, n.Name)
 	}
 	if top := m.set.ByID(g.ConfiguredName()); top != nil {
@@ -144,10 +149,12 @@ func (m *monitor) assess(
 			f.holding = cmp.Or(f.holding, v.Err())
 		}
 	}
+	// The roll is stalled if it waits for a service that no node may run. That failure blames no service.
 	if err := s.stalled(r); err != nil && m.noteSymptom("stalled") > stallLimit {
 		f.failing = append(f.failing, failure{error: err})
 	}
 	for i, row := range r.Services {
+		// An unknown result, as when this node has run out of descriptors, proves nothing about the service.
 		if unserved[i] != nil && !platform.Unknown(unserved[i]) {
 			f.failing = append(f.failing, m.judgeClient(s, r, row, unserved[i])...)
 		}
@@ -162,6 +169,7 @@ func (m *monitor) judgeClient(s snapshot, r *Roll, row Service, fault error) []f
 	limit, where := defaultPatience, row.Name+" "+row.URL
 	var services []string
 	for _, g := range m.behind(s, r, row) {
+		// If other nodes cannot reach the service (Health.Peer), the time counts all the same.
 		if !serves(g) && g.Health.Peer != api.HealthFailing {
 			return nil
 		}
@@ -222,7 +230,8 @@ func (m *monitor) serviceAt(url string) string {
 	return ""
 }
 
-// suspects returns a failing service. If its node is not to blame, it adds the services that it depends on.
+// suspects returns the names of the services to blame for a failure of g. That is g itself and, if its node is not to
+// blame, also the services that it depends on.
 func (m *monitor) suspects(r *Roll, g *api.Service) []string {
 	top := m.set.ByID(g.ConfiguredName())
 	if top == nil || mustLeave(r, g) {
@@ -231,7 +240,7 @@ func (m *monitor) suspects(r *Roll, g *api.Service) []string {
 	return append([]string{g.Name}, m.set.Relations(top).Depend...)
 }
 
-// lastFailures returns the value for Roll.Failures.
+// lastFailures returns the time of the last failure of each service that has failed, for Roll.Failures.
 func (s snapshot) lastFailures() map[string]time.Time {
 	all := map[string]time.Time{}
 	for _, g := range s.st.Services {
@@ -242,7 +251,7 @@ func (s snapshot) lastFailures() map[string]time.Time {
 	return all
 }
 
-// updated reports whether the command or the reboot has begun on a node.
+// updated reports whether the update command or the reboot has begun on a node. It need not have ended.
 func updated(r *Roll, node string) bool {
 	n := r.Node(node)
 	if n == nil {

@@ -4,6 +4,10 @@
 //
 // A plain move is always allowed. Any other stop or restart of a service is a "harm". The administrator accepts harms
 // with --interrupt; otherwise the roll refuses.
+//
+// A snapshot is the cluster at one moment: s.st is rgmanager's status, and s.page is what "haobox status" makes of it.
+// An effect is Indirect if its service runs on another node than the drained one. Its To is "" if the service would
+// run nowhere, and equals From if it would stay or restart in place.
 
 package roll
 
@@ -64,6 +68,8 @@ func (s snapshot) canFence(node string) error {
 	return s.checkLoss(node, func(g whatif.Gap) bool { return g.Topic != whatif.OfService })
 }
 
+// checkLoss fails if the predicted loss of a node has a gap for which counts is true. The page has such predictions in
+// Promises, and a NodeLoss there names one node. Without a prediction, the page's own verdict on the node decides.
 func (s snapshot) checkLoss(node string, counts func(whatif.Gap) bool) error {
 	for _, a := range s.page.Promises {
 		if a.Event.Kind != whatif.NodeLoss || a.Event.Nodes[0] != node {
@@ -84,6 +90,8 @@ type unaccepted struct{ error }
 // mayDrain returns nil if the predicted drain of a node is safe. The error is an unaccepted if --interrupt would allow
 // the drain.
 func (s snapshot) mayDrain(r *Roll, drain whatif.Answer) error {
+	// --interrupt cannot allow these gaps: a state of the whole cluster such as maintenance mode, no member left, or
+	// no quorum.
 	if gap := drain.Gap(whatif.OfState, whatif.OfSpread, whatif.OfQuorum); gap != nil {
 		return fmt.Errorf("the cluster cannot lose %s: %s", drain.Subject, gap.Text)
 	}
@@ -103,7 +111,7 @@ func (s snapshot) mayDrain(r *Roll, drain whatif.Answer) error {
 		return unaccepted{fmt.Errorf("draining %s does more than move its services: %s; to accept that, "+
 			"use --interrupt %s", drain.Subject, strings.Join(texts, "; "), strings.Join(slices.Compact(names), ","))}
 	}
-	return s.canLose(r, drain.Event.Nodes[0])
+	return s.canLose(r, drain.Event.Nodes[0]) // A drain is about one node.
 }
 
 // leavesEmpty checks that no service would stay on a node that is drained.
@@ -120,7 +128,8 @@ func leavesEmpty(drain whatif.Answer) error {
 		`says why, and "haobox service stop %[2]s" stops it)`, drain.Subject, status.Short(service))
 }
 
-// repairable returns the gap of a service if it has a remedy, as an earlier failure does, or else nil.
+// repairable returns the gap of a service if the administrator can do something about it, or else nil. An earlier
+// failure on the other nodes is such a gap.
 func repairable(drain whatif.Answer, service string) *whatif.Gap {
 	i := slices.IndexFunc(drain.Gaps, func(g whatif.Gap) bool { return g.Service == service && g.Remedy != "" })
 	if i < 0 {
@@ -183,13 +192,14 @@ func (s snapshot) stalled(r *Roll) error {
 		}
 		cloneDown := slices.Contains(r.Instances, g.InstanceOf) &&
 			!slices.ContainsFunc(s.st.Instances(g.InstanceOf), func(c api.Service) bool { return c.Owner != 0 })
+		// The roll waits for the services that ran at its beginning, and for such clones if no instance is left.
 		ranAtBeginning := r.Service(g.Name).Name != ""
 		awaited := ranAtBeginning || cloneDown
 		if !awaited || s.excused(r, g.Name) {
 			continue
 		}
 		if g.Owner == 0 && slices.Contains(nowhere, g.Wait.For) {
-			stuck = verify.Check(&g).Err()
+			stuck = verify.Check(&g).Err() // The search goes on, because a later service may still be in motion.
 		}
 	}
 	return stuck

@@ -4,6 +4,9 @@
 // While it waits, the leader polls the cluster; one poll is a "look". A look that finds a failed service or a lost
 // node ends the wait with a fatal error. Package longop then calls windDown, which brings the roll to a safe stop.
 // Every look happens during a turn, so Roll.Current is not nil then.
+//
+// The "clients" send requests to the services during the roll, and measure their outages. The "monitor" decides from
+// the looks and the clients whether a service has failed.
 
 package roll
 
@@ -27,13 +30,15 @@ import (
 )
 
 const (
-	// lookEvery is the pause between two looks at the cluster. Our choice. The clients measure, so it can be coarse.
+	// lookEvery is the pause between two looks at the cluster. Our choice: it can be coarse, because the clients
+	// measure the outages.
 	lookEvery = 500 * time.Millisecond
 	// lookLimit bounds each question of a look. Our choice.
 	lookLimit = 10 * time.Second
-	// remindEvery is when a wait first says what it waits for. The pauses then grow up to remindAtLeast. Our choice.
-	remindEvery   = 15 * time.Second
-	remindAtLeast = 5 * time.Minute
+	// firstReminder is when a wait first says what it waits for. The pauses then grow up to maxReminderPause. Our
+	// choice.
+	firstReminder    = 15 * time.Second
+	maxReminderPause = 5 * time.Minute
 	// briefLimit bounds the waits for what takes seconds: a standby, and problems that pass. Our choice.
 	briefLimit = time.Minute
 )
@@ -54,7 +59,7 @@ var Kind = longop.Kind[Roll]{
 	Plan:   newPlan, BeforeResume: prepareResume,
 }
 
-// leader takes the nodes through their turns, until it is its own node's.
+// leader takes the nodes through their turns, until the turn of its own node comes.
 type leader struct {
 	run     *longop.Run
 	roll    *Roll
@@ -96,7 +101,7 @@ func newPlan(run *longop.Run, r *Roll) longop.Plan {
 	return plan
 }
 
-// turn is the step of one node.
+// turn is the step of one node. It returns longop.HandOver if another node must lead that step.
 func (l *leader) turn(ctx context.Context, node string) error {
 	switch step := l.roll.Node(node).Step; {
 	case step == StepDone:
@@ -164,7 +169,7 @@ func (l *leader) drainer() drain.Drainer {
 	}
 }
 
-// order returns an order that belongs to this term of the roll.
+// order returns a request to a node. Its Token names this leader's term, which ends when another one takes over.
 func (l *leader) order(v verb) Order {
 	o := l.run.Operation()
 	return Order{
@@ -177,7 +182,7 @@ func (l *leader) order(v verb) Order {
 func takeSnapshot(ctx context.Context, env platform.Env) (snapshot, error) {
 	f, err := status.Facts(ctx, env, lookLimit)
 	if err != nil || f.Status == nil {
-		return snapshot{}, cmp.Or(err, f.Engine, f.RGManager)
+		return snapshot{}, cmp.Or(err, f.Engine, f.RGManager) // These fields say why a source has not answered.
 	}
 	return snapshot{f.Status, statuspage.Judge(f)}, nil
 }
@@ -202,7 +207,7 @@ func retry(ctx context.Context, clock platform.Clock, limit time.Duration, try f
 // await is retry for a check of the cluster, and reports what it is waiting for. It calls observe before each check,
 // so the roll cannot go on to its next step after a service has failed.
 func (l *leader) await(ctx context.Context, limit time.Duration, check func(snapshot) error) error {
-	began, reminder := l.env.Clock.Now(), remindEvery
+	began, reminder := l.env.Clock.Now(), firstReminder
 	return retry(ctx, l.env.Clock, limit, func() error {
 		s, err := l.observe(ctx)
 		if err == nil {
@@ -211,7 +216,7 @@ func (l *leader) await(ctx context.Context, limit time.Duration, check func(snap
 		waiting := err != nil && !errors.As(err, new(fatal))
 		if waiting && l.env.Clock.Now().Sub(began) > reminder {
 			l.remind(reminder, err)
-			reminder += min(reminder, remindAtLeast)
+			reminder += min(reminder, maxReminderPause)
 		}
 		return err
 	})
@@ -219,7 +224,7 @@ func (l *leader) await(ctx context.Context, limit time.Duration, check func(snap
 
 // remind says what a wait is still waiting for.
 func (l *leader) remind(waited time.Duration, why error) {
-	if s, is := errors.AsType[settling](why); is {
+	if s, ok := errors.AsType[settling](why); ok {
 		l.run.Sayf("  Watching the services (%s).", s.progress())
 		return
 	}
@@ -257,22 +262,22 @@ func (l *leader) observe(ctx context.Context) (snapshot, error) {
 	if err != nil {
 		return s, err
 	}
-	doubt := s.othersOnline(l.roll.Current().Name)
-	if s.page.Complete {
+	reasonToStop := s.othersOnline(l.roll.Current().Name)
+	if s.page.Complete { // rgmanager has answered.
 		err = l.follow(ctx, s)
 		if err != nil {
 			return s, err
 		}
 		l.found = l.monitor.assess(l.env.Clock.Now(), s, l.roll, l.clientFaults(), l.unserved(s))
 		for _, f := range slices.Concat(l.found.failing, l.found.recovered) {
-			doubt = cmp.Or(doubt, f.error)
+			reasonToStop = cmp.Or(reasonToStop, f.error)
 			l.blame(f.services...)
 		}
 	}
 	if l.stopping != nil {
 		l.stopping.unfinished = l.fallBack(ctx, s)
-	} else if doubt != nil {
-		return s, fatal{doubt}
+	} else if reasonToStop != nil {
+		return s, fatal{reasonToStop}
 	}
 	return s, nil
 }
@@ -284,12 +289,12 @@ func (l *leader) follow(ctx context.Context, s snapshot) error {
 		if err != nil {
 			return err
 		}
-		l.monitor.set, l.seen = set, s
+		l.monitor.set, l.seen = set, s // restartClients reads both.
 		l.restartClients(ctx, idlePause)
 	}
 	l.seen = s
-	starting := slices.ContainsFunc(s.st.Services, func(g api.Service) bool {
-		return g.Health.State == api.HealthPending
+	starting := slices.ContainsFunc(s.st.Services, func(service api.Service) bool {
+		return service.Health.State == api.HealthPending
 	})
 	if starting && l.stopping == nil {
 		l.lastMove = l.env.Clock.Now() // A slow start must not use up the time for which a service is watched.
@@ -297,22 +302,22 @@ func (l *leader) follow(ctx context.Context, s snapshot) error {
 	r := l.roll
 	n := r.Current()
 	for i, was := range r.Services {
-		g := s.st.Service(was.Name)
-		if g == nil || g.OwnerName == was.Owner {
+		service := s.st.Service(was.Name)
+		if service == nil || service.OwnerName == was.Owner {
 			continue
 		}
 		// A service that returns by itself to the rejoining node prefers it. If the service fails later, windDown has
 		// to put that node back on standby to keep the service away.
-		failedBack := n.Step == StepRejoin && g.OwnerName == n.Name
+		failedBack := n.Step == StepRejoin && service.OwnerName == n.Name
 		if failedBack && was.Prefers != n.Name {
 			r.Services[i].Prefers = n.Name
 			l.run.Update()
 		}
-		if g.State == api.ServiceStarted || g.Wait.For == api.WaitForHealth {
+		if service.State == api.ServiceStarted || service.Wait.For == api.WaitForHealth {
 			l.lastMove = l.env.Clock.Now()
-			r.Services[i].Owner, r.Services[i].Moves = g.OwnerName, was.Moves+1
+			r.Services[i].Owner, r.Services[i].Moves = service.OwnerName, was.Moves+1
 			l.run.Update()
-			l.run.Sayf("  %s has moved from %s to %s.", status.Short(g.Name), was.Owner, g.OwnerName)
+			l.run.Sayf("  %s has moved from %s to %s.", status.Short(service.Name), was.Owner, service.OwnerName)
 		}
 	}
 	return nil

@@ -2,6 +2,8 @@
 // reply can be lost, and the update may restart our daemons, so each order must be safe to repeat:
 //   - The command runs in a systemd unit of its own. CommandFile records which roll and attempt started it.
 //   - An order to reboot names the boot that it is meant for, so a node does not reboot twice.
+//
+// A "roll" is one rolling update. On one node after the other, it runs the administrator's command, reboots, or both.
 
 package roll
 
@@ -71,7 +73,7 @@ type Order struct {
 }
 
 // Target implements rpc.Targeted.
-func (q Order) Target() string { return string(q.Verb) }
+func (req Order) Target() string { return string(req.Verb) }
 
 // job is the command of one attempt of a roll. With its Result, it is the content of CommandFile.
 type job struct {
@@ -108,13 +110,15 @@ type Report struct {
 // refusal is the error of a request that has reached its node, and has failed there.
 type refusal struct{ error }
 
-// ask has any node carry out a request. After an error that is no refusal, the node may have done so.
-func ask(ctx context.Context, env platform.Env, node string, q Order) (answer Report, err error) {
+// ask sends an order to a node, which may be this one. After an error other than a refusal, the node may still have
+// carried it out.
+func ask(ctx context.Context, env platform.Env, node string, req Order) (answer Report, err error) {
 	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return answer, err
 	}
-	reply := peer.CallMembers(ctx, peer.Client{Env: env, Conf: conf}, []string{node}, Instruct, q)[0]
+	replies := peer.CallMembers(ctx, peer.Client{Env: env, Conf: conf}, []string{node}, Instruct, req)
+	reply := replies[0] // There is one for each node.
 	answer, err = reply.Out, reply.Err
 	if err != nil {
 		return Report{}, fmt.Errorf("ask %s: %w", node, err)
@@ -129,48 +133,49 @@ func ask(ctx context.Context, env platform.Env, node string, q Order) (answer Re
 var oneOrder sync.Mutex
 
 // Instruct is the handler of the operation Instruct.
-func (h Handlers) Instruct(ctx context.Context, q Order) (Report, error) {
+func (h Handlers) Instruct(ctx context.Context, req Order) (Report, error) {
 	oneOrder.Lock()
 	defer oneOrder.Unlock()
-	changesNode := q.Verb == verbRun || q.Verb == verbReboot
-	if changesNode && q.Token.Outdated(h.Node.Env) {
+	changesNode := req.Verb == verbRun || req.Verb == verbReboot
+	if changesNode && req.Token.Outdated(h.Node.Env) {
 		return Report{Refusal: "reports that another node now leads the rolling update"}, nil
 	}
 	if ctx.Err() != nil {
 		return Report{}, ctx.Err()
 	}
-	return machine{h.Node.Env}.serve(context.WithoutCancel(ctx), q) // A command that is recorded must also start.
+	// From here on the order cannot be canceled, because a command that is recorded must also start.
+	return machine{h.Node.Env}.serve(context.WithoutCancel(ctx), req)
 }
 
 // machine carries out requests on this node. Its env must run programs without a sandbox.
 type machine struct{ env platform.Env }
 
 // serve returns an error only if it cannot find out the state of the machine. It has done nothing then.
-func (m machine) serve(ctx context.Context, q Order) (Report, error) {
-	answer, last, err := m.inspect(ctx, q.ID)
+func (m machine) serve(ctx context.Context, req Order) (Report, error) {
+	answer, last, err := m.inspect(ctx, req.ID)
 	if err != nil {
 		return answer, err
 	}
-	switch q.Verb {
+	switch req.Verb {
 	case verbLook:
 		return answer, nil
 	case verbCheck:
-		err = m.check(ctx, q)
+		err = m.check(ctx, req)
 	case verbRun:
 		// Within one roll, the command runs again only in a new attempt, and only if it has not succeeded.
 		succeeded := last.Result != nil && last.Result.Failure == ""
-		alreadyRun := last.Attempt == q.Attempt || succeeded
-		due := last.ID != q.ID || !alreadyRun
+		alreadyRun := last.Attempt == req.Attempt || succeeded
+		due := last.ID != req.ID || !alreadyRun
 		if due && !answer.Running {
-			err = m.start(ctx, q.job)
+			err = m.start(ctx, req.job)
 			answer.Running, answer.Result = err == nil, nil
 		}
 	case verbReboot:
-		if answer.BootID == q.BootID && !answer.ShuttingDown {
-			err = m.reboot(ctx, q)
+		if answer.BootID == req.BootID && !answer.ShuttingDown {
+			err = m.reboot(ctx, req)
 		}
 	default:
-		err = fmt.Errorf("does not know the request %q: update haobox there", q.Verb)
+		err = fmt.Errorf("does not know the request %q: update haobox there", req.Verb)
 	}
 	if err != nil {
 		answer.Refusal = err.Error()
@@ -178,17 +183,19 @@ func (m machine) serve(ctx context.Context, q Order) (Report, error) {
 	return answer, nil
 }
 
-// inspect returns the state of the machine, and its last job. The unit writes its result and then exits. inspect
-// therefore asks systemd first and reads the file second. In the other order, it could miss the result of a unit that
-// exits in between.
+// inspect returns the state of the machine, and its last job. The report has a Result only if that job belongs to the
+// roll with the given id.
+//
+// The unit writes its result and then exits. inspect therefore asks systemd first and reads the file second. In the
+// other order, it could miss the result of a unit that exits in between.
 func (m machine) inspect(ctx context.Context, id string) (answer Report, last job, err error) {
 	system, err := m.ctl().Show(ctx, "", "SystemState", "UserspaceTimestampMonotonic")
 	answer.BootID, answer.ShuttingDown = system["UserspaceTimestampMonotonic"], system["SystemState"] == "stopping"
-	if answer.BootID == "" {
+	if answer.BootID == "" { // The error of Show matters only if this value is missing.
 		return answer, last, fmt.Errorf("ask systemd: %w", cmp.Or(err, errors.New("it does not say when it started")))
 	}
 	unit, err := m.ctl().Output(ctx, "is-active", commandUnit)
-	answered := unit != "" && isRefusal(err) // Its status is not 0 for a unit that is not active.
+	answered := unit != "" && isExitError(err) // Its status is not 0 for a unit that is not active.
 	if err != nil && !answered {
 		return answer, last, err
 	}
@@ -239,23 +246,23 @@ func (m machine) run(ctx context.Context, args ...string) (out string, ok bool, 
 
 func (m machine) ctl() systemd.Ctl { return systemd.Ctl{Runner: m.env.Runner, Limit: callLimit} }
 
-// isRefusal reports whether systemctl has answered, with a status other than 0.
-func isRefusal(err error) bool { return errors.As(err, new(*systemd.ExitError)) }
+// isExitError reports whether systemctl has answered, with a status other than 0.
+func isExitError(err error) bool { return errors.As(err, new(*systemd.ExitError)) }
 
 // check finds out before the first service moves what would make a later step fail.
-func (m machine) check(ctx context.Context, q Order) error {
-	if len(q.Command) > 0 && m.findProgram(q.Command[0]) == "" {
+func (m machine) check(ctx context.Context, req Order) error {
+	if len(req.Command) > 0 && m.findProgram(req.Command[0]) == "" {
 		hint := "install it there"
-		if strings.ContainsAny(q.Command[0], " \t") {
+		if strings.ContainsAny(req.Command[0], " \t") {
 			hint = "pass each word as a separate argument, or put sh -c in front"
 		}
-		return fmt.Errorf("has no program %q: %s", q.Command[0], hint)
+		return fmt.Errorf("has no program %q: %s", req.Command[0], hint)
 	}
-	if !q.Reboot {
+	if !req.Reboot {
 		return nil
 	}
 	err := m.ctl().Run(ctx, "is-enabled", "haobox-cluster.target", "haobox-rgmanager.service")
-	if isRefusal(err) { // The status is 0 if any of them is enabled.
+	if isExitError(err) { // The status is 0 if any of them is enabled.
 		return errors.New(`would not join the cluster after a reboot: ` +
 			`run "systemctl enable haobox-cluster.target" there`)
 	}
@@ -307,19 +314,19 @@ func (m machine) start(ctx context.Context, j job) error {
 
 // reboot checks again that the node will come back, because the command may have changed that. The shutdown may end
 // systemctl before it has returned, so its failure counts only if the machine is known to stay up.
-func (m machine) reboot(ctx context.Context, q Order) error {
-	q.Command = nil
-	err := m.check(ctx, q)
+func (m machine) reboot(ctx context.Context, req Order) error {
+	req.Command = nil // The command has run, so check need not find its program.
+	err := m.check(ctx, req)
 	if err != nil {
 		return err
 	}
-	refusal, refused := errors.AsType[*systemd.ExitError](m.ctl().Run(ctx, "reboot"))
+	exitErr, refused := errors.AsType[*systemd.ExitError](m.ctl().Run(ctx, "reboot"))
 	if !refused {
-		return nil
+		return nil // It has succeeded, or has ended without an exit status, as it does if the shutdown kills it.
 	}
-	now, _, err := m.inspect(ctx, q.ID)
+	now, _, err := m.inspect(ctx, req.ID)
 	if err == nil && !now.ShuttingDown {
-		return fmt.Errorf("refused to reboot: %w", refusal)
+		return fmt.Errorf("refused to reboot: %w", exitErr)
 	}
 	return nil
 }

@@ -79,18 +79,20 @@ func machines(st *api.Status) (names []string) {
 
 // movable returns the services of a node that move when it goes on standby. Instances of clones only stop.
 func movable(st *api.Status, node string) (all []api.Service) {
-	for _, g := range st.Services {
-		runsThere := g.Owner != 0 && g.OwnerName == node
-		if runsThere && g.InstanceOf == "" {
-			all = append(all, g)
+	for _, svc := range st.Services {
+		runsThere := svc.Owner != 0 && svc.OwnerName == node
+		if runsThere && svc.InstanceOf == "" {
+			all = append(all, svc)
 		}
 	}
 	return all
 }
 
-// order returns the nodes in the order of their turns. A service that moves to a node that is done moves only once,
-// so idle nodes come first. Primaries come last: their standbys are updated before them, and one switchover is enough.
-// Among equals this node is the last, so that the person sees as much as possible before it reboots.
+// order returns the nodes in the order of their turns. If only is not empty, it gives both the nodes and their order.
+//
+// Otherwise the nodes with the fewest services come first, because a service that moves to an updated node need not
+// move again. The primaries of databases come last, so that one switchover is enough. Among equals this node is the
+// last, so that the person sees as much as possible before it reboots.
 func order(st *api.Status, only []string) ([]Node, error) {
 	names := machines(st)
 	if len(names) < 2 {
@@ -101,10 +103,11 @@ func order(st *api.Status, only []string) ([]Node, error) {
 			return nil, fmt.Errorf("there is no node %q%s", name, suggest.Hint(name, names))
 		}
 	}
+	// Costs are compared element by element, so the first criterion counts most.
 	cost := func(node string) []int {
 		services, primaries, local := movable(st, node), 0, 0
-		for _, g := range services {
-			if g.Replication != nil {
+		for _, svc := range services {
+			if svc.Replication != nil {
 				primaries++
 			}
 		}
@@ -138,7 +141,7 @@ func destinations(r *Roll, st *api.Status) []string {
 	return names
 }
 
-// moveAction returns the request that moves a service as a standby would: a virtual machine keeps running.
+// moveAction returns the request that moves a service off its node. A virtual machine keeps running meanwhile.
 func moveAction(service string) string {
 	if strings.HasPrefix(service, "vm:") {
 		return "migrate"
@@ -153,8 +156,8 @@ func movesCleanly(p api.Plan, service, from, to string) bool {
 		!slices.ContainsFunc(p.Others, func(o api.Interrupted) bool { return o.From != from || o.To != to })
 }
 
-// chooseLeader returns a member other than the node whose turn it is, or "". The last node of the roll is the best,
-// because it can lead until its own turn.
+// chooseLeader returns the member that is to drive the roll, or "" if there is none. It is never the node whose turn
+// it is. The last node of the roll is the best, because it can lead until its own turn.
 func chooseLeader(r *Roll, st *api.Status) string {
 	var names []string
 	for _, n := range slices.Backward(r.Nodes) {
@@ -170,8 +173,8 @@ func chooseLeader(r *Roll, st *api.Status) string {
 	return ""
 }
 
-// Describe says in sentences what a roll has yet to do, if the services stay where st has them until then. drains has
-// the answer about the standby of each node.
+// Describe says in sentences what a roll has yet to do, if the services stay where st has them until then. drains has,
+// for each node, the forecast of what would happen if it went on standby.
 func Describe(r *Roll, st *api.Status, drains map[string]whatif.Answer) (lines []string) {
 	for _, n := range r.Nodes {
 		if n.Step == StepDone {
@@ -180,7 +183,7 @@ func Describe(r *Roll, st *api.Status, drains map[string]whatif.Answer) (lines [
 		var steps []string
 		services := movable(st, n.Name)
 		if len(services) > 0 && n.Step != StepRejoin {
-			steps = append(steps, "move "+names(services)+" away")
+			steps = append(steps, "move "+serviceNames(services)+" away")
 		}
 		commandDone := n.Step == StepReboot || n.Step == StepRejoin
 		if len(r.Command) > 0 && !commandDone {
@@ -194,10 +197,10 @@ func Describe(r *Roll, st *api.Status, drains map[string]whatif.Answer) (lines [
 			lines = append(lines, "  Warning: "+harm.Text+".")
 		}
 	}
-	for _, g := range r.Services {
-		if g.Client != nil {
+	for _, svc := range r.Services {
+		if svc.Client != nil {
 			lines = append(lines, fmt.Sprintf("A client watches %s at %s.",
-				cmp.Or(status.Short(g.Name), "the cluster"), g.Client.URL))
+				cmp.Or(status.Short(svc.Name), "the cluster"), svc.Client.URL))
 		}
 	}
 	if r.Reboot && awaitsTurn(r, st.NodeName(st.Local)) {
@@ -207,11 +210,11 @@ func Describe(r *Roll, st *api.Status, drains map[string]whatif.Answer) (lines [
 	return lines
 }
 
-// names lists some services for a sentence.
-func names(services []api.Service) string {
+// serviceNames lists some services for a sentence.
+func serviceNames(services []api.Service) string {
 	var words []string
-	for _, g := range services {
-		words = append(words, status.Short(g.Name))
+	for _, svc := range services {
+		words = append(words, status.Short(svc.Name))
 	}
 	return phrase.Names(words)
 }

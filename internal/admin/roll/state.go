@@ -1,3 +1,9 @@
+// This file has the state of a roll, which runs a command on one node after the other, and may reboot each. A node's
+// turn consists of the steps below. An attempt lasts from the start or a resumption of the roll until it stops.
+//
+// The full name of a service includes its type, as in "service:web". A clone is a service that runs on several nodes,
+// with one instance on each.
+
 package roll
 
 import (
@@ -12,7 +18,7 @@ type Roll struct {
 	Request
 	// Nodes are in the order of their turns.
 	Nodes []Node `json:"nodes"`
-	// Services are those that ran at the beginning, without clones, and then the URLs of the request.
+	// Services has a row for each service that ran at the beginning, except clones, and then one for each of URLs.
 	Services []Service `json:"services"`
 	// Instances are the full names of the clones that ran at the beginning.
 	Instances []string `json:"copies,omitempty"`
@@ -31,7 +37,7 @@ type Request struct {
 	Only []string `json:"only,omitempty"`
 	// Interrupt names the services that may stop, restart or move because another one has to move.
 	Interrupt []string `json:"interrupt,omitempty"`
-	// URLs are what clients ask, besides the addresses of the services.
+	// URLs are watched during the roll as a client would see them, besides the addresses of the services.
 	URLs []string `json:"urls,omitempty"`
 	// TimeoutSeconds bounds the command, and each other wait.
 	TimeoutSeconds int `json:"timeout_seconds"`
@@ -71,7 +77,8 @@ type Node struct {
 	Name string `json:"name"`
 	// Step is the one that has begun.
 	Step Step `json:"step"`
-	// Standby says that the roll has put the node on standby, or is about to. It ends no standby of a person.
+	// Standby says that the roll has put the node on standby, or is about to. It stays false if an administrator
+	// had done so before, because the roll must not end that standby.
 	Standby bool `json:"standby,omitempty"`
 	// Stops are the services of Request.Interrupt that are down while the node is on standby.
 	Stops []string `json:"stops,omitempty"`
@@ -90,10 +97,11 @@ type Service struct {
 	Home string `json:"home,omitempty"`
 	// Prefers is the last node to which it has failed back, or "".
 	Prefers string `json:"prefers,omitempty"`
-	// URL is what a client asks, or "". Client has the sums of all steps.
+	// URL is what the roll's test client requests, or "". Client has that client's results, summed over all steps.
 	URL    string           `json:"url,omitempty"`
 	Client *api.DrillClient `json:"client,omitempty"`
-	// Status has the HTTP statuses that count as an answer at URL, by what it gave before the roll. It may be "".
+	// Status has the HTTP statuses that count as an answer at URL. They follow from what URL answered before the roll.
+	// It may be "".
 	Status string `json:"status,omitempty"`
 }
 

@@ -10,6 +10,10 @@
 // Most steps are built on leader.await, which repeats a check on new snapshots of the cluster until the check returns
 // nil or the time is up. An error of the type fatal ends that wait at once. The "clients" belong to the leader: they
 // send requests to the services, to see whether those serve.
+//
+// whileLooking makes a request that may block, and cancels it if the cluster meanwhile gives a reason to stop. l.seen
+// is the last snapshot, and l.found what was concluded from it. l.limit is the administrator's limit for each wait,
+// and briefLimit a short one for what takes seconds. A "member" is a node that is online.
 
 package roll
 
@@ -184,22 +188,23 @@ func (l *leader) retryStranded(ctx context.Context, node string) error {
 // is done. It returns the zero value if there is none.
 func (l *leader) findRetry(ctx context.Context, service, node string) move {
 	st := l.seen.st
-	g := st.Service(service)
-	if g == nil || g.OwnerName != node {
+	stuck := st.Service(service)
+	if stuck == nil || stuck.OwnerName != node {
 		return move{}
 	}
 	for _, to := range destinations(l.roll, st) {
-		for _, x := range append([]api.Service{*g}, movable(st, node)...) {
-			plan, err := l.daemons.Plan(ctx, moveAction(x.Name)+" "+x.Name+" "+to)
+		for _, candidate := range append([]api.Service{*stuck}, movable(st, node)...) {
+			plan, err := l.daemons.Plan(ctx, moveAction(candidate.Name)+" "+candidate.Name+" "+to)
 			if err == nil && movesCleanly(plan, service, node, to) {
-				return move{x.Name, to}
+				return move{candidate.Name, to}
 			}
 		}
 	}
 	return move{}
 }
 
-// drain checks that the cluster can lose the node, moves its services, and waits until they have held.
+// drain checks that the cluster can lose the node, moves its services, and waits until they have held. A resumed roll
+// repeats it until the reboot is over, because the command and the reboot both need a node without services.
 func (l *leader) drain(ctx context.Context, node string) error {
 	if l.past(StepReboot) {
 		return nil
@@ -220,8 +225,8 @@ func (l *leader) drain(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	for i, g := range l.roll.Services {
-		l.roll.Services[i].Home = g.Owner
+	for i, service := range l.roll.Services {
+		l.roll.Services[i].Home = service.Owner // Home is where the service was when this turn began.
 	}
 	err = l.commit(ctx, func(n *Node) {
 		n.Standby = n.Standby || !member.Standby // The roll owns the standby, unless a person has set it before.
@@ -306,6 +311,7 @@ func (l *leader) nextMove(
 	if err != nil {
 		return "", "", fmt.Errorf("ask rgmanager what would move: %w", err)
 	}
+	// dependents are the services that the move of another would affect. targets has the new node of each candidate.
 	dependents, targets := map[string]bool{}, map[string]string{}
 	for _, g := range movable(st, node) {
 		after := (&api.Status{Services: standby.After}).Service(g.Name)
@@ -353,7 +359,8 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 		return l.served(s)
 	}
 	defer func() {
-		if err == nil { // Otherwise services may have to move back.
+		// The clients can slow down now. After an error they keep their pace, because services may have to move back.
+		if err == nil {
 			l.restartClients(ctx, idlePause)
 		}
 	}()
@@ -362,6 +369,7 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 		return err
 	}
 	hold := time.Duration(l.roll.SettleSeconds) * time.Second
+	// holding says which service has yet to show that it works on its node, or is nil.
 	switch missing := l.found.holding; {
 	case l.checkHeld(hold) == nil:
 		return nil
@@ -439,6 +447,7 @@ func (l *leader) reboot(ctx context.Context, node string) error {
 	if !l.roll.Reboot || l.past(StepReboot) {
 		return nil
 	}
+	// A recorded boot ID means that the order may have been sent, so it stays empty until the node is ready for that.
 	err := l.commit(ctx, func(n *Node) { n.Step, n.BootID = StepReboot, "" })
 	if err != nil {
 		return err

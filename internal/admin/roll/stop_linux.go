@@ -2,6 +2,10 @@
 // each failed service back to a node that has not been updated. If the service would return to the updated node by
 // itself, the leader puts that node back on standby. It does this step by step, each time it polls the cluster (a
 // "look").
+//
+// The "roll" is the rolling update. It gives each node a "turn": it drains the node by putting it on standby, updates
+// it, and lets it rejoin. The "leader" is the process that runs it. l.await repeats a check until that returns nil or
+// a fatal error, so most errors here only say what is still being waited for.
 
 package roll
 
@@ -63,6 +67,7 @@ func (l *leader) windDown(ctx context.Context, fault error) {
 	if fit {
 		fitNode = n.Name
 	}
+	// Wait as long as a move may take, but within the roll's own limit, and at least briefLimit.
 	limit := max(briefLimit, min(l.limit, maintenance.DefaultMoveLimit))
 	l.sayOutcome(ctx, l.await(ctx, limit, func(s snapshot) error {
 		if err := l.endOneStandby(ctx, s, fitNode); err != nil {
@@ -125,6 +130,7 @@ func (l *leader) beyondHelp(s snapshot) bool {
 	if len(l.found.failing) == 0 {
 		return false
 	}
+	// rejected is how long a service with the default health check may answer with errors.
 	waitedEnough := l.env.Clock.Now().Sub(l.lastMove) > defaultPatience.rejected
 	failed := l.roll.Failed
 	undecided := func(g api.Service) bool {
@@ -178,6 +184,8 @@ func (l *leader) blameUnserved() {
 			l.blame(g.Name)
 		}
 	}
+	// The roll's clients have seen these errors. i is the index in r.Services of what a client asks for. An error that
+	// proves nothing about the service is skipped.
 	for i, err := range l.unserved(l.seen) {
 		if platform.Unknown(err) {
 			continue
@@ -231,6 +239,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error
 	if g.InstanceOf != "" || !mustLeave(l.roll, g) {
 		return nil
 	}
+	// These are the nodes without the update that could take it, beginning with the one that it came from.
 	nodes := l.monitor.fallbacks(s, l.roll, g)
 	if nodes == nil {
 		return nil
@@ -238,6 +247,7 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error
 	if !s.st.Node(nodes[0]).Standby { // Otherwise wait until windDown has ended that standby.
 		done := make(chan error, 1)
 		l.stopping.underWay[g.Name] = done
+		// The move counts as done even if other nodes cannot reach the service, or if it runs without some subtrees.
 		back := drain.Return{Service: g.Name, Nodes: nodes, Terms: verify.Terms{Unreached: true, Partial: true}}
 		go func() { done <- l.drainer().MoveBack(ctx, back) }()
 	}
@@ -249,26 +259,30 @@ func (l *leader) moveBack(ctx context.Context, s snapshot, g *api.Service) error
 // one. The error says what is left to do, as for fallBack.
 func (l *leader) exclude(ctx context.Context, s snapshot, g *api.Service) error {
 	r := l.roll
+	// attractor names the updated node on which rgmanager would start g again. n is nil if there is none.
 	n := s.st.Node(attractor(r, g))
 	if n != nil && n.Standby {
 		l.stopping.excluded[n.Name] = true
-		return s.empty(n)
+		return s.empty(n) // It is nil once the node runs nothing.
 	}
 	if n == nil || l.stopping.excluded[n.Name] {
 		return nil
 	}
-	drain, err := askDrain(ctx, l.env, n.Name)
+	forecast, err := askDrain(ctx, l.env, n.Name)
 	if err != nil {
 		return err
 	}
-	if drain.Gap(whatif.OfService) != nil || leavesEmpty(drain) != nil { // The standby would harm another service.
+	// leavesEmpty returns an error if a service could not move off the node.
+	harmsOthers := forecast.Gap(whatif.OfService) != nil || leavesEmpty(forecast) != nil
+	if harmsOthers {
 		return nil
 	}
-	if !drain.Survives {
-		return fmt.Errorf("%s cannot go back on standby: %s", n.Name, drain.Why())
+	if !forecast.Survives {
+		return fmt.Errorf("%s cannot go back on standby: %s", n.Name, forecast.Why())
 	}
 	l.run.Sayf("  Putting %s back on standby, so that %s stays away from it.", n.Name,
 		status.Short(g.ConfiguredName()))
+	// Record the standby before setting it, so that a later leader knows that it belongs to the roll.
 	r.Node(n.Name).Standby = true
 	err = l.run.Save(ctx)
 	if err == nil {

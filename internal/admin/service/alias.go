@@ -7,8 +7,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// resolveAliases gives the units their own names. The takeover disables them, which deletes their aliases.
+// resolveAliases replaces each alias of a systemd unit in the spec with the unit's real name. The cluster disables a
+// unit when it takes charge of it, and that deletes the unit's aliases, so cluster.conf must not use them.
 func (s *Spec) resolveAliases(files platform.FS) {
+	// lists has the resources from options such as --unit, and resources those from --resource.
 	for _, e := range slices.Concat(s.lists, s.resources) {
 		if unit := e.Get("unit"); e.Name == "systemd" && unit != "" {
 			e.SetAttr("unit", initsys.ResolveAlias(files, unit))

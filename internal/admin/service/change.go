@@ -1,6 +1,9 @@
 // This file adds, changes and removes services. Each command has the nodes check its edit before anything stops, so an
 // edit function may run several times, each time on a fresh copy of cluster.conf. To "prove" a service is to poll the
 // status until that shows it running. A "trial" runs a new service once on each other node.
+//
+// settle waits until a service is at rest, and hindrance returns an error if the cluster would not act on it now, as
+// in maintenance mode. Result.Offer proposes a further step to the user, which is to open ports in the firewall.
 
 package service
 
@@ -67,8 +70,8 @@ func (o Operator) confirmCopy(offers []string) error {
 		plan...)
 }
 
-// Add defines a service, waits until it runs, and tries it on the other nodes. A service that is as the input says
-// stays as it is.
+// Add defines a service, waits until it runs, and tries it on the other nodes. It may be repeated: a service that
+// exists with the same settings is left as it is.
 func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	spec, err := in.newSpec()
 	if err != nil {
@@ -124,6 +127,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 func (o Operator) startAdded(
 	ctx context.Context, name string, added definition, s *api.Service, isNew bool,
 ) (Result, error) {
+	// Reason is the service's last failure. A stop by a person clears it.
 	stoppedByPerson := s.State == api.ServiceDisabled && s.Reason == ""
 	switch {
 	case s.State == api.ServiceStopped && !added.settings().Autostart:
@@ -141,11 +145,11 @@ func (o Operator) startAdded(
 	return o.proveNew(ctx, added, didChange)
 }
 
-// proveNew is proveRunning for a service that has just been added. That other nodes cannot reach it is no error: its
-// port may be opened next.
+// proveNew proves that a service which has just been added is running. Unlike proveRunning, it accepts that other
+// nodes cannot reach the service, because its port may be opened next. changed becomes Result.Changed.
 func (o Operator) proveNew(ctx context.Context, d definition, changed bool) (Result, error) {
 	top := config.Decode(d.doc).Set(resource.Builtin()).ByID(d.id())
-	if top == nil { // Only the nodes know its agents.
+	if top == nil { // It cannot be read with the built-in rules alone, so there is no tree to take its ports from.
 		return o.proveRunning(ctx, d.id(), anyNode, changed)
 	}
 	if err := o.awaitPorts(ctx, top); err != nil {
@@ -250,7 +254,7 @@ func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result,
 		return Result{}, change, err
 	}
 	was, wait := r.service, r.settle
-	served := was.Unhealthy() == "" && was.Unproven() == ""
+	served := was.Unhealthy() == "" && was.Unproven() == "" // Its health was neither failing nor undecided.
 	mustServe := mayRepair || served
 	if was.Up() && mustServe {
 		wait = r.proveStarted
@@ -259,6 +263,7 @@ func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result,
 	if err != nil {
 		return Result{}, change, err
 	}
+	// spec.health is nil unless the command has an option for the health check.
 	checkRemoved := now.Health.Check == "" && r.spec.health != nil
 	notRepaired := mayRepair && now.Health.State == api.HealthFailing
 	stoppedListening := was.Health.State == api.HealthPassing && now.Health.State == api.HealthUnknown
@@ -309,6 +314,7 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	if err := o.Confirm(question); err != nil {
 		return Result{}, err
 	}
+	// Only the services that rgmanager knows can be stopped.
 	stopped := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return st.Summary(id) == nil })
 	unclean, err := o.stopForRemoval(ctx, stopped)
 	if err != nil {
@@ -359,8 +365,9 @@ func (o Operator) startAgain(ctx context.Context, before *api.Status, stopped []
 	return err
 }
 
-// awaitRelease returns when the members have given back the data of a replicated database that a version of the
-// configuration has removed. They also do that unasked, so a failure is only a warning. role may be nil.
+// awaitRelease waits until the nodes have handed a replicated database back to its administrator, after a version of
+// the configuration has removed it. They also do that unasked, so a failure is only a warning. role is the removed
+// service as it was before. If it is nil or not a replicated database, there is nothing to wait for.
 func (o Operator) awaitRelease(ctx context.Context, role *api.Service, version int) {
 	if role == nil || role.Replication == nil {
 		return

@@ -1,6 +1,6 @@
 // This file has what differs for clones. A clone is a service that runs on several nodes at once, as one "instance" on
 // each. A "role" is a service with <promote>: it makes the instance on its node the primary, as for a replicated
-// database.
+// database. An id is the full name of a service, such as "service:db".
 
 package service
 
@@ -32,15 +32,16 @@ func (o Operator) startInstances(ctx context.Context, st *api.Status, id, node s
 			return Result{}, err
 		}
 	}
+	// The loop prepares the instances that need it, and finds out whether any has to start. o.enable then starts all.
 	changed := false
 	for _, c := range st.Instances(id) {
 		var err error
 		switch {
 		case c.StopFailed():
 			err = o.clear(ctx, &c)
-		case c.Flags&api.FlagPartial != 0:
+		case c.Flags&api.FlagPartial != 0: // It is running without some resources, which "convalesce" starts.
 			err = o.request(ctx, api.Request{Service: c.Name, Action: "convalesce"})
-		case c.Up(), st.Unneeded(&c):
+		case c.Up(), st.Unneeded(&c): // It is running, or is not meant to.
 			continue
 		}
 		if err != nil {
@@ -59,7 +60,7 @@ func (o Operator) startInstances(ctx context.Context, st *api.Status, id, node s
 
 // restartInstances restarts one instance after the other, and the promoted ones last.
 func (o Operator) restartInstances(ctx context.Context, st *api.Status, id string) (Result, error) {
-	if role := primaryService(st, id); role != nil && role.Up() {
+	if role := primaryService(st, id); role != nil && role.Up() { // This is a synchronously replicated database.
 		if err := o.restartRolling(ctx, id, role.Name); err != nil {
 			return Result{}, err
 		}
@@ -94,7 +95,7 @@ func (o Operator) missingInstance(ctx context.Context, id string) error {
 	return nil
 }
 
-// refuseMove returns an error for a clone, and for an instance.
+// refuseMove returns an error with advice if s is a clone or an instance, because neither can be moved.
 func refuseMove(st *api.Status, s *api.Service) error {
 	id := s.ConfiguredName()
 	if st.Instances(id) == nil {
@@ -110,8 +111,9 @@ func refuseMove(st *api.Status, s *api.Service) error {
 	return fmt.Errorf(`an instance of a clone cannot be moved; "haobox service stop %s@NODE" stops one`, shortName(id))
 }
 
-// Promote starts a service with <promote> on a node whose instance is not known to have all data. Without AcceptLoss
-// that instance must hold all that is known to exist. It shows what is known, and asks before data may be lost.
+// Promote starts a service with <promote> on a node whose instance is not known to have all data. It first shows what
+// is known about the data. If that instance may lack data that is known to exist, the promotion needs in.AcceptLoss
+// and the user's confirmation.
 func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	o, name, node := h.operator(ctx, in.Request), in.Service, in.Node
 	if node == "" {
@@ -121,7 +123,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if st.Instances(s.Name) != nil { // It promotes on several nodes.
+	if st.Instances(s.Name) != nil { // The role is itself a clone, so its instance on that node is meant.
 		if c := st.Service(resource.InstanceName(s.Name, node)); c != nil {
 			s = c
 		}
@@ -163,6 +165,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	return o.proveRunning(ctx, s.Name, target, didChange)
 }
 
+// promote sends the request to rgmanager, and waits up to o.Wait for its answer.
 func (o Operator) promote(ctx context.Context, p api.Promote) (api.Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
@@ -204,6 +207,7 @@ func PromoteError(a api.Answer, service, node string) error {
 	return fmt.Errorf(`cannot promote %s on %s: %s; see "haobox why %[1]s"`, service, node, why)
 }
 
+// notARole returns the error for promoting a service without <promote>. For a clone, it names the role to use instead.
 func notARole(st *api.Status, s *api.Service) error {
 	for _, role := range st.Services {
 		if role.Replication != nil && slices.Contains(role.Replication.Instances, s.ConfiguredName()) {
@@ -257,7 +261,8 @@ func (d definition) promoted() (all []definition) {
 	return all
 }
 
-// checkUnused returns an error if a service that stays names this one. leaving are removed together.
+// checkUnused returns an error if this service cannot be removed, because another one refers to it. The services in
+// leaving are removed along with it, so their references do not count.
 func (d definition) checkUnused(leaving []definition) error {
 	set := resource.Outline(d.doc.Root)
 	for _, other := range definitions(d.doc) {

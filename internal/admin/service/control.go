@@ -265,6 +265,7 @@ func (o Operator) send(ctx context.Context, r api.Request) (api.Answer, error) {
 // refusal returns the error for a request that rgmanager has refused, or that has failed. It only chooses the words:
 // each case tells the user in which state the service is now, and what to do next.
 func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) error {
+	// rgmanager words its advice for clusvcadm, but this command has the same option.
 	why := strings.Replace(cmp.Or(a.Reason, a.Text), "clusvcadm --force", "--force", 1)
 	_, s, err := o.serviceStatus(ctx, r.Service)
 	if err != nil {
@@ -401,6 +402,7 @@ func (o Operator) proveStarted(ctx context.Context, id string) (*api.Service, er
 	if err != nil {
 		return nil, err
 	}
+	// These terms excuse its health and the failures so far, so only a service or a part that is down fails.
 	if verify.CheckOn(verify.Terms{Unhealthy: true, Failures: s.Failures}, s).Failed() {
 		return nil, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 	}
@@ -471,6 +473,7 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	if !runs {
 		o.Progress("starting " + name)
 	}
+	// A service that is running already gets the request too. rgmanager's answer then counts as success.
 	if err := o.enable(ctx, s.Name, target); err != nil {
 		return Result{}, err
 	}
@@ -503,8 +506,8 @@ func (o Operator) disable(ctx context.Context, id string, force bool) error {
 	return o.request(ctx, api.Request{Service: id, Action: "disable", Force: true})
 }
 
-// ConfirmOthers asks the person if an event of "haobox plan" interrupts other services than those that it is about,
-// or if the cluster cannot tell.
+// ConfirmOthers asks the person for a confirmation if an event of "haobox plan" interrupts other services than those
+// that it is about, or if the cluster cannot tell.
 func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
 	warning := api.WarningOf(o.daemons().Plan(ctx, strings.Join(event, " ")))
 	if warning == "" {

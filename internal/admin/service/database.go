@@ -11,10 +11,11 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// copyLimit bounds a call that copies a database, possibly once for each node. Our choice.
+// copyLimit bounds a call that copies a database, possibly once for each node. RebuildWait is the limit for one copy.
+// Our choice: seven of those, which is a week.
 const copyLimit = 7 * RebuildWait
 
-// These operations are "haobox postgres".
+// These are the operations behind the subcommands of "haobox postgres".
 var (
 	PostgresShow = rpc.Operation[Name, Shared]{
 		Name: "postgres.show", Permission: access.View, ReadOnly: true,
@@ -65,9 +66,9 @@ type RulesChange struct {
 // RebuildRequest is the input of PostgresRebuild.
 type RebuildRequest struct {
 	Name
-	// Node has the standby.
+	// Node is the name of the node whose standby is rebuilt.
 	Node string `json:"node"`
-	// DeleteOld deletes its tables and its WAL first, for a disk that has no room for a second copy.
+	// DeleteOld deletes the standby's tables and WAL first, for a disk that has no room for a second copy.
 	DeleteOld bool `json:"delete_old,omitempty"`
 	clusterops.Waiting
 }
@@ -77,7 +78,7 @@ type RestoreRequest struct {
 	Name
 	// To is a time, an LSN, the name of a restore point, or "latest".
 	To string `json:"to"`
-	// Timeline is the one that leads there, or 0 for that of the present data.
+	// Timeline is the timeline on which To lies, or 0 for that of the present data.
 	Timeline uint64 `json:"timeline,omitempty"`
 	// Folder has a backup that a person has restored.
 	Folder string `json:"folder,omitempty"`

@@ -1,4 +1,7 @@
-// This file records which differences between the nodes of a service are intended.
+// This file records which differences between the nodes of a service are intended. The cluster compares what the nodes
+// have installed for a service, and warns if they differ. Two attributes of the service silence that: compare_exclude
+// has patterns for what is not compared, and compare_accepted has the fingerprints of differences that an
+// administrator has accepted. A Spec holds the options of a command that adds or changes a service.
 
 package service
 
@@ -52,7 +55,7 @@ func (s *Spec) editExclusions(d definition) {
 // acceptDifferences sets compare_accepted of the service that a Spec has just edited, if it asks for that.
 func (o Operator) acceptDifferences(ctx context.Context, s *Spec) error {
 	x, d := &s.intended, s.edited
-	if !x.accept || d.elem == nil {
+	if !x.accept || d.elem == nil { // elem is nil if the Spec has edited no service.
 		return nil
 	}
 	if x.found == nil {
@@ -62,6 +65,8 @@ func (o Operator) acceptDifferences(ctx context.Context, s *Spec) error {
 		}
 		x.found = &found
 	}
+	// Warnings are the differences that are not accepted yet. Fingerprints also cover those that were accepted before
+	// and still exist, so they replace the old value.
 	if x.found.Warnings != nil {
 		d.elem.SetAttr(resource.AttrCompareAccepted, strings.Join(x.found.Fingerprints, " "))
 	}

@@ -18,11 +18,12 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// giveUp is the advice for an operation that can go neither on nor back without losing data.
+// giveUp is the advice for an operation that can neither continue nor be undone without losing data.
 const giveUp = `"haobox cluster operation cancel --force" leaves everything as it is`
 
 // downtime is the recorded state of an operation that stops a database.
 type downtime struct {
+	// procedure has Role and Clone, the names of the two services, and the run that saves this state.
 	procedure
 	// Node leads the operation, and has its files.
 	Node string `json:"node"`
@@ -31,11 +32,13 @@ type downtime struct {
 	Owner   string   `json:"owner,omitempty"`
 }
 
+// thisMachine returns the system access that the PostgreSQL agent needs to work on this node.
 func thisMachine() agents.Machine {
 	return agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
 }
 
-// paramsOf returns those of some parameters that have a value.
+// paramsOf returns the named parameters of an agent, with the values that value gives. It leaves out those that are
+// "".
 func paramsOf(value func(name string) string, names ...string) (params []agents.Param) {
 	for _, name := range names {
 		if value(name) != "" {
@@ -47,7 +50,8 @@ func paramsOf(value func(name string) string, names ...string) (params []agents.
 
 func (d *downtime) ownInstance() string { return resource.InstanceName(d.Clone, d.Node) }
 
-// stopStep stops the role, and then one instance or all.
+// stopStep returns the step that stops the role, and then instances, which is the name of one instance or of the whole
+// clone. check becomes the Check of the step, and may be nil.
 func (d *downtime) stopStep(instances string, check func(context.Context) error) longop.Step {
 	return longop.Step{
 		Name: "the stop of the database", Check: check, Undo: d.startAgain,
@@ -97,8 +101,9 @@ func (d *downtime) startAgain(ctx context.Context) error {
 	if n := st.Node(d.Owner); n != nil {
 		_ = o.enable(ctx, d.Role, n.ID) // If the old node refuses, bringUp starts it on another one.
 	}
-	if _, down := o.bringUp(ctx, d.Role); down != nil {
-		return fmt.Errorf("start %s with its old data: %w", d.name(), cmp.Or(err, down))
+	_, roleErr := o.bringUp(ctx, d.Role)
+	if roleErr != nil {
+		return fmt.Errorf("start %s with its old data: %w", d.name(), cmp.Or(err, roleErr))
 	}
 	return nil
 }
@@ -117,8 +122,8 @@ func (d *downtime) checkPrimary(ctx context.Context, former string) error {
 	return nil
 }
 
-// rivalOf returns a node other than own that is the primary, or has been since former was, or else "". role comes from
-// lookAtRole, so it has a Replication.
+// rivalOf returns the node other than own that runs the role now, or else the last primary if that is neither own nor
+// former. Otherwise it returns "". role comes from lookAtRole, so its Replication is not nil.
 func rivalOf(role *api.Service, own, former string) string {
 	switch last := role.Replication.Primary; {
 	case role.OwnerName != "" && role.OwnerName != own:
@@ -141,13 +146,13 @@ func (d *downtime) promoteOwn(ctx context.Context, former string) error {
 		return err
 	}
 	for waited := range o.poll(ctx) {
-		a, err := o.promote(ctx, api.Promote{Service: d.Role, Node: d.Node, AcceptLoss: true, By: d.By})
+		reply, err := o.promote(ctx, api.Promote{Service: d.Role, Node: d.Node, AcceptLoss: true, By: d.By})
 		if err != nil {
 			return err
 		}
-		if a.Code != api.ResultAgain || waited >= o.Wait {
-			return PromoteError(a, d.name(), d.Node)
+		if reply.Code != api.ResultAgain || waited >= o.Wait {
+			return PromoteError(reply, d.name(), d.Node)
 		}
 	}
-	return ctx.Err()
+	return ctx.Err() // This is not nil: at the time limit, the last round has returned above.
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// CheckAction is the first half of --dry-run. The second is the plan.
+// CheckAction tells --dry-run whether a command would be refused. What the command would do is a separate question,
+// which the plan of rgmanager answers.
 var CheckAction = rpc.Operation[Action, rpc.None]{
 	Name: "service.check-action", Permission: access.View, ReadOnly: true, Limit: rpc.WaitLimit,
 	Summary: "Make the checks of a start, stop, restart or move, without doing it.",
@@ -23,14 +24,16 @@ type Action struct {
 	Node string `json:"node,omitempty"`
 }
 
-// errWouldAct ends a dry run at its first request.
+// errWouldAct is what an Operator with dryRun returns in place of its first request to rgmanager. It means that all
+// checks have passed.
 var errWouldAct = errors.New("this is a dry run")
 
-// CheckAction runs the real command up to its first request, and returns the error with which that would refuse.
+// CheckAction runs the real command up to the point where it would change something. It returns the error with which
+// the command would refuse, or nil.
 func (h Handlers) CheckAction(ctx context.Context, in Action) (_ rpc.None, err error) {
 	o := h.operator(ctx, Request{})
 	o.dryRun = true
-	o.Wait = quietTime
+	o.Wait = quietTime // A dry run waits only briefly for a cluster that is busy.
 	o.Progress = func(string) {}
 	o.Confirm = func(string, ...string) error { return nil }
 	switch in.Verb {
@@ -45,7 +48,8 @@ func (h Handlers) CheckAction(ctx context.Context, in Action) (_ rpc.None, err e
 	default:
 		err = rpc.Errorf(rpc.Invalid, "cannot check %q; the verb must be start, stop, restart or move", in.Verb)
 	}
-	if errors.Is(err, errWouldAct) || errors.Is(err, errStillBusy) { // The real command would wait longer.
+	// errStillBusy only means that o.Wait has expired. That is no refusal, because the real command waits longer.
+	if errors.Is(err, errWouldAct) || errors.Is(err, errStillBusy) {
 		err = nil
 	}
 	return rpc.None{}, err

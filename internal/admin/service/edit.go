@@ -126,6 +126,7 @@ func attributes(e *xmldoc.Element) map[string]string {
 	return all
 }
 
+// setAttrs sets attributes of an element. An empty value removes the attribute.
 func setAttrs(e *xmldoc.Element, attrs []xmldoc.Attr) {
 	for _, a := range attrs {
 		if a.Value == "" {
@@ -139,10 +140,11 @@ func setAttrs(e *xmldoc.Element, attrs []xmldoc.Attr) {
 // errExists means that a service has the name already, and is not as a Spec says.
 var errExists = errors.New("already exists, with different settings")
 
-// add puts a new service into a document. It leaves one alone that is as the Spec says.
+// add puts a new service into a document. If the service exists, add succeeds only if the Spec changes nothing. It
+// finds that out by trying the edit, so the caller must discard the document after an error.
 func (s *Spec) add(doc *xmldoc.Document, name string) error {
 	d, err := find(doc, name)
-	if err != nil {
+	if err != nil { // There is no such service yet.
 		rm := doc.Root.Ensure("rm")
 		return s.edit(definition{doc, rm.Append(xmldoc.NewElement("service", "name", name))})
 	}
@@ -164,7 +166,8 @@ func (s *Spec) edit(d definition) error {
 			return err
 		}
 	}
-	// This is the order of a start. --fs stands for both kinds of file systems.
+	// s.lists come from options such as --ip and --fs, and replace all resources of their types. The types are in the
+	// order of a start. --fs stands for both kinds of file systems.
 	for _, kinds := range [][]string{{"lvm"}, {"fs", "netfs"}, {"ip"}, {"script"}, {"systemd"}} {
 		wanted := slices.DeleteFunc(slices.Clone(s.lists), func(e *xmldoc.Element) bool {
 			return !slices.Contains(kinds, e.Name)
@@ -181,6 +184,7 @@ func (s *Spec) edit(d definition) error {
 			return err
 		}
 	}
+	// s.resources come from --resource. Each changes one resource, or adds it.
 	var touched []*xmldoc.Element
 	for _, e := range s.resources {
 		use, err := d.change(e, touched)
@@ -214,6 +218,7 @@ func (d definition) refer(reference *xmldoc.Element) error {
 
 // editDependencies replaces the services that a service depends on. The validator refuses a cycle.
 func (s *Spec) editDependencies(d definition) error {
+	// nil keeps the dependencies, and an empty list ends them.
 	if s.depend == nil {
 		return nil
 	}
@@ -266,7 +271,7 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 	}
 	for i, w := range wanted {
 		if partners[i] == nil {
-			d.append(w)
+			d.appendUse(w)
 			continue
 		}
 		old, attrs := d.resolve(partners[i]), slices.Clone(w.Attrs)
@@ -294,7 +299,8 @@ func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldo
 		}
 		return slices.Contains(touched, use)
 	})
-	// A command that is repeated must find the resources that it has made.
+	// A command that is repeated must find the resources that it has made. An empty value asks for a removal, which
+	// identifies no resource.
 	isAsWanted := func(use *xmldoc.Element) bool {
 		differs := func(a xmldoc.Attr) bool { return a.Value == "" || d.resolve(use).Get(a.Name) != a.Value }
 		return !slices.ContainsFunc(e.Attrs, differs)
@@ -307,7 +313,7 @@ func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldo
 	}
 	switch len(matches) {
 	case 0:
-		return d.append(e), nil
+		return d.appendUse(e), nil
 	case 1:
 		return matches[0], d.update(matches[0], e.Attrs)
 	}
@@ -327,27 +333,29 @@ func (d definition) answersTo(use *xmldoc.Element, word string) bool {
 func (d definition) update(use *xmldoc.Element, attrs []xmldoc.Attr) error {
 	target := d.resolve(use)
 	for _, a := range attrs {
-		if strings.HasPrefix(a.Name, "__") { // Such an attribute belongs to the use, and not to a shared definition.
+		// An attribute such as __independent_subtree belongs to the use, and not to a shared definition.
+		if strings.HasPrefix(a.Name, "__") {
 			setAttrs(use, []xmldoc.Attr{a})
 			continue
 		}
 		if target.Get(a.Name) == a.Value {
 			continue
 		}
-		if other := d.otherUser(use); target != use && other != "" {
+		other := d.otherUser(use)
+		if target != use && other != "" {
 			return fmt.Errorf(`%s shares %s:%s with %s; change it for both with "haobox config edit"`,
 				d.name(), use.Name, nameOf(use), other)
 		}
 		setAttrs(target, []xmldoc.Attr{a})
 		if target != use {
-			use.SetAttr("ref", nameOf(target))
+			use.SetAttr("ref", nameOf(target)) // The attribute may have been the name that the use refers to.
 		}
 	}
 	return nil
 }
 
-// append adds a resource to the service, and gives it a free name if it has none.
-func (d definition) append(e *xmldoc.Element) *xmldoc.Element {
+// appendUse adds a resource to the service, and gives it a free name if it has none.
+func (d definition) appendUse(e *xmldoc.Element) *xmldoc.Element {
 	added := xmldoc.NewElement(e.Name)
 	if nameOf(e) == "" && e.Name != "ip" {
 		base := d.name()
@@ -464,6 +472,7 @@ func (d definition) ownDomain() *xmldoc.Element {
 	return domain.Elem
 }
 
+// leaveDomain takes the service out of its failover domain, and deletes one that was made only for it.
 func (d definition) leaveDomain() {
 	if own := d.ownDomain(); own != nil {
 		list := own.Parent
@@ -485,6 +494,7 @@ func preferred(domain *resource.Domain) (names []string) {
 
 // editPreferences gives the service a failover domain of its own. It never changes one that others may use.
 func (s *Spec) editPreferences(d definition) error {
+	// A nil s.prefer keeps the present nodes, and an empty one ends the preference.
 	if s.prefer == nil && s.domainAttrs == nil {
 		return nil
 	}

@@ -33,7 +33,7 @@ func (s *Spec) OpenPort(word string) error {
 	return err
 }
 
-// editPorts adds to open_ports. It leaves a list alone that has the ports already.
+// editPorts adds s.ports to the open_ports of a service. It does not rewrite a list that has them all already.
 func (s *Spec) editPorts(d definition) {
 	for _, p := range s.ports {
 		have := resource.Outline(d.doc.Root).At(d.elem).OpenPorts()
@@ -72,6 +72,7 @@ func hasFirewalld(st *api.Status) bool {
 // portReports are what the nodes with firewalld say about the ports of one service, by port and node.
 type portReports map[uint16]map[string]api.FirewallPort
 
+// reportsOn collects the reports on a service from the nodes whose rgmanager is running.
 func reportsOn(st *api.Status, id string) portReports {
 	all := portReports{}
 	for _, n := range st.Nodes {
@@ -88,8 +89,9 @@ func reportsOn(st *api.Status, id string) portReports {
 	return all
 }
 
-// offered returns the closed ports that are worth a question. One that the service had before was decided on then,
-// and one that somebody has limited to certain sources must not be opened for all.
+// offered returns the closed ports that the user should be offered to open. It leaves out a port that the service had
+// before, because that was decided on then, and one that is Declared in open_ports already. A port that somebody has
+// limited to certain sources must not be opened for all.
 func (r portReports) offered(before []uint16) (ports []string) {
 	for _, port := range slices.Sorted(maps.Keys(r)) {
 		closed, decided := false, slices.Contains(before, port)
@@ -149,6 +151,7 @@ func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portRep
 		all, silent = reportsOn(st, d.id()), nil
 		waiting := false
 		for _, n := range st.Nodes {
+			// A report is outdated if it is missing, or was made with another open_ports.
 			outdated := func(port uint16) bool {
 				if port == 0 { // The health check asks no port of the service.
 					return false
@@ -191,7 +194,7 @@ func (o Operator) accepts(offer *Offer) bool {
 //  3. If the user has agreed in advance, the change is repeated with those ports open. Otherwise the result offers
 //     that.
 //
-// before are the ports that the service had.
+// before are the ports that the service had. mayRepair is passed on to carryOut.
 func (r *revision) carryOutWithPorts(
 	ctx context.Context, mayRepair bool, before []uint16,
 ) (Result, api.Change, error) {
@@ -202,22 +205,7 @@ func (r *revision) carryOutWithPorts(
 	var ports string
 	var watcher sync.WaitGroup
 	watching, stop := context.WithCancel(ctx)
-	watcher.Go(func() {
-		for r.Clock.Sleep(watching, lookPause) == nil {
-			st, s, err := r.serviceStatus(watching, r.service.Name)
-			if err != nil {
-				continue
-			}
-			if !hasFirewalld(st) {
-				return
-			}
-			// The rollback begins as soon as the peers report a failure, so this loop may never see HealthFailing.
-			unreached := s.Health.Peer == api.HealthPending || s.Health.Peer == api.HealthFailing
-			if all := reportsOn(st, s.Name); unreached && all.allClosedOn(s.OwnerName) {
-				ports = cmp.Or(strings.Join(all.offered(before), ","), ports)
-			}
-		}
-	})
+	watcher.Go(func() { ports = r.watchBlockedPorts(watching, before) })
 	result, change, err := r.carryOut(ctx, mayRepair)
 	stop()
 	watcher.Wait()
@@ -236,6 +224,27 @@ func (r *revision) carryOutWithPorts(
 	r.Progress(fmt.Sprintf("opening port %s, and changing %s again", ports, name))
 	_ = r.spec.OpenPort(ports) // They are numbers.
 	return r.carryOut(ctx, mayRepair)
+}
+
+// watchBlockedPorts polls the status until ctx ends. It returns the new ports, such as "80,443", that firewalld was
+// last seen to block while no peer reached the service, or "". before are the ports that the service had.
+func (r *revision) watchBlockedPorts(ctx context.Context, before []uint16) (ports string) {
+	for r.Clock.Sleep(ctx, lookPause) == nil {
+		st, s, err := r.serviceStatus(ctx, r.service.Name)
+		if err != nil {
+			continue
+		}
+		if !hasFirewalld(st) {
+			return ports
+		}
+		// The rollback begins as soon as the peers report a failure, so this loop may never see HealthFailing.
+		unreached := s.Health.Peer == api.HealthPending || s.Health.Peer == api.HealthFailing
+		all := reportsOn(st, s.Name)
+		if unreached && all.allClosedOn(s.OwnerName) {
+			ports = cmp.Or(strings.Join(all.offered(before), ","), ports)
+		}
+	}
+	return ports
 }
 
 // offerPorts deals with the new ports of a running service that firewalld blocks, and warns of those that stay closed.

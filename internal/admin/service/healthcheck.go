@@ -10,7 +10,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Health takes an attribute of the health check. The URL "none" removes the check. The validator judges the values.
+// Health records a change of one attribute of the health check, for editHealth. The URL "none" removes the check. The
+// values are not checked here, but when the whole cluster.conf is validated.
 func (s *Spec) Health(attr, value string) error {
 	a := xmldoc.Attr{Name: attr, Value: value}
 	switch {
@@ -19,7 +20,7 @@ func (s *Spec) Health(attr, value string) error {
 	case isTarget(a) && value == "": // A script with an empty variable must not remove the check.
 		return errors.New("the value is empty; --health none removes the check")
 	case attr == "url" && value == "none":
-		a.Value = ""
+		a.Value = "" // An empty URL makes all other attributes obsolete, so editHealth removes the element.
 	}
 	s.health = append(s.health, a)
 	return nil
@@ -28,9 +29,11 @@ func (s *Spec) Health(attr, value string) error {
 // ChoosesCheck reports whether a URL or a command has been given, or "none".
 func (s *Spec) ChoosesCheck() bool { return slices.ContainsFunc(s.health, isTarget) }
 
+// isTarget reports whether an attribute says what to check.
 func isTarget(a xmldoc.Attr) bool { return a.Name == "url" || a.Name == "command" }
 
-// editHealth changes the health check. Its other attributes stay, as far as they still apply.
+// editHealth applies the recorded changes to the definition of a service. It removes the old attributes that a change
+// makes obsolete, such as the URL after a change to a command, unless they were given too.
 func (s *Spec) editHealth(d definition) {
 	if s.health == nil {
 		return
@@ -43,7 +46,7 @@ func (s *Spec) editHealth(d definition) {
 			}
 		}
 	}
-	setAttrs(e, s.health)
+	setAttrs(e, s.health) // An empty value removes its attribute.
 	if len(e.Attrs) == 0 {
 		d.elem.Remove(e)
 	}

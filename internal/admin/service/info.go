@@ -1,4 +1,4 @@
-// This file describes services.
+// This file answers the requests to list and show services, by joining cluster.conf with the state of the cluster.
 
 package service
 
@@ -56,9 +56,11 @@ type Info struct {
 	Resources  []Resource        `json:"resources"`
 }
 
-// Withhold implements api.OutputHolder.
+// Withhold implements api.OutputHolder. It removes the output of the health check, unless the reader may see it.
 func (s *Info) Withhold(may api.Reader) {
-	if !may(config.FullName(s.Name, func(string) bool { return true })) {
+	// Name lacks only the prefix "service:", so FullName need not look up which names exist.
+	fullName := config.FullName(s.Name, func(string) bool { return true })
+	if !may(fullName) {
 		s.Health.Output = ""
 	}
 }
@@ -84,9 +86,10 @@ type Resource struct {
 	Attributes map[string]string `json:"attributes"`
 }
 
+// info describes a service as cluster.conf defines it, without its state.
 func (d definition) info() Info { return d.infoIn(resource.Outline(d.doc.Root)) }
 
-// infoIn is info for those who have the outline of the document.
+// infoIn is like info, for a caller that has already loaded the document's services and failover domains into set.
 func (d definition) infoIn(set *resource.Set) Info {
 	top := set.At(d.elem)
 	info := Info{
@@ -103,9 +106,10 @@ func (d definition) infoIn(set *resource.Set) Info {
 		info.DependsOn = append(info.DependsOn, shortName(id))
 		info.DependMode = string(top.Service().DependMode)
 	}
+	// uses lists parents before their children. With -1 for the service, the resources right below it get 0.
 	depths := map[*xmldoc.Element]int{d.elem: -1}
 	for _, use := range d.uses() {
-		e := d.resolve(use)
+		e := d.resolve(use) // For a reference, this is the shared resource.
 		depths[use] = depths[use.Parent] + 1
 		info.Resources = append(info.Resources, Resource{
 			Type: use.Name, Name: nameOf(use), Summary: cmp.Or(keyOf(e), nameOf(use)), Depth: depths[use],
@@ -115,6 +119,7 @@ func (d definition) infoIn(set *resource.Set) Info {
 	return info
 }
 
+// infoWith is like infoIn, and adds the state that the service has in st.
 func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 	info := d.infoIn(set)
 	s := st.Summary(d.id())
@@ -160,8 +165,9 @@ func (h Handlers) readOne(ctx context.Context, name string) (definition, *api.St
 	if err != nil {
 		return definition{}, nil, err
 	}
-	if c := st.Service(st.FullName(name)); c != nil {
-		name = c.ConfiguredName()
+	known := st.Service(st.FullName(name))
+	if known != nil {
+		name = known.ConfiguredName()
 	}
 	d, err := find(doc, name)
 	return d, st, err

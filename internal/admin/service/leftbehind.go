@@ -11,23 +11,29 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// leftBehind says what the removal of a service does not put back as it was before the cluster ran it.
+// leftBehind returns notes for the user who removes this service. They say what does not return to the way it was
+// before the cluster ran the service: its data stays on the shared storage, and its systemd units stay disabled.
 func (d definition) leftBehind() (lines []string) {
-	first := ""
+	mountFirst := ""
 	for _, use := range d.uses(dataTypes()...) {
-		if e := d.resolve(use); d.otherUser(use) == "" && e.Get("fstype") != "tmpfs" {
+		e := d.resolve(use) // use may be a mere reference to a shared resource.
+		// Storage that another service uses stays with the cluster, and a tmpfs keeps no data.
+		if d.otherUser(use) == "" && e.Get("fstype") != "tmpfs" {
 			lines = append(lines, storageLeftBehind(e))
-			first = "first mount the data or copy it back, then "
+			mountFirst = "first mount the data or copy it back, then "
 		}
 	}
-	for _, c := range rivals.Claims(config.Decode(d.doc).Set(resource.Builtin()), "") {
+	// A claim is something that only the cluster may start. Its units were disabled, so that no boot starts them.
+	const allNodes = ""
+	for _, c := range rivals.Claims(config.Decode(d.doc).Set(resource.Builtin()), allNodes) {
+		onlyThisService := slices.Equal(c.Services, []string{d.id()})
 		switch {
-		case c.Units == nil || !slices.Equal(c.Services, []string{d.id()}):
+		case c.Units == nil || !onlyThisService:
 			continue
-		case c.Own:
+		case c.Own: // The cluster has started the unit itself, and not a server in its place.
 			lines = append(lines, fmt.Sprintf("%s stays stopped and disabled on all nodes, with any socket or timer "+
 				`that starts it; to run it without the cluster, %suse "systemctl enable --now %[1]s" on one node`,
-				c.Units[0], first))
+				c.Units[0], mountFirst))
 		default:
 			lines = append(lines, "the server's own unit ("+strings.Join(c.Units, " or ")+") stays disabled")
 		}

@@ -8,8 +8,9 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// warnOfLocalState names the state that a service keeps outside its shared disks on a node. told are the notes of its
-// change, which already have that if the server was running before.
+// warnOfLocalState warns of the data that the service d writes outside its shared disks on a node, which a failover
+// would leave behind. told are the notes that the check of the configuration change has shown. If the server was
+// running before, they have the same warnings, which are not repeated.
 func (o Operator) warnOfLocalState(ctx context.Context, d definition, node string, told []string) {
 	for _, line := range appdata.LocalState(ctx, o.Cluster.Env, config.Decode(d.doc), d.id(), node) {
 		if !slices.Contains(told, "warning: "+line) {

@@ -48,6 +48,8 @@ func (h Handlers) GetOwnOutput(ctx context.Context, in Name) ([]string, error) {
 	return api.NewClient(h.Node.Env.FS).Output(ctx, in.Service)
 }
 
+// askMembers calls op on the nodes, for the service that d defines in cluster.conf. This node answers without the
+// network, and a node that is not a member gets an error at once.
 func askMembers[Out any](
 	ctx context.Context, h Handlers, d definition, nodes []string, op rpc.Operation[Name, Out],
 ) []peer.Result[Out] {
@@ -63,7 +65,7 @@ func (h Handlers) availabilityOf(ctx context.Context, d definition, st *api.Stat
 	var nodes, missing []string
 	var seen []api.Observations
 	for _, n := range st.Nodes {
-		if !n.QDisk {
+		if !n.QDisk { // The status lists the quorum disk among the nodes.
 			nodes = append(nodes, n.Name)
 		}
 	}
@@ -99,7 +101,7 @@ type NodeOutput struct {
 	Error string `json:"error,omitempty"`
 }
 
-// Withhold implements api.OutputHolder.
+// Withhold implements api.OutputHolder. It removes the lines unless the reader may see the output of this service.
 func (o *Output) Withhold(may api.Reader) {
 	if !may(o.Service) {
 		o.Nodes, o.Withheld = []NodeOutput{}, true

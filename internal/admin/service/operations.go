@@ -1,4 +1,5 @@
-// This file has the operations of the node API on services. An Operator does their work.
+// This file declares the operations of the node API on services, and their inputs. Each has a method of Handlers with
+// the same name. The simple ones are here, and the others are next to the code that does their work.
 
 package service
 
@@ -11,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// These operations are "haobox service" and "haobox service promote".
+// These are the operations behind the subcommands of "haobox service".
 var (
 	List = rpc.Operation[rpc.None, Infos]{
 		Name: "service.list", Permission: access.View, ReadOnly: true, Limit: clusterops.ReadLimit,
@@ -155,13 +156,17 @@ type Removal struct {
 // Handlers carries out the operations of this package on a node.
 type Handlers struct{ Node clusterops.Local }
 
+// operator returns the Operator for a request that starts, stops or moves a service.
 func (h Handlers) operator(ctx context.Context, in Request) Operator {
 	return NewOperator(ctx, h.Node, clusterops.ChangeOptions{Force: in.Force}, in.Waiting)
 }
 
+// editor returns the Operator for a request that changes the configuration.
 func (h Handlers) editor(ctx context.Context, in Edit) Operator {
 	o := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
 	o.NoFirewall, o.OpenFirewall = in.NoFirewall, in.OpenFirewall
+	// Copying files to an empty disk needs the user's consent. With WillAsk, such a change is first refused with an
+	// offer, so that the user can be asked.
 	o.Options.Data = confchange.DataChoice{From: in.DataFrom, Consent: confchange.WillAsk}
 	return o
 }

@@ -43,7 +43,7 @@ func databasesUsing(conf *config.Config, secret string) []*resource.Resource {
 	})
 }
 
-// checkUsers refuses a value that a user of the secret could not take.
+// checkUsers refuses a value that something which uses the secret could not take: the quorum device or a database.
 func checkUsers(conf *config.Config, in clusterops.SecretValue) error {
 	if name := qnetd.CertificateOf(conf); name != "" && slices.Contains(config.CertificateSecrets(name), in.Name) {
 		return fmt.Errorf(`%s is a part of the quorum device's certificate; "haobox quorum device add %s --renew" `+
@@ -69,12 +69,14 @@ func (h Handlers) SetSecret(ctx context.Context, in clusterops.SecretValue) (clu
 	if err != nil {
 		return s, err
 	}
+	// Alone means that the cluster is not running on this node, so the other nodes do not have the value yet.
 	if s.Alone || len(databasesUsing(conf, in.Name)) == 0 {
 		return s, nil
 	}
 	return s, h.awaitPassword(ctx, conf, in.SecretName)
 }
 
+// awaitPassword calls ApplyPassword on all members, and repeats that until it succeeds or passwordLimit has passed.
 func (h Handlers) awaitPassword(ctx context.Context, conf *config.Config, secret clusterops.SecretName) (err error) {
 	rpc.Progress(ctx, fmt.Sprintf("Setting the PostgreSQL password on all members (up to %v).",
 		phrase.Duration(passwordLimit)))
@@ -108,7 +110,7 @@ func passwordOutcome(answers []peer.Result[bool]) (running bool, err error) {
 	return running, err
 }
 
-// ApplyPassword is the handler of ApplyPassword.
+// ApplyPassword is the handler of the operation of that name. If several databases fail, it returns the last error.
 func (h Handlers) ApplyPassword(ctx context.Context, in clusterops.SecretName) (running bool, err error) {
 	conf, err := localnode.RunningConfig(h.Node.Env)
 	if err != nil {

@@ -1,4 +1,4 @@
-// This file finds the ports of a new service.
+// This file waits until a new service listens, so that its ports are known and can be opened in the firewall.
 
 package service
 
@@ -11,18 +11,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// bindLimit is how long a new service without a check may take to listen before the command ends without its ports.
-// Our choice: most servers need less than a second, and a service that never listens waits all of it.
+// bindLimit is how long the command waits for a new service without a health check to listen. Our choice: most servers
+// need less than a second, and a service that never listens delays the command by the whole limit.
 const bindLimit = 5 * time.Second
 
-// awaitPorts waits briefly until a service that has just started is seen to listen. If firewalld may keep clients from
-// its address until its ports are known, it waits for the whole grace period.
+// awaitPorts waits briefly until a service that has just started is seen to listen. top is the root of its
+// resource tree. If firewalld may keep clients from its address until its ports are known, it waits for as long as the
+// service may take to start, which is the grace period of its health check. It is no error if the service never
+// listens.
 func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) error {
 	st, err := o.status(ctx)
 	if err != nil {
 		return err
 	}
 	name, limit, told := shortName(top.ID()), bindLimit, false
+	// cluster.conf names no ports to open, and the user has not declined to open any.
 	mayBeBlocked := hasFirewalld(st) && !o.NoFirewall && top.OpenPorts() == nil
 	if mayBeBlocked && top.Addresses() != nil {
 		limit = max(limit, top.HealthCheck().Grace)
@@ -49,17 +52,18 @@ func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) error {
 	return ctx.Err()
 }
 
-// expectsPorts reports whether it is worth waiting for a service to listen. One with a check has passed it already. A
-// script or an OCF agent can be anything, so it counts as a server only beside an address.
+// expectsPorts reports whether it is worth waiting for a service to listen. The service must have an application, and
+// its sockets must be watched. One with a configured health check has passed that already, and needs no wait. A script
+// or an OCF agent can be anything, so it counts as a server only if the service also has an IP address.
 func expectsPorts(top *resource.Node) (expects bool) {
-	h := top.HealthCheck()
+	check := top.HealthCheck()
 	top.All(func(n *resource.Node) {
 		kind := n.Resource.Rule.Type
 		generic := kind == "script" || kind == "ocf"
-		isServer := h.Address.IsValid() || !generic
+		isServer := check.Address.IsValid() || !generic
 		if n.IsApplication() && isServer {
 			expects = true
 		}
 	})
-	return expects && h.Sockets && !h.Configured()
+	return expects && check.Sockets && !check.Configured()
 }

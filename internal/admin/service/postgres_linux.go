@@ -36,11 +36,13 @@ const (
 	copyReport = 10 * time.Second
 )
 
-// adoption is one call of AddPostgres.
+// adoption is one call of AddPostgres. Its Operator provides the steps that all commands for services share.
 type adoption struct {
 	Operator
-	env        platform.Env
-	spec       *Spec
+	env platform.Env
+	// spec has the resources and options that the user wants for the role.
+	spec *Spec
+	// name is that of the role, and data is the server's data directory.
 	name, data string
 	// node is this node.
 	node   string
@@ -51,10 +53,11 @@ type adoption struct {
 	cloneID string
 	// doc is the configuration as the last edit has left it.
 	doc *xmldoc.Document
-	// offer would open the port of the instances.
+	// offer is a question for the user about opening the port of the instances in the firewall, or nil.
 	offer *Offer
 }
 
+// id, clone and secret return the full names of the role and the clone, and the name of the replication password.
 func (a *adoption) id() string     { return "service:" + a.name }
 func (a *adoption) clone() string  { return cmp.Or(a.cloneID, a.id()+cloneSuffix) }
 func (a *adoption) secret() string { return "postgres-" + strings.ReplaceAll(a.name, ".", "-") }
@@ -74,7 +77,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 	}
 	st, err := o.status(ctx)
 	if err == nil {
-		err = hindrance(st, nil, withStart)
+		err = hindrance(st, nil, withStart) // In maintenance mode, or with locked services, nothing would start.
 	}
 	if err == nil {
 		err = CheckName(name + cloneSuffix)
@@ -101,6 +104,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 		return Result{}, err
 	}
 	defer a.server.Close()
+	// The edit is tried first without being applied, so that a refusal comes before any change to the server.
 	change, err := o.change(ctx, spec, checkOnly, a.edit)
 	if err != nil || o.Options.Check {
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
@@ -129,7 +133,7 @@ func (a *adoption) carryOut(ctx context.Context, change api.Change) (Result, err
 		err = a.Confirm(fmt.Sprintf("This restarts the server in %s, "+
 			"and copies its data to the other nodes. Continue?", a.data))
 	}
-	if err == nil && !a.server.Standby {
+	if err == nil && !a.server.Standby { // A standby is read-only, and openServer has seen that it has the login.
 		err = a.prepareLogin(ctx)
 	}
 	if err == nil && change.Changed {
@@ -154,6 +158,7 @@ func (a *adoption) carryOut(ctx context.Context, change api.Change) (Result, err
 
 // offerServerPort offers to open the port of the instances, without which no standby can follow the primary.
 func (a *adoption) offerServerPort(ctx context.Context) error {
+	// First wait a little until the cluster has seen on which port the server listens.
 	for range platform.Poll(ctx, a.Clock, lookPause, bindLimit) {
 		st, err := a.status(ctx)
 		if err != nil {
@@ -170,10 +175,11 @@ func (a *adoption) offerServerPort(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var r Result
-	err = a.offerPorts(ctx, clone, new(Spec), nil, &r)
-	a.acted = a.acted || r.Changed
-	a.offer = r.Offer
+	// The empty Spec and the nil list say that the user has chosen no ports, and that all ports of the clone are new.
+	var offered Result
+	err = a.offerPorts(ctx, clone, new(Spec), nil, &offered)
+	a.acted = a.acted || offered.Changed
+	a.offer = offered.Offer
 	if err != nil || a.NoFirewall {
 		return err
 	}
@@ -205,7 +211,7 @@ func (a *adoption) openServer(ctx context.Context, exists bool) (err error) {
 		return err
 	}
 	s := a.server
-	adopted := exists && s.HasLogin
+	adopted := exists && s.HasLogin // The cluster starts every instance as a standby, so a repeated call may find one.
 	unready := !exists && s.Obstacles != nil
 	switch {
 	case s.Standby && !adopted:
@@ -229,7 +235,7 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 		if _, err := find(doc, a.id()); err != nil || !slices.ContainsFunc(clone.uses("postgres"), same) {
 			return fmt.Errorf("%s %w; choose another name", clone.name(), errExists)
 		}
-		return a.spec.add(doc, a.name)
+		return a.spec.add(doc, a.name) // The role exists, so this fails unless it is what the user asks for.
 	}
 	if _, err := find(doc, a.id()); err == nil {
 		return fmt.Errorf("%s %w; choose another name", a.name, errExists)
@@ -240,6 +246,7 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	for _, p := range a.server.Params {
 		server.SetAttr(p.Name, p.Value)
 	}
+	// The unit is only written if it is not the one that follows from the path of the configuration.
 	usual := rivals.UsualPostgresUnit(cmp.Or(server.Get("config_file"), a.data+"/postgresql.conf"))
 	if unit := cmp.Or(a.server.Unit, usual); unit != usual {
 		server.SetAttr("systemd_unit", unit)
@@ -256,6 +263,7 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	if err := a.spec.edit(role); err != nil {
 		return err
 	}
+	// The resources of the role move into <promote>, so that they start only after the promotion.
 	promote := xmldoc.NewElement("promote", "service", clone.name())
 	below := role.elem.Elements()
 	role.elem.Append(promote)
@@ -320,7 +328,7 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 		switch {
 		case err != nil || answer.Code == api.ResultOK:
 			return err
-		case answer.Code == api.ResultNo:
+		case answer.Code == api.ResultNo: // Another instance may have newer data.
 			return a.reportBehind(ctx)
 		case answer.Code != api.ResultAgain || waited >= a.Wait:
 			return fmt.Errorf("promote %s on %s: %s; fix that, and repeat this command", a.name, a.node,
@@ -344,6 +352,7 @@ func (a *adoption) reportBehind(ctx context.Context) error {
 // awaitStandbys waits until the instances of all nodes that take services stream, and one of them is synchronous.
 func (a *adoption) awaitStandbys(ctx context.Context) error {
 	tried := map[string]bool{}
+	// what describes the present wait. told is the one that was last shown to the user, after the time toldAt.
 	var what, told string
 	var toldAt time.Duration
 	for waited := range a.poll(ctx) {
@@ -391,25 +400,25 @@ func (a *adoption) startStandbys(
 	ctx context.Context, st *api.Status, role *api.Service, tried map[string]bool,
 ) (missing []string, err error) {
 	for i := range st.Services {
-		c := &st.Services[i]
-		isStandby := c.InstanceOf == a.clone() && c.InstanceOn != role.OwnerName
-		n := st.Node(c.InstanceOn)
+		instance := &st.Services[i]
+		isStandby := instance.InstanceOf == a.clone() && instance.InstanceOn != role.OwnerName
+		n := st.Node(instance.InstanceOn)
 		takesServices := n != nil && n.RGManager && !n.Standby
 		shouldStream := isStandby && takesServices
-		if !shouldStream || streams(role, c.InstanceOn) {
+		if !shouldStream || streams(role, instance.InstanceOn) {
 			continue
 		}
-		missing = append(missing, c.InstanceOn)
-		if c.State == api.ServiceStarted || c.Busy() != "" {
+		missing = append(missing, instance.InstanceOn)
+		if instance.State == api.ServiceStarted || instance.Busy() != "" {
 			continue
 		}
-		if tried[c.InstanceOn] {
+		if tried[instance.InstanceOn] {
 			return nil, fmt.Errorf("%s is running on %s, but its instance on %s is not: %s; then repeat this command",
-				a.name, role.OwnerName, c.InstanceOn, cmp.Or(c.Reason, c.Wait.Text))
+				a.name, role.OwnerName, instance.InstanceOn, cmp.Or(instance.Reason, instance.Wait.Text))
 		}
-		tried[c.InstanceOn] = true
+		tried[instance.InstanceOn] = true
 		a.acted = true
-		_ = a.enable(ctx, c.Name, anyNode) // If this fails, the next call finds it stopped, and says why.
+		_ = a.enable(ctx, instance.Name, anyNode) // If this fails, the next call finds it stopped, and says why.
 	}
 	return missing, nil
 }

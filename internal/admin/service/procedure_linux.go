@@ -12,7 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// procedure is what package longop records for every long operation on a database.
+// procedure is the state that every long operation on a database has. Package longop runs the steps of such an
+// operation, and saves the exported fields in its record, so that it can be resumed.
 type procedure struct {
 	// Role is the service with <promote>, and Clone the one with the servers.
 	Role  string `json:"role"`
@@ -22,6 +23,7 @@ type procedure struct {
 	Wait  time.Duration `json:"wait"`
 	Force bool          `json:"force,omitempty"`
 
+	// run is the operation that is executing the steps. It is not saved.
 	run *longop.Run
 	// result is set by the last step.
 	result Result
@@ -33,7 +35,8 @@ func (o Operator) newProcedure(role, clone string) procedure {
 
 func (p *procedure) name() string { return shortName(p.Role) }
 
-// operator returns the Operator for a step. Its progress goes into the record.
+// operator returns the Operator with which a step starts, stops and changes services. It has the options of the person
+// who began the operation, and its progress goes into the operation's record.
 func (p *procedure) operator(ctx context.Context) Operator {
 	change := clusterops.ChangeOptions{Force: p.Force, Reason: p.run.Operation().Title}
 	o := NewOperator(ctx, p.run.Node, change, clusterops.Waiting{WaitSeconds: new(p.Wait.Seconds())})
@@ -41,7 +44,7 @@ func (p *procedure) operator(ctx context.Context) Operator {
 	return o
 }
 
-// lookAtRole returns a role that has a Replication.
+// lookAtRole returns the status of the cluster and of the role. Without an error, the role's Replication is not nil.
 func (p *procedure) lookAtRole(ctx context.Context) (*api.Status, *api.Service, error) {
 	st, role, err := p.operator(ctx).serviceStatus(ctx, p.Role)
 	if err == nil && role.Replication == nil {
@@ -50,7 +53,8 @@ func (p *procedure) lookAtRole(ctx context.Context) (*api.Status, *api.Service, 
 	return st, role, err
 }
 
-// proveRole is the check that the role runs and serves.
+// proveRole waits until the role runs and serves, on any node. It stores the result of the operation, which counts as
+// a change.
 func (p *procedure) proveRole(ctx context.Context) (err error) {
 	p.result, err = p.operator(ctx).proveRunning(ctx, p.Role, anyNode, didChange)
 	return err

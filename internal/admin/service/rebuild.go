@@ -24,9 +24,9 @@ import (
 const (
 	// RebuildWait is how long a rebuild may take: the timeout of the action follow of the agent postgres.
 	RebuildWait = 24 * time.Hour
-	// rebuildReport is the time between two lines about a rebuild. Our choice.
+	// rebuildReport is the time between two lines of progress. Our choice.
 	rebuildReport = 10 * time.Second
-	// takeBackLimit is for taking a request back after a failure. Our choice.
+	// takeBackLimit is how long it may take to withdraw the request after a failure. Our choice.
 	takeBackLimit = 10 * time.Second
 )
 
@@ -34,7 +34,8 @@ const (
 type replicated struct {
 	// role and clone are the full names of the two services.
 	role, clone string
-	server      *xmldoc.Element
+	// server is the resource postgres of the clone in cluster.conf.
+	server *xmldoc.Element
 }
 
 // findReplicated finds a database by the name of either of its services.
@@ -65,13 +66,15 @@ type rebuilding struct {
 	Operator
 	replicated
 	node string
-	// deleteOld is RebuildRequest.DeleteOld.
+	// deleteOld says that the old data are deleted before the copy, instead of being kept.
 	deleteOld bool
 }
 
+// id returns the name of the instance that is being rebuilt.
 func (r rebuilding) id() string { return resource.InstanceName(r.clone, r.node) }
 
-// PostgresRebuild asks, and has the data of a standby replaced. It returns when that streams from the primary.
+// PostgresRebuild asks for confirmation, and has the data of a standby replaced. It returns when that standby streams
+// from the primary.
 func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Result, error) {
 	o := h.operator(ctx, Request{})
 	o.Wait = in.Limit(ctx, h.Node, RebuildWait)
@@ -79,7 +82,7 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 	if err != nil {
 		return Result{}, err
 	}
-	r := rebuilding{o, db, in.Node, in.DeleteOld}
+	r := rebuilding{Operator: o, replicated: db, node: in.Node, deleteOld: in.DeleteOld}
 	st, role, err := r.examine(ctx)
 	if err == nil {
 		err = o.checkHost(ctx, st, db.clone, in.Node)
@@ -96,7 +99,8 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 	return o.proveRunning(ctx, r.id(), anyNode, didChange)
 }
 
-// examine returns the state of the role, or why the instance cannot be rebuilt now.
+// examine returns the status of the cluster and of the role, or why the instance cannot be rebuilt now. Without an
+// error, the status has the instance, and the role has an owner and a Replication.
 func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, error) {
 	st, role, err := r.lookToAct(ctx, r.role, withStart)
 	if err != nil {
@@ -115,7 +119,7 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	case role.Owner == 0 || role.Replication == nil:
 		err = fmt.Errorf(`%s has no primary to copy the data from; see "haobox why %[1]s"`, name)
 	default:
-		err = hindrance(st, own, withStart)
+		err = hindrance(st, own, withStart) // lookToAct has checked only the role. The instance may be frozen too.
 	}
 	return st, role, err
 }
@@ -159,7 +163,7 @@ func streams(role *api.Service, node string) bool {
 
 // run sets the request, and waits until the standby streams. If the copy fails, it withdraws the request.
 func (r rebuilding) run(ctx context.Context) error {
-	_, _, err := r.examine(ctx)
+	_, _, err := r.examine(ctx) // The cluster may have changed since the question was put together.
 	if err != nil {
 		return err
 	}
@@ -187,6 +191,7 @@ func (r rebuilding) run(ctx context.Context) error {
 	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data is deleted", shortName(r.id()), err)
 }
 
+// setRequest sets the node attribute that asks for the rebuild, or removes it.
 func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 	value := "1"
 	if r.deleteOld {
@@ -211,18 +216,19 @@ func (r rebuilding) requested(ctx context.Context) (bool, error) {
 
 // awaitData starts the instance if need be, and waits until its data are replaced.
 func (r rebuilding) awaitData(ctx context.Context) error {
-	// An instance may still fail for its old data, in an action that began before the request.
+	// One further start is allowed, because an action that began before the request may still fail on the old data.
 	const maxStarts = 2
 	starts := 0
 	seenCopying := false
 	var nextReport time.Duration
 	for spent := range r.poll(ctx) {
-		open, err := r.requested(ctx)
+		pending, err := r.requested(ctx)
 		if err != nil {
 			return err
 		}
-		st, role, err := r.examine(ctx) // The request also ends when its node leaves.
-		if err != nil || !open {
+		// The request also vanishes when its node leaves. That must not count as success, and examine fails then.
+		st, role, err := r.examine(ctx)
+		if err != nil || !pending {
 			return err
 		}
 		own := st.Service(r.id())
@@ -254,7 +260,8 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 	return r.timedOut(r.id(), "is being rebuilt")
 }
 
-// awaitStream waits until the instance has caught up, and a failover is possible if this instance can make it so.
+// awaitStream waits until the instance streams from the primary, and some standby is the synchronous one, so that a
+// failover is possible. A remote standby never becomes synchronous, so for it streaming is enough.
 func (r rebuilding) awaitStream(ctx context.Context) error {
 	r.Progress("the data on " + r.node + " has been replaced; waiting until it has caught up")
 	for range r.poll(ctx) {

@@ -16,7 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/services/verify"
 )
 
-// withInstances returns a service or its instances, and the instances that it promotes, in the order of their starts.
+// withInstances returns a service, or all its instances if it is a clone. For a role, the instances that it promotes
+// come first, because they start first. The result is never empty.
 func withInstances(st *api.Status, s *api.Service) (all []api.Service) {
 	all = st.Instances(s.Name)
 	if all == nil {
@@ -47,7 +48,8 @@ func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Resu
 	if err != nil {
 		return Result{}, err
 	}
-	all, action, changed := withInstances(st, s), "unfreeze", false
+	all := withInstances(st, s)
+	action, changed := "unfreeze", false
 	if freeze { // The role is frozen first and thawed last, so it is never managed without its instances.
 		action = "freeze"
 		slices.Reverse(all)
@@ -58,7 +60,8 @@ func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Resu
 		}
 	}
 	for _, x := range all {
-		if (x.Flags&api.FlagFrozen != 0) == freeze {
+		isFrozen := x.Flags&api.FlagFrozen != 0
+		if isFrozen == freeze {
 			continue
 		}
 		if err := o.request(ctx, api.Request{Service: x.Name, Action: action}); err != nil {
@@ -107,7 +110,7 @@ func (h Handlers) RefreshAll(ctx context.Context, in clusterops.Waiting) (result
 	var errs []error
 	for _, s := range st.Services {
 		managed := s.State != api.ServiceDisabled && s.State != api.ServiceFailed
-		if !managed || st.Unneeded(&s) {
+		if !managed || st.Unneeded(&s) { // An unneeded instance is one that is meant to be stopped.
 			continue
 		}
 		result, err := o.refresh(ctx, s.Name)
@@ -131,7 +134,7 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 		if s, err = o.await(ctx, x.Name, undecided); err != nil {
 			return Result{}, err
 		}
-		if s.Wait.For == api.WaitForRefresh {
+		if s.Wait.For == api.WaitForRefresh { // Because of what the probes have found, the cluster leaves it alone.
 			return Result{}, fmt.Errorf("%s %s", shortName(s.Name), s.Wait.Text)
 		}
 	}
@@ -139,6 +142,7 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	// A hindrance is maintenance mode, a freeze or the lock. The cluster starts nothing then.
 	shouldRun := s.State != api.ServiceDisabled && hindrance(st, s, withStart) == nil
 	switch {
 	case shouldRun && s.State != api.ServiceStarted:
@@ -164,7 +168,8 @@ func (o Operator) Undecided(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// moving reports whether the cluster is stopping or starting a service.
+// moving reports whether the cluster is stopping or starting a service. One that waits for a node or for quorum does
+// not count, because that wait may have no end.
 func moving(s api.Service) bool {
 	if s.State == api.ServiceStarted || s.Busy() == "" {
 		return false
@@ -195,7 +200,8 @@ func (o Operator) AwaitMoves(ctx context.Context) error {
 	}
 }
 
-// leftDown returns an error for each of some services that waits for the end of maintenance mode.
+// leftDown returns an error for each of the named services that is stopped or has failed. Nothing starts it until
+// maintenance mode ends.
 func leftDown(st *api.Status, names []string) error {
 	var errs []error
 	for _, s := range st.Services {

@@ -1,6 +1,9 @@
 // This file puts a replicated PostgreSQL back to an earlier state. It recovers a backup in a separate folder on this
 // node while the database keeps running, and asks the user to accept the loss of all later commits. It then stops the
 // database, exchanges the data, and promotes this node. The "role" is the service that makes one server the primary.
+//
+// A restore is a long operation (package longop): its exported state is recorded, so that another process, a "later
+// leader", can resume it after an interruption.
 
 package service
 
@@ -57,7 +60,7 @@ var RestoreKind = longop.Kind[restoration]{
 			{Name: "the return of the standbys", Do: r.awaitStandbys, Check: r.with(r.finish)},
 		}
 		if !r.Agreed {
-			steps = steps[:1]
+			steps = steps[:1] // only the recovery
 		}
 		return longop.Plan{Steps: steps}
 	},
@@ -106,7 +109,8 @@ func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Resul
 	return r.result, err
 }
 
-// prepare has the checks, and finds what the last restore has recovered on this node.
+// prepare checks that the service is a role with an instance on this node. It also takes over what the last restore
+// has recovered here, which the second call needs.
 func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest) error {
 	o := h.operator(ctx, Request{Waiting: in.Waiting})
 	st, s, err := o.lookToAct(ctx, in.Service, withStart)
@@ -154,6 +158,7 @@ func findServer(
 	return server, clone, err
 }
 
+// open returns the object that works on this node's files. It keeps its progress in r.Files.
 func (r *restoration) open(ctx context.Context, node clusterops.Local) (*postgres.Restore, error) {
 	server, _, err := findServer(ctx, node, r.Role, r.Clone)
 	if err != nil {
@@ -177,6 +182,8 @@ func (r *restoration) with(step func(context.Context, *postgres.Restore) error) 
 	}
 }
 
+// recover recovers the backup, says what would be lost, and prepares the question. Without a request, the backup must
+// have been recovered already.
 func (r *restoration) recover(ctx context.Context, files *postgres.Restore) error {
 	if r.request == nil {
 		return files.CheckRecovered()
@@ -203,7 +210,8 @@ func (r *restoration) recover(ctx context.Context, files *postgres.Restore) erro
 
 func abandon(ctx context.Context, files *postgres.Restore) error { return files.Abandon(ctx) }
 
-// noteStop has the last checks before the point of no return.
+// noteStop is the check of the step that stops the database. It records the primary and the time of the stop, so that
+// later steps can tell whether the database has run since. It then checks that the recovered data can be installed.
 func (r *restoration) noteStop(ctx context.Context, files *postgres.Restore) error {
 	_, role, err := r.lookAtRole(ctx)
 	if err != nil {
@@ -255,10 +263,12 @@ func (r *restoration) promote(ctx context.Context, files *postgres.Restore) erro
 }
 
 func (r *restoration) awaitStandbys(ctx context.Context) error {
+	// The adoption of an existing database waits for its standbys in the same way.
 	return (&adoption{Operator: r.operator(ctx), name: r.name(), cloneID: r.Clone}).awaitStandbys(ctx)
 }
 
-// finish returns when the database serves and its archive works.
+// finish returns when the database serves and its archive works. The archive can be checked only if this node is still
+// the primary.
 func (r *restoration) finish(ctx context.Context, files *postgres.Restore) error {
 	err := r.proveRole(ctx)
 	if err == nil && r.result.Node == r.Node {

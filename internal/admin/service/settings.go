@@ -1,4 +1,6 @@
-// This file changes the settings and rules that all instances of a PostgreSQL database share.
+// This file changes the settings and rules that all instances of a PostgreSQL database share. The database is a clone:
+// a service with one instance on each of several nodes. Another service promotes one of them to be the primary. The
+// "rules" are the lines of pg_hba.conf.
 
 package service
 
@@ -49,7 +51,8 @@ type SharedOnInstance struct {
 	Pending string `json:"pending,omitempty"`
 }
 
-// sharedServer finds the <postgres> of a database, by the name of its clone or of the service that promotes that.
+// sharedServer finds the <postgres> of a database, by the name of its clone or of the service that promotes that. It
+// returns the clone and the element. That may only refer to a shared resource, so read its attributes through resolve.
 func sharedServer(doc *xmldoc.Document, name string) (definition, *xmldoc.Element, error) {
 	d, err := find(doc, name)
 	if err != nil {
@@ -74,9 +77,10 @@ func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
 	if err != nil {
 		return Shared{}, err
 	}
-	settings, err1 := postgres.ParseSettings(d.resolve(use).Get("settings"))
-	rules, err2 := postgres.ParseRules(d.resolve(use).Get("hba"))
-	list, redactor := Shared{d.name(), []postgres.Setting{}, []string{}}, config.RedactorOf(doc)
+	settings, settingsErr := postgres.ParseSettings(d.resolve(use).Get("settings"))
+	rules, rulesErr := postgres.ParseRules(d.resolve(use).Get("hba"))
+	list := Shared{Name: d.name(), Settings: []postgres.Setting{}, Rules: []string{}}
+	redactor := config.RedactorOf(doc)
 	for _, s := range settings {
 		s.Value = redactor.Value("postgres", s.Name, s.Value)
 		list.Settings = append(list.Settings, s)
@@ -84,9 +88,10 @@ func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
 	for _, line := range rules {
 		list.Rules = append(list.Rules, redactor.Text(line))
 	}
-	return list, cmp.Or(err1, err2)
+	return list, cmp.Or(settingsErr, rulesErr)
 }
 
+// editSettings applies words of the form NAME=VALUE to the attribute "settings". NAME= removes a setting.
 func editSettings(old string, words []string) (string, error) {
 	all, err := postgres.ParseSettings(old)
 	if err != nil {
@@ -95,6 +100,7 @@ func editSettings(old string, words []string) (string, error) {
 	for _, word := range words {
 		name, value, found := strings.Cut(word, "=")
 		s := postgres.Setting{Name: strings.ToLower(name), Value: value}
+		// The value may be quoted as in the attribute. If it does not parse that way, it is taken literally.
 		if quoted, err := postgres.ParseSettings(word); err == nil && len(quoted) == 1 {
 			s = quoted[0]
 		}
@@ -120,6 +126,7 @@ func editSettings(old string, words []string) (string, error) {
 	return postgres.FormatSettings(all), nil
 }
 
+// editRules removes and adds lines in the attribute "hba". All are parsed first, so that they compare in one form.
 func editRules(old string, add, remove []string) (string, error) {
 	all, err1 := postgres.ParseRules(old)
 	add, err2 := postgres.ParseRules(strings.Join(add, postgres.RuleSeparator))
@@ -146,8 +153,9 @@ func editRules(old string, add, remove []string) (string, error) {
 func (o Operator) changeShared(
 	ctx context.Context, name, attr string, edit func(old string) (string, error),
 ) (result SharedResult, err error) {
+	// The edit sets these.
 	var id string
-	var sum uint32
+	var wantedSum uint32
 	var hasSecret bool
 	result.Change, err = o.change(ctx, new(Spec), o.Options.Check, func(doc *xmldoc.Document) error {
 		d, use, err := sharedServer(doc, name)
@@ -159,13 +167,14 @@ func (o Operator) changeShared(
 			err = d.update(use, []xmldoc.Attr{{Name: attr, Value: value}})
 		}
 		server := d.resolve(use)
-		id, sum = d.id(), postgres.SharedSum(server.Get("settings"), server.Get("hba"))
+		id, wantedSum = d.id(), postgres.SharedSum(server.Get("settings"), server.Get("hba"))
+		// EditableValue hides passwords, so it changes only a value that has one.
 		hasSecret = slices.ContainsFunc(server.Attrs, func(a xmldoc.Attr) bool {
 			return config.EditableValue(server.Name, a.Name, a.Value) != a.Value
 		})
 		return err
 	})
-	if hasSecret && err == nil { // The check on the nodes before a change gets no secrets.
+	if hasSecret && err == nil { // The nodes' test before a change is given no secrets.
 		o.Progress("warning: the resource has a secret, so the nodes cannot test the change before they apply it")
 	}
 	result.Name, result.Instances = shortName(id), []SharedOnInstance{}
@@ -174,7 +183,7 @@ func (o Operator) changeShared(
 	}
 	// Each check of a server reports a checksum of the shared settings and rules that it has.
 	taken := func(h resource.Health) bool {
-		return slices.Contains(h.Digests, resource.Digest{Name: postgres.SharedDigest, Sum: sum})
+		return slices.Contains(h.Digests, resource.Digest{Name: postgres.SharedDigest, Sum: wantedSum})
 	}
 	st, err := o.awaitChecks(ctx, id, "has not applied the change on all nodes", taken)
 	if err != nil {
@@ -223,24 +232,32 @@ func problemOf(h resource.Health, kind string) resource.Problem {
 	return resource.Problem{}
 }
 
-// awaitChecks waits until the last check of each instance with a running server is good. what says in an error how
-// the clone is until then.
+// awaitChecks waits until the last check of each instance with a running server is good. what completes the error of a
+// timeout, as in "has not applied the change on all nodes".
 func (o Operator) awaitChecks(
 	ctx context.Context, id, what string, good func(resource.Health) bool,
 ) (*api.Status, error) {
 	began := o.Clock.Now()
+	isPending := func(st *api.Status, instance *api.Service) bool {
+		health := checkOf(st, instance)
+		if health.Digests != nil { // Only the check of a running server reports digests.
+			return !good(health)
+		}
+		// Give a server time for its first check, but not so long that a short --wait would run out.
+		return instance.State.Running() && o.Clock.Now().Sub(began) < min(firstCheckWait, o.Wait/2)
+	}
 	return o.awaitStatus(ctx, id, what, func(st *api.Status) bool {
-		return !slices.ContainsFunc(st.Instances(id), func(c api.Service) bool {
-			if h := checkOf(st, &c); h.Digests != nil { // Only the check of a running server reports digests.
-				return !good(h)
+		for _, instance := range st.Instances(id) {
+			if isPending(st, &instance) {
+				return false
 			}
-			// Give a server time for its first check, but not so long that a short --wait would run out.
-			return c.State.Running() && o.Clock.Now().Sub(began) < min(firstCheckWait, o.Wait/2)
-		})
+		}
+		return true
 	})
 }
 
-// awaitStatus waits until done accepts the state of the cluster. what says how a service is until then.
+// awaitStatus waits until done accepts the state of the cluster. If the time runs out, the error names the service id,
+// followed by what.
 func (o Operator) awaitStatus(ctx context.Context, id, what string, done func(*api.Status) bool) (*api.Status, error) {
 	for range o.poll(ctx) {
 		st, err := o.status(ctx)

@@ -22,21 +22,21 @@ import (
 type Spec struct {
 	// attrs are those of the service itself.
 	attrs []xmldoc.Attr
-	// lists replace all resources of their types.
+	// lists are the resources of options such as --ip and --fs. They replace all resources of their types.
 	lists []*xmldoc.Element
-	// resources each change one resource, or add it.
+	// resources are those of --resource. Each changes one resource, or adds it.
 	resources []*xmldoc.Element
 	// references each make the service use a shared resource, which is defined under <resources>.
 	references []*xmldoc.Element
-	// dropped are "TYPE" or "TYPE:NAME".
+	// dropped are the resources to remove, as "TYPE" or "TYPE:NAME".
 	dropped []string
 	// ports are added to open_ports.
 	ports []resource.PortRange
 	// health has attributes of the health check.
 	health []xmldoc.Attr
-	// intended says which differences between the nodes are intended.
+	// intended says which differences between the nodes the person accepts, or excludes from their comparison.
 	intended intended
-	// edited is the service that the last edit has changed.
+	// edited is not an input: each edit stores the service that it has changed here, for the checks that follow.
 	edited definition
 
 	// depend is nil if the dependencies stay as they are, and empty to end them.
@@ -108,7 +108,7 @@ func parseSwitch(set func(bool)) func(string) error {
 	}
 }
 
-// systemFolders must not get a file system of a service: its stop kills all who use it.
+// systemFolders must not be mount points of a service, because its stop kills all processes that use the mount.
 var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var", "/var/lib"}
 
 // IsEmpty reports whether nothing has been said.
@@ -133,6 +133,7 @@ func CheckName(name string) error {
 	return nil
 }
 
+// list adds a resource to s.lists, and refuses a duplicate. attrs are pairs of a name and a value.
 func (s *Spec) list(kind string, attrs ...string) error {
 	e := xmldoc.NewElement(kind, attrs...)
 	if slices.ContainsFunc(s.lists, func(o *xmldoc.Element) bool { return o.Name == kind && keyOf(o) == keyOf(e) }) {
@@ -201,8 +202,9 @@ func (s *Spec) Script(word string) error {
 	return s.list("script", "file", word)
 }
 
-// Resource takes "TYPE,KEY=VALUE...". A piece that is no such pair belongs to the value before it, and so does any
-// piece after "options" whose key the type lacks. "TYPE,ref=NAME" names a shared resource.
+// Resource takes "TYPE,KEY=VALUE...". Values may contain commas, so a piece without "=" belongs to the value before
+// it. So does a piece after "options" whose key the type lacks, such as vers=4 in "netfs,options=rw,vers=4".
+// "TYPE,ref=NAME" names a shared resource.
 func (s *Spec) Resource(word string) error {
 	pieces := strings.Split(word, ",")
 	e, rule := xmldoc.NewElement(pieces[0]), ruleOf(pieces[0])
@@ -298,7 +300,8 @@ func (s *Spec) domainSwitch(name string, on bool) {
 	s.domainAttrs = append(s.domainAttrs, xmldoc.Attr{Name: name, Value: xmldoc.Flag(on)})
 }
 
-// ruleOf returns the rule of one of our own resource types, or nil. The nodes judge all others.
+// ruleOf returns the description of a built-in resource type, with its attributes. It returns nil for any other type,
+// which the nodes check later.
 func ruleOf(kind string) *resource.Rule { return resource.Builtin().Find(kind) }
 
 func isWord(text string) bool { return regexp.MustCompile(`^[A-Za-z_][\w.-]*$`).MatchString(text) }
@@ -309,9 +312,10 @@ func checkKey(kind, key string) error {
 		return fmt.Errorf("'%s' is not an attribute name", key)
 	}
 	rule := ruleOf(kind)
-	if rule == nil || rule.OpenParams {
+	if rule == nil || rule.OpenParams { // With OpenParams, the type takes any attribute.
 		return nil
 	}
+	// Attributes such as __independent_subtree are for rgmanager, and fit every type.
 	if rule.Param(key) != nil || strings.HasPrefix(key, "__") {
 		return nil
 	}

@@ -54,7 +54,7 @@ type trialRun struct {
 	Operator
 	// first is the service on the node where it has started, and to which it returns.
 	first *api.Service
-	// unreached says that other nodes need not reach it.
+	// unreached says that the trial passes even if other nodes cannot reach the service's address.
 	unreached bool
 }
 
@@ -70,8 +70,10 @@ func (o Operator) tryOnEachNode(ctx context.Context, d definition, result *Resul
 		return nil
 	}
 	ctx = api.WithRequester(ctx, api.RequesterOf(ctx).ForTrial())
-	// The person has yet to answer an offer to open ports.
-	r := trialRun{Operator: o, first: s, unreached: verify.Since(s).Unreached || result.Offer != nil}
+	// Other nodes need not reach the service if they cannot do so now, or if the user has yet to answer an offer to
+	// open its ports in the firewall.
+	unreached := verify.Since(s).Unreached || result.Offer != nil
+	r := trialRun{Operator: o, first: s, unreached: unreached}
 	report := func(t Trial) {
 		result.Trials = append(result.Trials, t)
 		o.Progress(t.Describe(result.Name))
@@ -97,7 +99,8 @@ func (o Operator) tryOnEachNode(ctx context.Context, d definition, result *Resul
 	return errors.Join(append(failures, r.goBack(ctx))...)
 }
 
-// plannedTrial returns the line of a dry run about the trial of a new service, if it will have one.
+// plannedTrial returns the line of a dry run about the trial of a new service, if it will have one. A service
+// that has copies on several nodes, or a role that is promoted, has none, as nodesToTry explains.
 func (in Edit) plannedTrial(change api.Change, d definition) []string {
 	if in.NoTrial || !change.Changed {
 		return nil
@@ -118,9 +121,10 @@ func nodesToTry(st *api.Status, s *api.Service, d definition) (names []string) {
 	}
 	info := d.info()
 	for _, n := range st.Nodes {
-		if n.QDisk || n.ID == s.Owner {
+		if n.QDisk || n.ID == s.Owner { // The status lists the quorum disk among the nodes.
 			continue
 		}
+		// Only says that the failover domain is restricted, and Prefers lists its nodes.
 		if !info.Only || slices.Contains(info.Prefers, n.Name) {
 			names = append(names, n.Name)
 		}
@@ -141,6 +145,8 @@ func evidence(s *api.Service) string {
 	return "its resources have started"
 }
 
+// try moves the service to a node, and waits until it works there. It skips a node to which the move is not expected
+// to succeed, or would interrupt other services.
 func (r trialRun) try(ctx context.Context, node string) Trial {
 	_, s, err := r.serviceStatus(ctx, r.first.Name)
 	if err == nil {
@@ -150,6 +156,7 @@ func (r trialRun) try(ctx context.Context, node string) Trial {
 		return Trial{Node: node, Outcome: TrialSkipped, Detail: err.Error()}
 	}
 	r.Progress(fmt.Sprintf("trying %s on %s", shortName(s.Name), node))
+	// Any new failure fails the trial, even if the cluster recovers from it.
 	terms := verify.Terms{Failures: s.Failures, Strict: true}
 	if s.Application && s.Health.State != api.HealthPassing {
 		terms.Hold = trialHold
@@ -181,7 +188,8 @@ func withoutNode(reason, node string) string {
 // checkHarmless fails unless rgmanager predicts that a move to the node succeeds, and interrupts no other service.
 func (r trialRun) checkHarmless(ctx context.Context, node string) error {
 	plan, err := r.daemons().Plan(ctx, "relocate "+r.first.Name+" "+node)
-	if warning := api.WarningOf(plan, err); warning != "" {
+	warning := api.WarningOf(plan, err) // An error becomes a warning too.
+	if warning != "" {
 		return errors.New(warning)
 	}
 	if !plan.Starts(r.first.Name, node) {
@@ -191,6 +199,7 @@ func (r trialRun) checkHarmless(ctx context.Context, node string) error {
 	return nil
 }
 
+// moveTo moves the service to a node, and waits until it meets the terms there. MoveBack does that for any node.
 func (r trialRun) moveTo(ctx context.Context, node string, terms verify.Terms) error {
 	terms.Unreached = r.unreached
 	mover := drain.Drainer{Daemons: r.daemons(), Clock: r.Clock, Limit: r.Wait}

@@ -1,6 +1,7 @@
 // This file takes a replicated PostgreSQL to a new major version. It stops all servers, converts a copy of the
 // primary's data on this node, points cluster.conf at the copy, promotes that, and rebuilds the standbys from it. The
-// "role" is the service that makes one server the primary, and the leader is the process that runs the steps.
+// "role" is the service that makes one server the primary, and the "clone" is the service whose instances are the
+// servers. The leader is the process that runs the steps. If it dies, another one may repeat or undo them.
 
 package service
 
@@ -21,7 +22,9 @@ import (
 // hand, and clients may commit to it. So the new data is promoted only if the old data is unchanged since the
 // conversion, and the new data is removed only if it is itself unchanged.
 type upgrading struct {
+	// downtime has the names of the role and the clone, this node's name, and the current run of the steps.
 	downtime
+	// Version is the new major version.
 	Version string `json:"version"`
 	// Old has the name and the upgradeParams of the resource, as they were before.
 	Old map[string]string `json:"old"`
@@ -29,13 +32,16 @@ type upgrading struct {
 	Options []string `json:"options,omitempty"`
 	// Standbys are the nodes to rebuild.
 	Standbys []string `json:"standbys,omitempty"`
-	// Converted is how the conversion has left the data. It is zero unless the new data are complete.
+	// Converted has the checkpoints of the old and the new data right after the conversion. Each changes when a server
+	// runs on that data. It is zero unless the new data is complete.
 	Converted postgres.Checkpoints `json:"converted,omitzero"`
 }
 
+// upgradeParams are the parameters of the postgres resource that say where a server is and how to run it.
 var upgradeParams = []string{"data", "user", "port", "bindir", "config_file"}
 
-// UpgradeKind is the upgrade as a long operation. Until the promotion, a failure starts the old version again.
+// UpgradeKind is the upgrade as a long operation. Until the promotion, a failure starts the old version again. A
+// step's Check runs after its Do. The operation is pinned to its node, because the files are there.
 var UpgradeKind = longop.Kind[upgrading]{
 	Policy: longop.Policy{
 		Name: "postgres-upgrade", Permission: PostgresUpgrade.Permission, OnLoss: longop.Fail, Pinned: true,
@@ -44,23 +50,26 @@ var UpgradeKind = longop.Kind[upgrading]{
 		u.run = run
 		return longop.Plan{Steps: []longop.Step{
 			u.stopStep(u.Clone, nil),
-			{Name: "the conversion of the data", Do: u.with(u.convert), Undo: u.with(u.discard)},
+			{Name: "the conversion of the data", Do: u.withFiles(u.convert), Undo: u.withFiles(u.discard)},
 			{
-				Name: "the change of cluster.conf",
-				Do:   u.with(u.configureNew), Check: u.with(u.checkCurrent), Undo: u.with(u.configureOld),
+				Name:  "the change of cluster.conf",
+				Do:    u.withFiles(u.configureNew),
+				Check: u.withFiles(u.checkCurrent),
+				Undo:  u.withFiles(u.configureOld),
 			},
-			{Name: "the start of the new version", NoReturn: true, Do: u.with(u.promote)},
+			{Name: "the start of the new version", NoReturn: true, Do: u.withFiles(u.promote)},
 			{Name: "the rebuild of the standbys", Do: u.rebuildStandbys, Check: u.proveRole},
 		}}
 	},
 }
 
-// PostgresUpgrade asks, and upgrades a database whose primary is on this node.
+// PostgresUpgrade upgrades a database whose primary is on this node, after the user has confirmed that.
 func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (Result, error) {
 	o := h.operator(ctx, Request{Waiting: in.Waiting})
 	u, err := UpgradeKind.Start(ctx, h.Node, "the upgrade of "+shortName(in.Service),
 		func(ctx context.Context, u *upgrading) error { return u.prepare(ctx, o, h.Node.Env, in) })
-	// Start always returns the state. It has a run only if the steps have begun.
+	// Start always returns the state. It has a run only if the steps have begun. A failure past the point of no
+	// return, or in an Undo, leaves the operation unfinished. So one that has failed and is finished has been undone.
 	undone := err != nil && u.run != nil && !u.run.Operation().Unfinished()
 	if undone {
 		err = fmt.Errorf("upgrade %s: %w; it is running with the old version again", u.name(), err)
@@ -68,6 +77,7 @@ func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (Resul
 	return u.result, err
 }
 
+// prepare checks that the upgrade is possible, fills in u, and asks the user to confirm. It stops nothing yet.
 func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, in UpgradeRequest) error {
 	db, err := o.findReplicated(ctx, in.Service)
 	if err != nil {
@@ -82,17 +92,18 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 	if role.OwnerName != u.Node {
 		return fmt.Errorf("the primary of %s is on %s; run this there", u.name(), role.OwnerName)
 	}
-	for _, c := range st.Instances(db.clone) {
-		if err := hindrance(st, &c, withStart); err != nil {
+	for _, instance := range st.Instances(db.clone) {
+		// The cluster must be free to stop and start it: not in maintenance mode, locked or frozen.
+		if err := hindrance(st, &instance, withStart); err != nil {
 			return err
 		}
-		if c.InstanceOn == u.Node {
+		if instance.InstanceOn == u.Node {
 			continue
 		}
 		// An instance that is stopped by design, such as one on a node on standby, is left out. If its node has no
 		// rgmanager, the instance is kept in the list, so that the last step reports that it is not upgraded.
-		if !st.Unneeded(&c) || !st.Node(c.InstanceOn).RGManager {
-			u.Standbys = append(u.Standbys, c.InstanceOn)
+		if !st.Unneeded(&instance) || !st.Node(instance.InstanceOn).RGManager {
+			u.Standbys = append(u.Standbys, instance.InstanceOn)
 		}
 	}
 	u.Old = map[string]string{"name": db.server.Get("name")}
@@ -111,13 +122,14 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 		u.name(), u.Old["data"], files.Data, u.Version))
 }
 
+// open returns the folders and programs of both versions on this node.
 func (u *upgrading) open(env platform.Env) (*postgres.Upgrade, error) {
 	params := paramsOf(func(name string) string { return u.Old[name] }, upgradeParams...)
 	return postgres.NewUpgrade(env, thisMachine(), u.Old["name"], params, u.Version)
 }
 
-// with gives a step the files of this node.
-func (u *upgrading) with(step func(context.Context, *postgres.Upgrade) error) func(context.Context) error {
+// withFiles adapts a step that needs the result of open.
+func (u *upgrading) withFiles(step func(context.Context, *postgres.Upgrade) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		files, err := u.open(u.run.Node.Env)
 		if err != nil {
@@ -127,8 +139,9 @@ func (u *upgrading) with(step func(context.Context, *postgres.Upgrade) error) fu
 	}
 }
 
-// lookStopped returns this node's instance, if that is still disabled and has all commits.
-func (u *upgrading) lookStopped(ctx context.Context) (*api.Service, error) {
+// stoppedInstance returns the status of this node's instance. It fails if that is no longer disabled, or if another
+// node has become the primary. The second error takes precedence, because it means that commits would be lost.
+func (u *upgrading) stoppedInstance(ctx context.Context) (*api.Service, error) {
 	_, own, err := u.operator(ctx).serviceStatus(ctx, u.ownInstance())
 	if err == nil && own.State != api.ServiceDisabled {
 		err = fmt.Errorf("%s was started in the meantime", shortName(own.Name))
@@ -141,7 +154,7 @@ func (u *upgrading) lookStopped(ctx context.Context) (*api.Service, error) {
 
 // convert makes the data of the new version. It does not trust what an earlier leader has left.
 func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error {
-	before, err := u.lookStopped(ctx)
+	before, err := u.stoppedInstance(ctx)
 	if err == nil {
 		err = u.discard(ctx, files)
 	}
@@ -156,7 +169,8 @@ func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error 
 	if u.Converted, err = files.Checkpoints(ctx); err != nil {
 		return err
 	}
-	after, err := u.lookStopped(ctx)
+	after, err := u.stoppedInstance(ctx)
+	// The instance may have been started and disabled again during the conversion.
 	if err == nil && !after.ChangedAt().Equal(before.ChangedAt()) {
 		err = fmt.Errorf("%s was started in the meantime", shortName(after.Name))
 	}
@@ -178,7 +192,7 @@ func (u *upgrading) checkCurrent(ctx context.Context, files *postgres.Upgrade) e
 // checkUnused fails if the new data may have commits that the old ones lack.
 func (u *upgrading) checkUnused(ctx context.Context, files *postgres.Upgrade) error {
 	if u.Converted.New == "" {
-		return nil
+		return nil // There is no complete new data on which a server could have run.
 	}
 	now, err := files.Checkpoints(ctx)
 	if err == nil && now.New != u.Converted.New {
@@ -200,6 +214,7 @@ func (u *upgrading) discard(ctx context.Context, files *postgres.Upgrade) error 
 	if err := u.checkUnused(ctx, files); err != nil {
 		return err
 	}
+	// Save this first, so that a later leader does not take half-removed data for complete.
 	u.Converted = postgres.Checkpoints{}
 	if err := u.run.Save(ctx); err != nil {
 		return err
@@ -224,7 +239,9 @@ func (u *upgrading) configureOld(ctx context.Context, files *postgres.Upgrade) e
 // configure makes the resource name the files of one version.
 func (u *upgrading) configure(ctx context.Context, values map[string]string) error {
 	o := u.operator(ctx)
-	o.Options.Force = true // What a standby lacks must not keep the primary down. Its rebuild reports that.
+	// Force the change even if a standby's node lacks something, so that the primary does not stay down. The rebuild
+	// of that standby reports what is missing.
+	o.Options.Force = true
 	_, err := o.change(ctx, new(Spec), applyChange, func(doc *xmldoc.Document) error {
 		clone, use, err := sharedServer(doc, u.Clone)
 		if err != nil {
@@ -255,7 +272,8 @@ func (u *upgrading) promote(ctx context.Context, files *postgres.Upgrade) error 
 	return nil
 }
 
-// rebuildStandbys rebuilds those that do not follow the new primary yet, and goes on after a failure.
+// rebuildStandbys rebuilds those that do not follow the new primary yet, and goes on after a failure. It returns the
+// first failure, and reports later ones as progress.
 func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
 	o := u.operator(ctx)
 	db, err := o.findReplicated(ctx, u.Role)
@@ -268,12 +286,12 @@ func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
 		if err != nil {
 			return err
 		}
-		c := st.Service(resource.InstanceName(u.Clone, node))
-		if c == nil {
-			continue
+		instance := st.Service(resource.InstanceName(u.Clone, node))
+		if instance == nil {
+			continue // It has been removed from the configuration.
 		}
 		upgraded := node == role.OwnerName || streams(role, node)
-		if c.Up() && upgraded {
+		if instance.Up() && upgraded {
 			continue
 		}
 		if err := (rebuilding{Operator: o, replicated: db, node: node}).run(ctx); err != nil {

@@ -46,7 +46,7 @@ type Entry struct {
 	CA []byte `json:"ca,omitempty"`
 }
 
-// canonical returns the present name of an option of a fence agent.
+// canonical returns the standard name of an option of a fence agent, such as "plug" for its old name "port".
 func canonical(option string) string { return config.FenceOptionName("", option) }
 
 // valueOf returns the value that an agent takes for an option under any of its names.
@@ -71,7 +71,9 @@ func GuestOf(conf *config.Config, n *config.Node) (guest string) {
 // Passwords are the values of named secrets, by name.
 type Passwords map[string]string
 
-// set gives an element an option, under the name that it has there already. A password becomes a named secret.
+// set gives an element an option. If the element has it under another of its names, that name is kept. A password is
+// not written into the element: it goes into p, and the element refers to it. secret is its name there, which gets
+// the option's name as a suffix unless the option is the main password.
 func (p Passwords) set(e *xmldoc.Element, a config.Arg, secret string) {
 	for _, has := range e.Attrs {
 		if canonical(has.Name) == canonical(a.Name) {
@@ -135,11 +137,11 @@ func firstConf(name, agent string, e Entry) (*xmldoc.Document, Passwords, error)
 	for _, a := range e.FenceArgs {
 		passwords.set(device, a, deviceName)
 	}
-	use := []string{deviceName, e.Name, deviceName}
+	use := []string{deviceName, e.Name, deviceName} // The arguments of addfenceinst are DEVICE NODE METHOD.
 	if e.Guest != "" {
 		use = append(use, "port="+spell(e.Guest, agent))
 	}
-	// This adds the unfencing that some agents need, and makes the version 1.
+	// The command puts the device into the method, adds the unfencing that some agents need, and makes the version 1.
 	_, err = edit.Find("addfenceinst").Edit(doc, use)
 	if err != nil {
 		return nil, nil, err
@@ -254,7 +256,8 @@ func ensureCopy(original *xmldoc.Element, name string) *xmldoc.Element {
 
 func secretName(device string) string { return strings.ReplaceAll(device, ".", "-") }
 
-// SharesTarget returns another node for which a device switches the same machine off as a node's own does, or "".
+// SharesTarget returns the name of another node whose fencing would switch off the same machine as own, a fence device
+// of node. It returns "" if there is none.
 func SharesTarget(conf *config.Config, node string, own config.Device) string {
 	// target joins the options that select a machine. It returns "" if the agent goes by the node's name instead,
 	// because that differs for each node.
@@ -294,8 +297,8 @@ func checkOwnFencing(conf *config.Config, name string) error {
 	return nil
 }
 
-// OwnVotes returns the votes that Withdraw could not work out again, or nil: two nodes may do without two_node on
-// purpose.
+// OwnVotes returns the votes of a cluster of two nodes that does without two_node, and otherwise nil. Withdraw needs
+// them, because the removal of a third node would turn two_node on.
 func OwnVotes(conf *config.Config) *edit.Votes {
 	if len(conf.Nodes) != 2 || conf.Cman.TwoNode {
 		return nil
@@ -306,7 +309,7 @@ func OwnVotes(conf *config.Config) *edit.Votes {
 // Withdraw undoes AddNode, if doc has that node. before is OwnVotes of the configuration that it was added to.
 func Withdraw(doc *xmldoc.Document, e Entry, before *edit.Votes) error {
 	node := config.Decode(doc).Node(e.Name)
-	if node == nil || node.Address != e.Address {
+	if node == nil || node.Address != e.Address { // With another address, it is not the node that e has added.
 		return nil
 	}
 	err := edit.RemoveNode(doc, e.Name)

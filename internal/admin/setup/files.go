@@ -15,11 +15,12 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// trustOptions are the options of fence agents that name a file by which the nodes know the device.
+// trustOptions are the options of fence agents that name a file by which the nodes authenticate the device.
 var trustOptions = []string{"ssl_ca", "known_hosts"}
 
-// Files are what a node needs on its disk.
+// Files are what a node needs on its disk to be a member of a cluster.
 type Files struct {
+	// Conf is the content of cluster.conf.
 	Conf []byte `json:"conf"`
 	// Key is that of corosync. It is nil in a cluster without one.
 	Key     []byte            `json:"key,omitempty"`
@@ -32,14 +33,15 @@ type Files struct {
 
 // ReadFiles returns the files of this node, whose configuration is conf.
 func ReadFiles(files platform.FS, conf *config.Config) (f Files, err error) {
-	keyFile, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	keyFile, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{}) // It is the default path if conf names none.
 	f.Conf, f.Certificates = conf.Doc.Bytes(), map[string][]byte{}
 	f.Key, err = secrets.ReadFile(files, keyFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
 	for _, d := range conf.FenceDevices {
-		// If a file is missing, the check of the device says so.
+		// An option that is not set, or a file that cannot be read, is skipped. If the device needs the file, its
+		// check reports that later.
 		for _, option := range trustOptions {
 			name := valueOf(d.Args, option)
 			if text, err := secrets.ReadFile(files, name); err == nil {
@@ -78,7 +80,7 @@ func (f Files) Write(ctx context.Context, env platform.Env) error {
 		return err
 	}
 	store := keystore.Store{Env: env}
-	err = store.Reset(ctx) // What an earlier cluster has left must not count as newer.
+	err = store.Reset(ctx) // Keys and secrets of an earlier cluster must not count as newer than these.
 	if err != nil {
 		return err
 	}
@@ -97,7 +99,7 @@ func (f Files) Write(ctx context.Context, env platform.Env) error {
 	}
 	for name, text := range f.Certificates {
 		if _, err := env.FS.Stat(name); err == nil && !slices.Contains(config.FenceFiles(), name) {
-			continue // It is the administrator's, or the distribution's.
+			continue // Only haobox's own files are overwritten, never one of the administrator or the distribution.
 		}
 		err = writeFile(env.FS, name, text, 0o644)
 		if err != nil {

@@ -23,21 +23,22 @@ import (
 	"github.com/haobox/haobox/internal/util/suggest"
 )
 
-// Plan is what a person says about a new cluster.
+// Plan holds the user's choices for a new cluster.
 type Plan struct {
 	Options
 	Name string
 	// Agent is the fence agent, and Options.FenceArgs has its options. It is "" for a cluster without fencing.
 	Agent string
-	// Setup is set if the agent's driver settles the access to the hypervisor.
+	// Setup prepares the access to the hypervisor, such as a key and certificates. It is nil unless the agent belongs
+	// to one of our hypervisor drivers, and that driver does such work.
 	Setup *driver.Setup
 	// Password asks for the password of a user.
 	Password func(of string) (string, error)
-	// Trust returns nil if the person knows the credential as that of its host.
+	// Trust asks the user whether a credential really is that of its host. It returns nil if so.
 	Trust func(driver.Credential) error
 }
 
-// InitOn returns the handler of Init.
+// InitOn returns the handler with which the node API runs Machine.Init. It makes a cluster without fencing.
 func InitOn(node *configapply.Node) func(context.Context, InitRequest) (Result, error) {
 	return func(ctx context.Context, in InitRequest) (Result, error) {
 		return in.Make(ctx, node, func(m Machine) (Result, error) {
@@ -88,8 +89,10 @@ func (m Machine) Init(ctx context.Context, p Plan) (Result, error) {
 	}
 	err = m.Start(ctx)
 	if err != nil {
-		if _, fault := m.Retreat(ctx, f); fault != nil {
-			m.Sayf("could not roll everything back: %v", fault)
+		// Retreat stops the node and removes its files again, unless it has got quorum. The start has failed anyway.
+		_, rollbackErr := m.Retreat(ctx, f)
+		if rollbackErr != nil {
+			m.Sayf("could not roll everything back: %v", rollbackErr)
 		}
 		return Result{}, err
 	}
@@ -103,6 +106,8 @@ func (m Machine) announceCertificates(ctx context.Context, conf *config.Config) 
 	}
 }
 
+// proveFirst tests whether the first node can be fenced. The cluster has started, so the result is valid even with an
+// error.
 func (m Machine) proveFirst(ctx context.Context, conf *config.Config, name string) (Result, error) {
 	if len(conf.Node(name).Methods) > 0 {
 		m.Sayf("proving that %s can be fenced", name)
@@ -155,6 +160,7 @@ func (p Plan) matchesDevice(options config.FenceOptions) bool {
 			continue
 		}
 		has := valueOf(options, a.Name)
+		// If the user has named a key or a certificate, cluster.conf has the path of the cluster's own copy instead.
 		isCopyOfGivenFile := slices.Contains(config.FenceFiles(), has)
 		if !strings.EqualFold(has, a.Value) && !isCopyOfGivenFile {
 			return false
@@ -163,7 +169,8 @@ func (p Plan) matchesDevice(options config.FenceOptions) bool {
 	return true
 }
 
-// firstFiles returns the files of the first node, without the key, and its name.
+// firstFiles returns the files of the first node, without corosync's key, and the name of that node. It writes none of
+// them.
 func (m Machine) firstFiles(ctx context.Context, p Plan) (f Files, node string, err error) {
 	e, err := m.Entry(ctx, p.Options, netip.Addr{})
 	if err != nil {
@@ -203,6 +210,7 @@ func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, e
 	if err != nil {
 		return f, err
 	}
+	// The option "plug" names the guest. So far e.Guest may be a guess, which is kept only if the agent needs one.
 	takesGuest := func(o edit.Param) bool { return canonical(o.Name) == "plug" && o.Required }
 	if p.givenGuest() == "" && !slices.ContainsFunc(agent.Params, takesGuest) {
 		e.Guest = ""
@@ -219,10 +227,10 @@ func (m Machine) settleDevice(ctx context.Context, p Plan, e *Entry) (f Files, e
 		}
 		e.FenceArgs = access.Options
 		f.FenceKey, f.Certificates = access.Files[config.FenceKeyFile], access.Files
-		delete(f.Certificates, config.FenceKeyFile)
+		delete(f.Certificates, config.FenceKeyFile) // That leaves all files but the private key.
 	}
 	if NeedsPassword(agent, e.FenceArgs) {
-		e.FenceArgs = append(e.FenceArgs, config.Arg{Name: "password"})
+		e.FenceArgs = append(e.FenceArgs, config.Arg{Name: "password"}) // AskPasswords fills in the value.
 	}
 	e.FenceArgs, err = AskPasswords(e.FenceArgs, p.Password)
 	return f, err
@@ -266,7 +274,8 @@ func AskPasswords(args []config.Arg, ask func(of string) (string, error)) (_ []c
 
 // AskAgent returns the description of a fence agent. It refuses options that the agent would ignore.
 func (m Machine) AskAgent(ctx context.Context, name string, args []config.Arg) (agent edit.Agent, err error) {
-	if d, ours := hypervisor.Find(name); d != nil && !path.IsAbs(name) {
+	ourDriver, ours := hypervisor.Find(name)
+	if ourDriver != nil && !path.IsAbs(name) { // The options of a built-in agent are known without running it.
 		for _, o := range ours.Options {
 			for _, spelling := range slices.Concat([]string{o.Name}, o.Deprecated, o.Aliases) {
 				agent.Params = append(agent.Params, edit.Param{Name: spelling, Required: o.Required})

@@ -143,6 +143,8 @@ func (m Machine) CheckVacant(ctx context.Context) error {
 		return fmt.Errorf("ask corosync which cluster it has: %w", err)
 	}
 	c.Close()
+	// A corosync is running. That is fine only if it has the unused sample cluster of its package. nil stands for the
+	// cluster.conf that this machine does not have.
 	match, err := localnode.Match(ctx, m.Env, nil, corosync.Config{Limit: localnode.CallLimit})
 	if err == nil && !match.Sample {
 		err = fmt.Errorf(`corosync is running a cluster here: stop it with "systemctl stop %s corosync"`, clusterUnit)
@@ -162,11 +164,12 @@ func (m Machine) Entry(ctx context.Context, o Options, peer netip.Addr) (e Entry
 		return e, errors.New(`this machine has no unique host name: set one with "hostnamectl set-hostname NAME"`)
 	}
 	e.AltNames, e.Site = o.AltNames, o.Site
+	// The option plug, under any of its names, is the name of the virtual machine. It goes into Guest instead.
 	e.FenceArgs = slices.DeleteFunc(slices.Clone(o.FenceArgs),
 		func(a config.Arg) bool { return canonical(a.Name) == "plug" })
 	e.Guest = cmp.Or(o.givenGuest(), machineid.Read(m.Env.FS).ZVMGuest(), short)
 	if o.NodeName != "" && !localnode.StackOf(m.Env).HasNetwork() {
-		return e, nil
+		return e, nil // In a cluster that lives on one machine, a named node needs no address.
 	}
 	isOwn := func(a netip.Addr) bool { return slices.Contains(host.Local(), a) }
 	for _, name := range o.AltNames { // corosync would not start without such an address.
@@ -414,13 +417,14 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{}) // It does not matter whether that is the default.
 	names := append([]string{config.File(m.Env.Getenv), key}, config.FenceFiles()...)
 	if _, err := m.Env.FS.Stat(config.FencePublicKeyFile); err == nil {
 		// The fence key was made on this machine. The user has installed its public half on the hypervisor, so keep
 		// the key for the next init.
 		names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, config.FenceKeyFile) })
 	}
+	// From here on, remove as much as possible, and keep the first error.
 	err = keystore.Store{Env: m.Env}.Reset(ctx)
 	for name := range f.Secrets {
 		names = append(names, path.Join(secrets.Dir, path.Base(name)))
@@ -430,6 +434,7 @@ func (m Machine) Retreat(ctx context.Context, f Files) (done bool, err error) {
 			err = cmp.Or(err, fault)
 		}
 	}
+	// Forget removes the files that were generated from cluster.conf.
 	m.Forget(configapply.Options{Progress: func(n configapply.Notice) { m.Progress(n.Text) }})
 	return err == nil, errors.Join(err, firewall.Close(ctx, m.Env))
 }

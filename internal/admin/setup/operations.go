@@ -10,17 +10,18 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// Limit bounds the making of a node. Our choice: it runs fence agents, starts the cluster, and may wait for others.
+// Limit is the timeout for setting up a machine as a node. Our choice: it runs fence agents, starts the cluster, and
+// may wait for others.
 const Limit = 15 * time.Minute
 
-// Init is "haobox init --no-fencing" for a console. The command itself calls Machine.Init in its own process, because
-// it asks for passwords and reads the user's files.
+// Init is the remote call with which a console, such as luci, does what "haobox init --no-fencing" does. The command
+// itself calls Machine.Init in its own process, because it asks for passwords and reads the user's files.
 var Init = rpc.Operation[InitRequest, Result]{
 	Name: "cluster.init", Summary: "Make a machine the first node of a new cluster, which has no fence device yet.",
 	Permission: access.Administer, Limit: Limit,
 }
 
-// NewNode is what a console says about a machine that becomes a node.
+// NewNode describes a machine that a console is about to make a node.
 type NewNode struct {
 	// Node is its name in cluster.conf.
 	Node string `json:"node"`
@@ -55,7 +56,8 @@ type Result struct {
 	Lacks []api.Shortfall `json:"lacks,omitempty"`
 }
 
-// ParseFenceArgs reads the options of a fence agent from words of the form KEY=VALUE. Its errors have no value.
+// ParseFenceArgs reads the options of a fence agent from words of the form KEY=VALUE. Its errors never repeat a
+// value, which may be a password.
 func ParseFenceArgs(words []string) ([]config.Arg, error) {
 	args, err := config.ParseArgs(words)
 	if err != nil { // Its text has the word, which may be a password or a token.

@@ -21,18 +21,21 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// FindGuest gives e the guest that a hypervisor knows this machine as, if one can tell. The machine will be fenced as
-// the node named like is in f.
-func (m Machine) FindGuest(ctx context.Context, f Files, like string, e *Entry) error {
+// FindGuest asks the hypervisor for this machine's name, and puts it into e.Guest. If no hypervisor can tell, e keeps
+// the name that it has.
+//
+// template is the node of f whose fence devices are asked. For the first node of a cluster, that is e itself. A node
+// that joins is not in f yet, and will get the devices of template, changed by e.FenceArgs.
+func (m Machine) FindGuest(ctx context.Context, f Files, template string, e *Entry) error {
 	conf, remove, err := f.stage()
 	if err != nil {
 		return err
 	}
 	defer remove()
-	for _, d := range conf.Node(like).Devices() {
+	for _, d := range conf.Node(template).Devices() {
 		options := conf.FenceOptions(d)
-		for _, a := range e.FenceArgs {
-			if like != e.Name { // Else the device has them already.
+		if template != e.Name { // The node's own devices have these options already.
+			for _, a := range e.FenceArgs {
 				options = options.With(a.Name, a.Value)
 			}
 		}
@@ -62,7 +65,8 @@ func (m Machine) TryOwn(ctx context.Context, f Files, name string) error {
 	switch {
 	case err != nil:
 		return err
-	case verdict.Err() != nil && !verdict.Moved: // A machine that has moved is refused later, at its start.
+	// Moved means that the guest is the right one, and only its location differs. That is refused later, at its start.
+	case verdict.Err() != nil && !verdict.Moved:
 		return fmt.Errorf("%s: correct the device, or omit --guest", verdict.Fault)
 	}
 	if guest := GuestOf(conf, conf.Node(name)); guest != "" {
@@ -90,6 +94,7 @@ func (f Files) stage() (conf *config.Config, remove func(), err error) {
 			if name, named := secrets.Named(a.Value); named && f.Secrets[name] != "" {
 				e.SetAttr(a.Name, f.Secrets[name])
 			} else if text := f.namedBy(a); text != nil {
+				// The element's place in cluster.conf keeps apart files that have the same base name.
 				file := fmt.Sprintf("%s/%d-%s", dir, e.Offset(), path.Base(a.Value))
 				if err == nil {
 					err = os.WriteFile(file, text, 0o600)
@@ -123,7 +128,8 @@ func Try(ctx context.Context, env platform.Env, f Files, nodes ...string) error 
 		return err
 	}
 	defer remove()
-	for i, n := range conf.Nodes { // Only a member can give the guarantee that fence_qdisk asks for.
+	// fence_qdisk cannot be tried: it relies on a guarantee about the watchdog, which only a member gives.
+	for i, n := range conf.Nodes {
 		conf.Nodes[i].Methods = slices.DeleteFunc(n.Methods, conf.RunsQdisk)
 	}
 	// The check requires each device to report its node as on. A node with <unfence> is cut off from its disks, and so
@@ -137,6 +143,8 @@ func Prove(ctx context.Context, env platform.Env, conf *config.Config, nodes ...
 	return check(ctx, env, conf, ondemand.CheckOptions{}, nodes)
 }
 
+// check asks the fence devices of the nodes, one node after the other. It stops at the first node with a failed
+// method.
 func check(ctx context.Context, env platform.Env, conf *config.Config, o ondemand.CheckOptions, nodes []string) error {
 	o.Drivers = hypervisor.Drivers()
 	checker := ondemand.NewChecker(env, conf, o)

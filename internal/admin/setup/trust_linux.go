@@ -1,4 +1,5 @@
-// This file settles how the nodes know the fence device of a new node, such as a second z/VM system.
+// This file decides how the nodes verify the TLS certificate of a new node's fence device, such as a second z/VM
+// system: either with a certificate authority, or by pinning the fingerprint that a person has confirmed.
 
 package setup
 
@@ -26,8 +27,9 @@ type Trust struct {
 	Confirm func(driver.Credential) error
 }
 
-// SettleTrust connects to the servers of the fence devices of e, which f has as a node, and sends no password. If the
-// cluster does not trust one, it sets e.Trust and e.CA, and the caller must add the node again.
+// SettleTrust looks at the certificates of the fence devices of the new node e, without sending a password. The
+// configuration in f must already have that node. For each device that the cluster does not trust, it puts the option
+// that establishes trust into e.Trust, and with a CAFile it also sets e.CA. The caller must then add the node again.
 func (m Machine) SettleTrust(ctx context.Context, f Files, t Trust, e *Entry) error {
 	conf, remove, err := f.stage()
 	if err != nil {
@@ -38,6 +40,7 @@ func (m Machine) SettleTrust(ctx context.Context, f Files, t Trust, e *Entry) er
 	found := hypervisor.Drivers().Inspect(ctx, m.Env, conf, "")
 	e.Trust = map[string][]config.Arg{}
 	for _, d := range conf.Nodes[0].Devices() {
+		// These are the servers of d that are not known to be trusted. Expires is zero for one that was not reached.
 		servers := slices.DeleteFunc(slices.Clone(found), func(c guestwatch.Certificate) bool {
 			trusted := c.Fault == "" && !c.Expires.IsZero()
 			return c.Device != d.Name || trusted
@@ -68,7 +71,7 @@ func (m Machine) SettleTrust(ctx context.Context, f Files, t Trust, e *Entry) er
 func (m Machine) readCA(file string) ([]byte, error) {
 	text, err := m.Env.FS.ReadFile(file)
 	if err == nil {
-		text, err = MissingCertificates(nil, text)
+		text, err = MissingCertificates(nil, text) // This keeps only the certificates.
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the certificates of --ca: %w", err)
@@ -105,21 +108,22 @@ func (m Machine) pin(device config.FenceOptions, servers []guestwatch.Certificat
 	return option, nil
 }
 
-// MissingCertificates returns what must be appended to the PEM file has, so that it has the certificates of more. It
-// leaves out everything else, because such a file may also have a private key.
-func MissingCertificates(has, more []byte) (missing []byte, err error) {
+// MissingCertificates returns what must be appended to the PEM text existing, so that it has all certificates of the
+// PEM text more. It leaves out everything else in more, which may also have a private key. It fails if more has no
+// certificate.
+func MissingCertificates(existing, more []byte) (missing []byte, err error) {
 	err = errors.New("there is no certificate in PEM form")
 	for block, rest := pem.Decode(more); block != nil; block, rest = pem.Decode(rest) {
 		if _, invalid := x509.ParseCertificate(block.Bytes); invalid != nil {
 			continue
 		}
-		err = nil
+		err = nil // One valid certificate is enough.
 		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})
-		if !bytes.Contains(has, text) {
+		if !bytes.Contains(existing, text) {
 			missing = append(missing, text...)
 		}
 	}
-	lacksNewline := len(has) > 0 && !bytes.HasSuffix(has, []byte("\n"))
+	lacksNewline := len(existing) > 0 && !bytes.HasSuffix(existing, []byte("\n"))
 	if missing != nil && lacksNewline {
 		missing = append([]byte("\n"), missing...)
 	}
@@ -134,8 +138,8 @@ func (f *Files) AddCA(e Entry) ([]byte, error) {
 	if f.Certificates == nil {
 		f.Certificates = map[string][]byte{}
 	}
-	has := f.Certificates[config.FenceCAFile]
-	missing, err := MissingCertificates(has, e.CA)
-	f.Certificates[config.FenceCAFile] = slices.Concat(has, missing)
+	existing := f.Certificates[config.FenceCAFile]
+	missing, err := MissingCertificates(existing, e.CA)
+	f.Certificates[config.FenceCAFile] = slices.Concat(existing, missing)
 	return missing, err
 }

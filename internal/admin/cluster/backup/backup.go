@@ -65,7 +65,7 @@ type Archive struct {
 type file struct {
 	data []byte
 	mode fs.FileMode
-	// time is the version of a named secret.
+	// time is the modification time in the archive. For a named secret, it serves as the version.
 	time time.Time
 }
 
@@ -76,7 +76,8 @@ func DefaultName(conf *config.Config, now time.Time) string {
 }
 
 // Save writes a backup of this node's cluster to a file that only its owner can read. The cluster need not run. It
-// replaces an earlier backup of that name, but no other file.
+// replaces an earlier backup of that name, but no other file. If name is "" or a directory, the file gets
+// DefaultName.
 func Save(env platform.Env, name string) (Summary, error) {
 	a, err := collect(env)
 	if err != nil {
@@ -107,6 +108,8 @@ func Save(env platform.Env, name string) (Summary, error) {
 	return a.Summary, nil
 }
 
+// collect reads all that goes into a backup from this node. Of the key, the decision files and the named files, it
+// skips those that are missing or not regular files.
 func collect(env platform.Env) (*Archive, error) {
 	conf, err := localnode.RunningConfig(env)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -185,12 +188,14 @@ func keyPath(conf *config.Config) string {
 	return path.Clean(name)
 }
 
-// decisionFiles have what is disabled, frozen or on standby, and the maintenance mode.
+// decisionFiles returns the files with the administrators' decisions: what is disabled, frozen or on standby, and the
+// maintenance mode.
 func decisionFiles() []string { return []string{api.SettingsFile, api.MaintenanceFile} }
 
 // namedFiles returns the files that a configuration needs: those with passwords, and those in our own folders.
 func namedFiles(conf *config.Config) []string {
 	var sources config.SecretSources
+	// The redactor is used only to fill sources with the names of the password files.
 	config.NewRedactor().LearnConfig(conf.Doc, &sources)
 	names := append(sources.Files, zvm.DefaultsFile)
 	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
@@ -266,7 +271,7 @@ func read(f io.Reader) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	limited := io.LimitReader(zipped, maxSize+1<<20) // The heads of the files need room too.
+	limited := io.LimitReader(zipped, maxSize+1<<20) // The extra MiB is for the tar headers.
 	a, r := &Archive{files: map[string]file{}}, tar.NewReader(limited)
 	for {
 		head, err := r.Next()
@@ -285,7 +290,7 @@ func read(f io.Reader) (*Archive, error) {
 		}
 		a.files[path.Join("/", head.Name)] = file{data, fs.FileMode(head.Mode) & allowedModes, head.ModTime}
 	}
-	_, err = io.Copy(io.Discard, limited) // The checksum is at the end.
+	_, err = io.Copy(io.Discard, limited) // gzip verifies its checksum only at the end of the stream.
 	if err != nil {
 		return nil, err
 	}

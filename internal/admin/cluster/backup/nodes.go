@@ -9,10 +9,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// keepNodes returns the configuration of a backup with the nodes of the present one, and notes about that. A node
-// that both have gets its fencing from the backup. If the nodes differ, so do the votes, and the present ones stay.
+// keepNodes returns the configuration of a backup with the nodes of the present one, and notes for the user about the
+// differences. A node that both have with the same name and ID comes from the backup, except for its address. Any
+// other present node stays as it is. If the nodes differ, the saved votes do not fit, so the present ones stay too.
 func keepNodes(saved, present *config.Config) (doc *xmldoc.Document, notes []string) {
 	doc = saved.Doc.Clone()
+	// conf points into doc, but keeps listing the saved nodes while list is edited.
 	conf, list := config.Decode(doc), doc.Root.Ensure("clusternodes")
 	var added, gone []string
 	same := true
@@ -80,6 +82,7 @@ func keepVotes(doc *xmldoc.Document, present *config.Config) {
 	}
 }
 
+// copyAttr gives to the attribute that from has, or removes it if from has none.
 func copyAttr(to, from *xmldoc.Element, name string) {
 	value, has := from.Attr(name)
 	switch {

@@ -1,4 +1,5 @@
-// This file restores a backup on a running cluster.
+// This file chooses how a backup is restored, and restores it on a running cluster. start_linux.go restores it on a
+// node that is stopped, or that is "bare": it has no configuration, as after a new installation.
 
 package backup
 
@@ -65,11 +66,14 @@ type Restore struct {
 	options Options
 	// doc is the configuration that will be in force.
 	doc *xmldoc.Document
-	// missing are the secrets that the running cluster lacks, and disable the services that come back disabled.
-	missing, disable []string
-	// node is this node's name, and key the key that a stopped node gets. It is nil if the node keeps its own.
+	// missing are the secrets that the running cluster lacks, and gets from the backup.
+	missing []string
+	// disable are the services that the restore adds, and that were disabled at the time of the backup.
+	disable []string
+	// node is this node's name.
 	node string
-	key  []byte
+	// key is the cluster key that a stopped node gets. It is nil if the node keeps its own.
+	key []byte
 	// running are the other nodes that have answered.
 	running []string
 }
@@ -88,7 +92,8 @@ func Prepare(ctx context.Context, l clusterops.Local, a *Archive, o Options) (*R
 	if err != nil && !stopped {
 		return nil, fmt.Errorf("find out whether the cluster is running on this node: %w", err)
 	}
-	if slices.Contains(status.Members(), status.Local) && !runsSample(ctx, l.Env) {
+	isMember := slices.Contains(status.Members(), status.Local)
+	if isMember && !runsSample(ctx, l.Env) {
 		return r, r.prepareApply(ctx, status)
 	}
 	return r, r.prepareStart(ctx, own)
@@ -154,17 +159,18 @@ func (r *Restore) prepareApply(ctx context.Context, status cluster.Status) error
 		_, err := files.Stat(name)
 		if _, has := r.archive.files[name]; has && err != nil {
 			notes = append(notes, fmt.Sprintf(`%s is missing: on each node, run "tar -C / -xf %s %s"`, name,
-				r.Backup.File, name[1:]))
+				r.Backup.File, name[1:])) // The path is absolute, and tar wants it without the leading slash.
 		}
 	}
 	r.disable = r.archive.disabledBeyond(present)
 	for _, name := range r.disable {
 		notes = append(notes, name+" was disabled: it may start for a moment, and is then disabled again")
 	}
-	o := r.options.ApplyOptions
-	o.Check, o.Base = true, present.Version
-	r.Change, err = r.local.Apply(ctx, withoutSecrets(r.doc, r.missing), o)
-	r.options.Base = o.Base // apply must fail if somebody changes the configuration after this check.
+	dryRun := r.options.ApplyOptions
+	dryRun.Check, dryRun.Base = true, present.Version
+	r.Change, err = r.local.Apply(ctx, withoutSecrets(r.doc, r.missing), dryRun)
+	r.options.Base = dryRun.Base // apply must fail if somebody changes the configuration after this check.
+	// The diff of the dry run is replaced, because it has the made-up passwords.
 	r.Diff = clusterops.Diff(present.Doc, r.doc)
 	r.Notes = append(notes, r.Notes...)
 	return err
@@ -201,6 +207,8 @@ func (a *Archive) disabledBeyond(present *config.Config) (names []string) {
 	return names
 }
 
+// apply restores the backup on the running cluster. The missing secrets go first, because the members refuse a
+// configuration that names a secret which they lack.
 func (r *Restore) apply(ctx context.Context) error {
 	for _, name := range r.missing {
 		err := daemon.DistributeSecret(ctx, r.local.Node, secrets.Change{Name: name, Value: r.archive.secrets()[name]})

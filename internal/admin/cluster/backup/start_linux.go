@@ -5,6 +5,9 @@
 //   - If one answers, this node starts with that node's configuration, and not with the backup's.
 //   - If one is heard on the network but does not answer, the restore refuses.
 //   - If all are silent, that proves nothing, so an administrator must confirm that they are off.
+//
+// The mode is Rejoin if other nodes are found to have quorum, and otherwise Rebuild. "The key" is that of corosync.
+// r.key is the one that this node gets, or nil if it keeps its own.
 
 package backup
 
@@ -105,14 +108,15 @@ func (r *Restore) prepareStart(ctx context.Context, own *config.Config) error {
 // bare node. The search and the administrator's confirmation guard against a split brain in either case.
 func (r *Restore) newestOf(own *config.Config) *config.Config {
 	files := r.local.Env.FS
-	all, _ := revision.List(files, r.archive.Conf.Name)
-	if len(all) == 0 {
+	newestFirst, _ := revision.List(files, r.archive.Conf.Name)
+	if len(newestFirst) == 0 {
 		return own
 	}
-	if own != nil && own.Version > all[0].Version {
+	lastUsed := newestFirst[0].Version
+	if own != nil && own.Version > lastUsed {
 		return own
 	}
-	doc, err := revision.Read(files, all[0].Version)
+	doc, err := revision.Read(files, lastUsed)
 	if err != nil {
 		return own
 	}
@@ -128,7 +132,8 @@ func (r *Restore) follow(found configapply.Found) {
 	}
 	r.Notes = []string{fmt.Sprintf("the cluster is running on %s, so this node fetches version %d from there",
 		strings.Join(found.Nodes, ", "), found.Conf.Version)}
-	saved, _ := keepNodes(r.archive.Conf, found.Conf)
+	// Compare the backup with the running configuration, apart from the nodes, the comments and the version.
+	saved, _ := keepNodes(r.archive.Conf, found.Conf) // The notes are about a restore that does not happen here.
 	if confchange.SaysMore(saved, r.doc) {
 		r.Next = []string{"The cluster has changed since the backup. To undo that, restore again on a member."}
 	}
@@ -140,12 +145,13 @@ func (r *Restore) raiseAbove(present *config.Config) {
 	case present == nil:
 		return
 	case !confchange.Differs(present.Doc, r.doc):
-		r.doc = present.Doc
+		r.doc = present.Doc // The content is the same, so it needs no new version.
 	case present.Version >= r.archive.Conf.Version:
 		config.SetVersion(r.doc, present.Version+1)
 	}
 }
 
+// start writes the files, starts the cluster on this node, and waits until corosync and fenced work.
 func (r *Restore) start(ctx context.Context) error {
 	err := r.placeFiles(ctx)
 	if err != nil {
@@ -158,12 +164,14 @@ func (r *Restore) start(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, startLimit)
 	defer cancel()
-	for told := ""; ; {
+	told := "" // This is the last thing that the user was told that the node is waiting for.
+	for {
 		missing := r.pollStart(ctx)
 		if missing == "" {
 			break
 		}
-		if reason := stayout.Current(r.local.Env.FS); reason != nil {
+		reason := stayout.Current(r.local.Env.FS)
+		if reason != nil { // The node has decided not to join, so waiting is of no use.
 			return fmt.Errorf("the files are in place, but %w", reason)
 		}
 		if missing != told && ctx.Err() == nil {
@@ -179,11 +187,12 @@ func (r *Restore) start(ctx context.Context) error {
 	return nil
 }
 
-// placeSecrets gives this node the secrets of the backup. A newer generation stays, here and on the other nodes.
+// placeSecrets gives this node the secrets of the backup. The record has a generation number for each secret, by which
+// the nodes agree on the newest value. A newer generation than the backup's stays, here and on the other nodes.
 func (r *Restore) placeSecrets(ctx context.Context, conf *config.Config) error {
 	env := r.local.Env
 	store := keystore.Store{Env: env}
-	if err := store.Enter(ctx, conf.Name); err != nil {
+	if err := store.Enter(ctx, conf.Name); err != nil { // It drops the entries of another cluster from the record.
 		return err
 	}
 	err := store.Update(ctx, func(record *secrets.Record) error {
@@ -257,7 +266,7 @@ func (r *Restore) placeFiles(ctx context.Context) error {
 func (r *Restore) pollStart(ctx context.Context) (missing string) {
 	status, err := localnode.Status(ctx, r.local.Env)
 	member := err == nil && slices.Contains(status.Members(), status.Local)
-	if !member || runsSample(ctx, r.local.Env) {
+	if !member || runsSample(ctx, r.local.Env) { // corosync may still run the sample cluster of its package.
 		return "corosync"
 	}
 	r.Quorate = status.Quorate

@@ -22,7 +22,7 @@ type Source struct {
 	Name string
 	// Path is a file of the machine.
 	Path string
-	// Command is a program with its arguments. Ours is an applet of this binary.
+	// Command is a program with its arguments. Ours says that the program is an applet of this binary.
 	Command []string
 	Ours    bool
 	// Ask gets the text from one of our daemons.
@@ -38,7 +38,8 @@ func jsonSource[T any](name string, get func(api.Client, context.Context) (T, er
 		if err != nil {
 			return nil, err
 		}
-		if holder, is := any(answer).(api.OutputHolder); is { // A report is sent to strangers.
+		// The archive is sent to outsiders, so leave out what applications have written.
+		if holder, ok := any(answer).(api.OutputHolder); ok {
 			holder.Withhold(api.Stranger)
 		}
 		text, err := json.Marshal(answer)
@@ -46,16 +47,18 @@ func jsonSource[T any](name string, get func(api.Client, context.Context) (T, er
 	}}
 }
 
-// Sources lists what to collect for a cluster with these nodes and services. Logs and
-// configuration files are added separately, because their names vary.
+// textSource returns the source that has a text of a daemon, as it comes.
+func textSource(name string, d api.Daemon, get func(api.Client, context.Context, api.Daemon) ([]byte, error)) Source {
+	return Source{Name: name, Ask: func(ctx context.Context, c api.Client) ([]byte, error) {
+		return get(c, ctx, d)
+	}}
+}
+
+// Sources lists what to collect. subjects are the names of the nodes and services, each of which gets a file with its
+// history. The caller adds the logs and configuration files whose names vary.
 func Sources(subjects []string) []Source {
 	ours := func(name string, command ...string) Source { return Source{Name: name, Command: command, Ours: true} }
 	program := func(name string, command ...string) Source { return Source{Name: name, Command: command} }
-	page := func(name string, d api.Daemon, get func(api.Client, context.Context, api.Daemon) ([]byte, error)) Source {
-		return Source{Name: name, Ask: func(ctx context.Context, c api.Client) ([]byte, error) {
-			return get(c, ctx, d)
-		}}
-	}
 	file := func(name, path string) Source { return Source{Name: name, Path: path} }
 	findings := ours("status/doctor.txt", "haobox", "doctor")
 	findings.Limit = doctor.Limit
@@ -68,14 +71,15 @@ func Sources(subjects []string) []Source {
 		ours("status/nodes.txt", "cman_tool", "nodes", "-a"),
 		ours("status/fence-domain.txt", "fence_tool", "ls", "-n"), ours("status/quorum-disks.txt", "mkqdisk", "-L"),
 		ours("history/fencing.json", "fence_history", "--json"),
-		// The record itself has command lines, whose passwords cannot be identified.
+		// This is the list, and not the saved record of operations. That has command lines, in which passwords cannot
+		// be identified.
 		ours("history/operations.json", "haobox", "cluster", "operation", "list", "--json"),
 		jsonSource("status/rgmanager.json", api.Client.Status),
-		page("status/metrics.txt", api.RGManager, api.Client.Metrics),
+		textSource("status/metrics.txt", api.RGManager, api.Client.Metrics),
 		jsonSource("status/qdiskd.json", api.Client.DiskStatus),
-		page("log/rgmanager.debug", api.RGManager, api.Client.Dump),
-		page("log/fenced.debug", api.Fenced, api.Client.Dump),
-		page("log/qdiskd.debug", api.Qdiskd, api.Client.Dump),
+		textSource("log/rgmanager.debug", api.RGManager, api.Client.Dump),
+		textSource("log/fenced.debug", api.Fenced, api.Client.Dump),
+		textSource("log/qdiskd.debug", api.Qdiskd, api.Client.Dump),
 		program("log/journal.txt", "journalctl", "--no-pager", "-o", "short-precise", "-n", "50000", "-u", "haobox-*",
 			"-u", "corosync", "-u", "pacemaker", "-u", "dlm"),
 		program("log/kernel.txt", "dmesg", "-T"),
@@ -92,13 +96,13 @@ func Sources(subjects []string) []Source {
 		file("config/dlm.conf", "/etc/dlm/dlm.conf"),
 		file("config/smapi.conf", "/etc/haobox/smapi.conf"),
 	}
-	// Each also has a file of its own, so that no unit pushes out the lines of another. The
-	// servers of all services log in the unit of rgmanager.
+	// Each unit also gets a journal file of its own, so that no unit pushes out the lines of another.
 	for _, unit := range []string{"corosync", "haobox-fenced", "haobox-qdiskd", "haobox-rgmanager", "haobox-ricci",
 		"haobox-ricci-worker"} {
 		own := program("log/journal-"+unit+".txt", "journalctl", "--no-pager", "-o", "short-precise", "-n",
 			"5000", "-u", unit)
 		if unit == "haobox-rgmanager" {
+			// The servers of all services log in this unit too, so select the lines of rgmanager itself.
 			own.Command = append(own.Command, "-t", "rgmanager", "_UID=0")
 		}
 		out = append(out, own)

@@ -34,7 +34,7 @@ import (
 
 // These limits of a report are our choice.
 const (
-	sourceLimit = 20 * time.Second // each file, program and daemon
+	sourceLimit = 20 * time.Second // each file, program and daemon, unless Source.Limit is longer
 	scriptLimit = 10 * time.Second // each script that prints a password, as in fence_zvmip(8)
 	packLimit   = 5 * time.Minute  // the whole
 	maxParallel = 4                // sources at a time: the machine has other things to do
@@ -121,9 +121,9 @@ func Write(ctx context.Context, env platform.Env, to string) (err error) {
 	return nil
 }
 
-// unreadableSecrets is the error of a file that may have passwords, nil if there is no such file. A
-// password that is not known would stay in the logs, so there is no report then.
-func unreadableSecrets(file string, err error) error {
+// errIfUnreadable takes the result of reading a file that may have passwords. It returns nil if that has worked, or if
+// there is no such file. Any other error prevents the report, because an unknown password would stay in the logs.
+func errIfUnreadable(file string, err error) error {
 	switch {
 	case err == nil, errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR),
 		errors.Is(err, syscall.ENAMETOOLONG):
@@ -139,18 +139,18 @@ func unreadableSecrets(file string, err error) error {
 // readConfigs reads the configurations, and all secrets that are where they belong.
 func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	k := &knownConf{redactor: config.NewRedactor(), files: map[string]string{}}
-	main := localnode.File(c.env)
-	older, err := c.olderConfigs(main)
+	ownFile := localnode.File(c.env)
+	older, err := c.olderConfigs(ownFile)
 	if err != nil {
 		return nil, err
 	}
-	units, err := c.listFolder("/run/credentials")
+	unitDirs, err := c.listFolder("/run/credentials")
 	if err != nil {
 		return nil, err
 	}
 	var sources config.SecretSources
 	// systemd keeps the secrets of its units in /etc/credstore and below /run/credentials (systemd-creds(1)).
-	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, units...) {
+	for _, dir := range append([]string{"/etc/haobox", "/etc/credstore"}, unitDirs...) {
 		found, err := c.listFolder(dir)
 		if err != nil {
 			return nil, err
@@ -163,7 +163,7 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	}
 	// The record has the value of a secret even if its file is lost or was edited.
 	_, err = c.env.FS.ReadFile(secrets.RecordPath)
-	if err := unreadableSecrets(secrets.RecordPath, err); err != nil {
+	if err := errIfUnreadable(secrets.RecordPath, err); err != nil {
 		return nil, err
 	}
 	recorded, _ := secrets.Values(c.env.FS) // It fails only without a record. The next loop reads the files.
@@ -175,16 +175,16 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 			continue // It is the record or a temporary file. No secret has such a name.
 		}
 		text, err := c.readSecret(file)
-		if err := unreadableSecrets(file, err); err != nil {
+		if err := errIfUnreadable(file, err); err != nil {
 			return nil, err
 		}
 		k.redactor.Learn(strings.TrimSpace(text))
 	}
-	reported := []string{main, config.RunningPath} // The older versions are read only for their passwords.
+	reported := []string{ownFile, config.RunningPath} // The older versions are read only for their passwords.
 	for _, file := range slices.Concat(reported, older) {
 		current := slices.Contains(reported, file)
 		text, err := config.Read(c.env.FS, file)
-		if err := unreadableSecrets(file, err); err != nil {
+		if err := errIfUnreadable(file, err); err != nil {
 			return nil, err
 		}
 		if err != nil {
@@ -202,7 +202,7 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 		if current {
 			k.files[file] = config.WithoutSecrets(doc)
 		}
-		if file == main {
+		if file == ownFile {
 			c.addSubjects(ctx, k, doc)
 		}
 	}
@@ -212,20 +212,20 @@ func (c collector) readConfigs(ctx context.Context) (*knownConf, error) {
 	return k, nil
 }
 
-// olderConfigs lists the regular files of clusterDir, except for main. They may be older versions of cluster.conf,
+// olderConfigs lists the regular files of clusterDir, except for ownFile. They may be older versions of cluster.conf,
 // whose passwords can still be in the logs.
-func (c collector) olderConfigs(main string) (files []string, err error) {
+func (c collector) olderConfigs(ownFile string) (files []string, err error) {
 	olds, err := c.listFolder(clusterDir)
 	if err != nil {
 		return nil, err
 	}
 	for _, f := range olds {
 		info, err := c.env.FS.Stat(f)
-		if err := unreadableSecrets(f, err); err != nil {
+		if err := errIfUnreadable(f, err); err != nil {
 			return nil, err
 		}
 		regular := err == nil && info.Mode().IsRegular()
-		if regular && f != main {
+		if regular && f != ownFile {
 			files = append(files, f)
 		}
 	}
@@ -247,7 +247,7 @@ func (c collector) learnSecrets(ctx context.Context, k *knownConf, sources confi
 	}
 	for _, file := range sources.Files {
 		text, err := c.readSecret(file)
-		if err := unreadableSecrets(file, err); err != nil {
+		if err := errIfUnreadable(file, err); err != nil {
 			return err
 		}
 		k.redactor.LearnFile(text)
@@ -255,11 +255,12 @@ func (c collector) learnSecrets(ctx context.Context, k *knownConf, sources confi
 	return nil
 }
 
-// readSecret reads a file with passwords.
+// readSecret reads a file with passwords. It returns "" for anything but a regular file, because a pipe would never
+// end.
 func (c collector) readSecret(file string) (string, error) {
 	info, err := c.env.FS.Stat(file)
 	if err != nil || !info.Mode().IsRegular() {
-		return "", err // a pipe would never end
+		return "", err
 	}
 	f, err := c.env.FS.Open(file)
 	if err != nil {
@@ -276,7 +277,7 @@ func (c collector) listFolder(dir string) (out []string, err error) {
 	for _, e := range entries {
 		out = append(out, path.Join(dir, e.Name()))
 	}
-	return out, unreadableSecrets(dir, err)
+	return out, errIfUnreadable(dir, err)
 }
 
 // addSubjects notes the nodes and services whose history the report includes, and the names of the other nodes.
@@ -306,13 +307,14 @@ type gathered struct {
 func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, now time.Time, k *knownConf) error {
 	archive := tar.NewWriter(w)
 	var index []Entry
-	add := func(name, text string, err error) error {
+	// add lists a source in the README, and archives it unless it has failed without any text.
+	add := func(name, text string, fault error) error {
 		e := Entry{Name: name, Size: len(text)}
-		if err != nil {
-			e.Fault = err.Error()
+		if fault != nil {
+			e.Fault = fault.Error()
 		}
 		index = append(index, e)
-		if err != nil && text == "" {
+		if fault != nil && text == "" {
 			return nil
 		}
 		return addFile(archive, folder+"/"+name, text, now)
@@ -331,26 +333,11 @@ func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, n
 				Source{Name: "log/" + strings.TrimSuffix(e.Name(), ".gz"), Path: path.Join(clusterLogs, e.Name())})
 		}
 	}
-	results := make([]chan gathered, len(sources))
-	slots := make(chan struct{}, maxParallel)
 	var gathering sync.WaitGroup
 	defer gathering.Wait()
 	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for i, s := range sources {
-		results[i] = make(chan gathered, 1) // nobody waits for a reader that is gone
-		gathering.Go(func() {
-			select {
-			case slots <- struct{}{}:
-			case <-ctx.Done():
-				results[i] <- gathered{err: ctx.Err()}
-				return
-			}
-			defer func() { <-slots }()
-			text, err := c.gatherSource(ctx, s)
-			results[i] <- gathered{k.redactor.Text(text), err}
-		})
-	}
+	defer cancel() // This runs before Wait, so an early return does not wait for the remaining sources.
+	results := c.startGathering(ctx, &gathering, sources, k.redactor)
 	for i, s := range sources {
 		g := <-results[i]
 		if err := add(s.Name, g.text, g.err); err != nil {
@@ -362,6 +349,30 @@ func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, n
 		return err
 	}
 	return archive.Close()
+}
+
+// startGathering gathers the sources in goroutines of the group gathering, maxParallel at a time. It returns a channel
+// for each source, which gets exactly one result, without secrets in its text.
+func (c collector) startGathering(
+	ctx context.Context, gathering *sync.WaitGroup, sources []Source, redactor *config.Redactor,
+) []chan gathered {
+	results := make([]chan gathered, len(sources))
+	slots := make(chan struct{}, maxParallel)
+	for i, s := range sources {
+		results[i] = make(chan gathered, 1) // The buffer lets the goroutine end even if nobody receives.
+		gathering.Go(func() {
+			select {
+			case slots <- struct{}{}:
+			case <-ctx.Done():
+				results[i] <- gathered{err: ctx.Err()}
+				return
+			}
+			defer func() { <-slots }()
+			text, err := c.gatherSource(ctx, s)
+			results[i] <- gathered{redactor.Text(text), err}
+		})
+	}
+	return results
 }
 
 // gatherSource gets one source, or as much of it as there is within its limit.
@@ -376,7 +387,8 @@ func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
 		_, _ = out.Write(text)
 		return lastLines(&out), err
 	case s.Path != "":
-		done := make(chan gathered, 1) // a file system that hangs holds up its reader alone
+		// A read cannot be interrupted. If the file system hangs, this goroutine is left behind.
+		done := make(chan gathered, 1)
 		go func() {
 			text, err := c.readLast(s.Path)
 			done <- gathered{text, err}
@@ -389,7 +401,7 @@ func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
 		}
 	}
 	cmd := platform.Cmd{Path: s.Command[0], Args: s.Command, Limit: limit}
-	if s.Ours {
+	if s.Ours { // The program is an applet of this binary, which Args[0] selects.
 		self, err := os.Executable()
 		if err != nil {
 			return "", err
@@ -402,7 +414,7 @@ func (c collector) gatherSource(ctx context.Context, s Source) (string, error) {
 	if err == nil && res.TimedOut {
 		err = fmt.Errorf("timed out after %v", phrase.Duration(limit))
 	}
-	return lastLines(&out), err // a status of 1 is an answer, too
+	return lastLines(&out), err // The output is wanted whatever the exit status is.
 }
 
 // readLast reads the end of a file, which may be packed.

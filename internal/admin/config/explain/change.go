@@ -39,10 +39,12 @@ func fenced(c *config.Config, n config.Node) bool {
 	})
 }
 
-// spareNodes is how many nodes may fail while the quorum disk works.
+// spareNodes returns how many nodes may fail without a loss of quorum, if those with the most votes fail first. A
+// quorum disk or device is assumed to work.
 func spareNodes(c *config.Config) (most int) {
+	hasArbiter := c.Quorumd != nil || c.Qdevice != nil
+	// The cases are sorted by the number of nodes that are down. Disk says that a case counts the arbiter's votes.
 	for _, x := range quorum(c).Cases {
-		hasArbiter := c.Quorumd != nil || c.Qdevice != nil
 		if x.Quorate && x.Disk == hasArbiter {
 			most = x.Down
 		}
@@ -76,7 +78,8 @@ func MayInterrupt(old, now *resource.Set) (out []string) {
 	return out
 }
 
-// changesForm reports whether a single service becomes a clone, or a clone a single service.
+// changesForm reports whether a single service becomes a clone, or a clone a single service. Instances is 0 for a
+// single service.
 func changesForm(was, now *resource.Node) bool {
 	return (was.Instances() == 0) != (now.Instances() == 0)
 }
@@ -118,18 +121,19 @@ func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) 
 	if after == nil || len(stops) == 0 {
 		return nil
 	}
-	if changesForm(n, after) {
+	if changesForm(n, after) { // As with a removal, the whole service stops, so its resources are not listed.
 		return nil
 	}
 	starts := calls(resource.CondStart, "start", after)
-	again := slices.DeleteFunc(slices.Clone(stops), func(id string) bool { return !slices.Contains(starts, id) })
+	restarted := slices.DeleteFunc(slices.Clone(stops), func(id string) bool { return !slices.Contains(starts, id) })
 	gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
 	if len(gone) > 0 {
 		out = append(out, fmt.Sprintf("this stops %s in %s%s", strings.Join(gone, ", "), n.ID(), suffix))
 	}
-	if len(again) > 0 {
-		out = append(out, fmt.Sprintf("this restarts %s in %s%s", strings.Join(again, ", "), n.ID(), suffix))
+	if len(restarted) > 0 {
+		out = append(out, fmt.Sprintf("this restarts %s in %s%s", strings.Join(restarted, ", "), n.ID(), suffix))
 	}
+	// A "role" is a service that promotes an instance of a clone, so whatever interrupts the clone affects it too.
 	for _, role := range old.Tree {
 		if n.Instances() != 0 && slices.Contains(old.Relations(role).Promotes, n.ID()) {
 			out = append(out, fmt.Sprintf("this interrupts %s, which promotes %s", role.ID(), n.ID()))
@@ -138,7 +142,8 @@ func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) 
 	return out
 }
 
-// calls are the resources whose agents an operation calls with an action.
+// calls returns the IDs of the resources whose agents an operation on n would call with an action. It runs nothing,
+// and leaves out the service itself.
 func calls(op resource.Op, action string, n *resource.Node) (ids []string) {
 	for _, c := range dryRun(op, n) {
 		if c.Action == action && c.Node.Resource.Rule.Type != "service" {

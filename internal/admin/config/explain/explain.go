@@ -102,13 +102,14 @@ type Case struct {
 	Quorate bool `json:"quorate"`
 }
 
-// Disk is the quorum disk.
+// Disk is the quorum disk. Heuristics are programs that test a node's health. Each one that passes adds to the node's
+// score, which must reach MinScore.
 type Disk struct {
 	Where      string   `json:"where"`
 	Votes      int      `json:"votes"`
 	VotesAuto  bool     `json:"votes_automatic"`
 	Interval   string   `json:"interval"`
-	TKO        int      `json:"tko"`
+	TKO        int      `json:"tko"` // how many heartbeats in a row a node may miss
 	Evicts     string   `json:"evicts_after"`
 	Recovery   string   `json:"new_master_after"`
 	MasterWins bool     `json:"master_wins"`
@@ -141,8 +142,8 @@ type Domain struct {
 type Service struct {
 	ID        string   `json:"id"`
 	Domain    string   `json:"domain,omitempty"`
-	RunsOn    []string `json:"runs_on"` // best first
-	Elsewhere bool     `json:"elsewhere"`
+	RunsOn    []string `json:"runs_on"`   // best first
+	Elsewhere bool     `json:"elsewhere"` // it may run on other nodes if none of RunsOn is available
 	Autostart bool     `json:"autostart"`
 	Exclusive bool     `json:"exclusive"`
 	Recovery  string   `json:"recovery"`
@@ -163,9 +164,9 @@ type Service struct {
 // Resource is a node of a service's tree; children are in start order.
 type Resource struct {
 	ID       string     `json:"id"`
-	What     string     `json:"what,omitempty"`
+	What     string     `json:"what,omitempty"` // a summary of its parameters
 	Checks   []string   `json:"checks,omitempty"`
-	Mark     string     `json:"mark,omitempty"`
+	Mark     string     `json:"mark,omitempty"` // how it is recovered, if not with its service
 	Shared   bool       `json:"shared,omitempty"`
 	Children []Resource `json:"children,omitempty"`
 }
@@ -180,6 +181,7 @@ type Outcome struct {
 func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 	c := config.Decode(doc)
 	set := c.Set(rules.Clone())
+	// The lists are empty and not nil, so that the JSON has [] instead of null.
 	p := &Page{Cluster: c.Name, Version: c.Version, ClusterID: c.Cman.ClusterID, Multicast: c.Cman.Multicast,
 		Domains: []Domain{}, Services: []Service{}, Devices: []Device{}, Nodes: []Node{}, Findings: []string{}}
 	for _, n := range c.Nodes {
@@ -191,10 +193,15 @@ func New(doc *xmldoc.Document, rules resource.Rules) *Page {
 	p.Matrix = matrix(c, set)
 	p.Quorum = quorum(c)
 	p.Disk = disk(c)
-	p.Failure = Detection{Token: durationText(c.Totem.Token), Consensus: durationText(c.Totem.Consensus),
-		FailDelay: durationText(c.FenceDaemon.PostFailDelay),
-		JoinDelay: durationText(c.FenceDaemon.PostJoinDelay), Override: c.FenceDaemon.OverridePath,
-		OverrideTime: durationText(c.FenceDaemon.OverrideTime)}
+	p.Failure = Detection{
+		Token:        durationText(c.Totem.Token),
+		Consensus:    durationText(c.Totem.Consensus),
+		FailDelay:    durationText(c.FenceDaemon.PostFailDelay),
+		JoinDelay:    durationText(c.FenceDaemon.PostJoinDelay),
+		Override:     c.FenceDaemon.OverridePath,
+		OverrideTime: durationText(c.FenceDaemon.OverrideTime),
+	}
+	// A disaster is the loss of a site, a host or a link. It is played on an imagined cluster with this file.
 	disasters := whatif.Cluster{Layout: c.Layout(), Schedule: state.Imagine(c, set)}.AskDisasters()
 	for _, a := range whatif.Merge(disasters) {
 		p.ZVMLosses = append(p.ZVMLosses, "the cluster "+a.Clause())
@@ -246,7 +253,7 @@ func uses(c *config.Config, list []config.Device) []Use {
 	return out
 }
 
-// shown are arguments without secrets and without the agent.
+// shown returns the arguments as "name=value", without the agent. Arg.String hides the values of secrets.
 func shown(args []config.Arg) []string {
 	out := []string{}
 	for _, a := range args {
@@ -273,10 +280,15 @@ func device(c *config.Config, fd config.FenceDevice) Device {
 // quorum works out the votes with the nodes of most votes failing first: the
 // worst case.
 func quorum(c *config.Config) Quorum {
-	q := Quorum{Expected: c.ExpectedVotes(), ExpectedWhy: "the votes of all nodes", NodeVotes: c.NodeVotes(),
-		DiskVotes: c.DeviceVotes(),
-		Quorum:    c.Quorum(c.NodeVotes() + c.DeviceVotes()), TwoNode: c.Cman.TwoNode && len(c.Nodes) <= 2,
-		Cases: []Case{}}
+	q := Quorum{
+		Expected:    c.ExpectedVotes(),
+		ExpectedWhy: "the votes of all nodes",
+		NodeVotes:   c.NodeVotes(),
+		DiskVotes:   c.DeviceVotes(),
+		Quorum:      c.Quorum(c.NodeVotes() + c.DeviceVotes()),
+		TwoNode:     c.Cman.TwoNode && len(c.Nodes) <= 2,
+		Cases:       []Case{},
+	}
 	if c.Cman.ExpectedVotes > 0 {
 		q.ExpectedWhy = "expected_votes of cman"
 	} else if c.Qdevice != nil {
@@ -294,8 +306,7 @@ func quorum(c *config.Config) Quorum {
 	const most = 16 // more lines help nobody
 	left := c.NodeVotes()
 	for down := 0; down < len(votes) && down < most; down++ {
-		// Quorum never falls while members leave, so the one of the whole
-		// cluster counts.
+		// The number of votes that make quorum does not fall when members leave, so q.Quorum holds for each case.
 		const withDisk, withoutDisk = true, false
 		add := func(disk bool, total int) {
 			q.Cases = append(q.Cases, Case{Down: down, Disk: disk, Votes: total, Quorate: total >= q.Quorum})
@@ -328,8 +339,8 @@ func disk(c *config.Config) *Disk {
 				c.Redactor().Value("heuristic", "program", h.Program),
 				durationText(h.Interval), phrase.Count(h.TKO, "failure"), h.Score))
 	}
-	d.MaxScore = max(d.MaxScore, 1)
-	if d.MinScore == 0 {
+	d.MaxScore = max(d.MaxScore, 1) // Without heuristics, the score is 1 of 1.
+	if d.MinScore == 0 {            // The default is more than half.
 		d.MinScore = d.MaxScore/2 + 1
 	}
 	return d

@@ -14,14 +14,16 @@ func byID(set *resource.Set, id string) *resource.Node {
 	return set.TopLevel(typ, name)
 }
 
-// isSynchronous reports whether rgmanager chooses the standby of a service, which may be nil.
+// isSynchronous reports whether a service is a replicated database whose synchronous standby rgmanager chooses. n may
+// be nil.
 func isSynchronous(n *resource.Node) bool {
 	return n != nil && slices.ContainsFunc(n.Promotables(), (*resource.Node).Synchronous)
 }
 
-// rules returns Service.Rules.
+// rules returns sentences about where and when the service n runs, for Service.Rules.
 func rules(set *resource.Set, n *resource.Node) (out []string) {
 	r := set.Relations(n)
+	// say adds a sentence, unless its argument is "".
 	say := func(format, what string) {
 		if what != "" {
 			out = append(out, fmt.Sprintf(format, what))
@@ -76,7 +78,7 @@ func conditionsText(list []resource.Condition, between string) string {
 // "(not a or not b)".
 func combinationText(c resource.Condition) string {
 	parts, between := c.Combination.Parts(), " or "
-	if c.Combination.NeedsAll() != c.Not {
+	if c.Combination.NeedsAll() != c.Not { // A negation exchanges "and" and "or".
 		between = " and "
 	}
 	for i := range parts {
@@ -96,6 +98,7 @@ func instanceFailure(n *resource.Node) string {
 	return "that instance is stopped and started again; if that fails, " + replacement(n)
 }
 
+// replacement says what makes up for an instance of the clone n that cannot run on its node.
 func replacement(n *resource.Node) string {
 	if n.Instances() == resource.AllInstances {
 		return "it is tried again later"
@@ -109,7 +112,8 @@ func cloneOutcomes(n *resource.Node) []Outcome {
 	if n.Service().Recovery.Disables() {
 		start = "that instance is disabled: you have to enable it"
 	}
-	if n.Instances() > 0 {
+	hasFixedCount := n.Instances() > 0 // AllInstances is negative.
+	if hasFixedCount {
 		lost += "; once it is fenced, " + replacement(n)
 	}
 	stop := "that instance is marked failed, and the others keep running"
@@ -132,7 +136,9 @@ func relationOutcomes(set *resource.Set, n *resource.Node) (out []Outcome) {
 		if n.Service().DependMode == resource.DependSoft {
 			then = "it keeps running, but cannot start again until that one is running"
 		}
-		if other := byID(set, name); other != nil && other.Instances() != 0 {
+		other := byID(set, name)
+		isClone := other != nil && other.Instances() != 0
+		if isClone {
 			name = "the instance of " + name + " on its node"
 		}
 		out = append(out, Outcome{name + " stops", then})

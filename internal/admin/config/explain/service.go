@@ -1,3 +1,6 @@
+// This file describes a service in words: where it may run, what it consists of, and what happens after each kind of
+// failure. A resource.Node is a resource in the tree of a service, and not a machine. The top one is the service.
+
 package explain
 
 import (
@@ -26,6 +29,7 @@ func settings(n *resource.Node) Service {
 	return s
 }
 
+// service describes the service n. disasters are the answers of package whatif for the loss of each site and host.
 func service(c *config.Config, set *resource.Set, n *resource.Node, disasters []whatif.Answer) Service {
 	s := settings(n)
 	d := set.Domain(s.Domain)
@@ -151,7 +155,8 @@ func mark(n *resource.Node) string {
 	return ""
 }
 
-// outcomes say what happens on each kind of failure. losses are those of placeFailures.
+// outcomes say what happens to the service n on each kind of failure. d is its failover domain, or nil. s describes it
+// so far, and losses is the result of placeFailures.
 func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service, losses []Outcome) []Outcome {
 	var out []Outcome
 	add := func(when, then string) { out = append(out, Outcome{when, then}) }
@@ -183,7 +188,7 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 				"the rest of the service is not touched; if that fails or it soon fails again, the service moves")
 		}
 	})
-	if s.Copies != "" {
+	if s.Copies != "" { // It is a clone, which runs on several nodes at once.
 		return append(out, cloneOutcomes(n)...)
 	}
 	if n.Service().Recovery.Disables() {
@@ -219,9 +224,10 @@ func candidatesText(s *Service) string {
 	return " of " + strings.Join(s.RunsOn, ", ")
 }
 
-// hasOneNode reports whether one node at most may run the service.
+// hasOneNode reports whether one node at most may run the service. Elsewhere says that it may leave its domain.
 func hasOneNode(s *Service) bool { return len(s.RunsOn) < 2 && !s.Elsewhere }
 
+// resourceFailure says what the recovery policy of the service does after a failed check.
 func resourceFailure(n *resource.Node, s *Service) string {
 	own := n.Service()
 	times, window := own.MaxRestarts, own.RestartExpire
@@ -256,6 +262,8 @@ func resourceFailure(n *resource.Node, s *Service) string {
 	return "the service is stopped and started on the same node" + limit + last
 }
 
+// nodeFailure says what happens when the service's node fails. corosync needs its token and consensus timeouts to
+// notice.
 func nodeFailure(c *config.Config, s *Service) string {
 	noticed := "noticed after " + durationText(c.Totem.Token+c.Totem.Consensus)
 	if hasOneNode(s) {
@@ -264,8 +272,7 @@ func nodeFailure(c *config.Config, s *Service) string {
 	return noticed + ", fenced, and only then started on another node" + candidatesText(s)
 }
 
-// placeFailures say what happens when the site or the host of a service fails: once, or for each if they differ.
-// nodes are those that may run it.
+// placeFailures say what happens when the site or the host of a service fails. nodes are those that may run it.
 func placeFailures(c *config.Config, service string, nodes []string, disasters []whatif.Answer) (all []Outcome) {
 	for _, kind := range []whatif.Kind{whatif.SiteLoss, whatif.HostLoss} {
 		var out []Outcome
@@ -283,7 +290,9 @@ func placeFailures(c *config.Config, service string, nodes []string, disasters [
 			places = append(places, place)
 			out = append(out, Outcome{place + " " + a.Event.Name + " fails", placeFailure(c, service, nodes, a)})
 		}
-		if len(out) > 0 && !slices.ContainsFunc(out, func(o Outcome) bool { return o.Then != out[0].Then }) {
+		// If all places of this kind have the same outcome, one line without a name stands for them.
+		allAlike := len(out) > 0 && !slices.ContainsFunc(out, func(o Outcome) bool { return o.Then != out[0].Then })
+		if allAlike {
 			if len(slices.Compact(places)) == 1 {
 				anyPlace = places[0]
 			}
@@ -297,8 +306,8 @@ func placeFailures(c *config.Config, service string, nodes []string, disasters [
 // placeFailure puts the answer about the loss of a site or a host into words for one service. nodes are those that may
 // run it. A gap is a reason why the cluster would not survive the loss.
 func placeFailure(c *config.Config, service string, nodes []string, a whatif.Answer) string {
-	left := func(n string) bool { return slices.Contains(a.Survivors, n) }
-	confined := a.Survivors != nil && !slices.ContainsFunc(nodes, left)
+	survives := func(n string) bool { return slices.Contains(a.Survivors, n) }
+	confined := a.Survivors != nil && !slices.ContainsFunc(nodes, survives)
 	if a.Gap(whatif.OfSpread) != nil || confined {
 		return "it may run on no other system, so it waits for this one"
 	}
@@ -327,6 +336,7 @@ func placeFailure(c *config.Config, service string, nodes []string, a whatif.Ans
 	return text
 }
 
+// failback says whether the service returns to a node that comes back. d is its failover domain, or nil.
 func failback(d *resource.Domain, s *Service) string {
 	switch {
 	case d == nil:

@@ -22,8 +22,14 @@ const (
 	rowHeight  = 2*lineRoom + padding
 	leastWidth = 720 // for the title and the legend
 	maxFence   = 3   // methods in the head of a column
+
+	// SVG places a text by its baseline. These are its distances from the top of the title and the middle of a cell.
+	titleBaseline = 14
+	cellBaseline  = 4
 )
 
+// style has the CSS classes. c1 to c3 shade a cell by the rank of its node in the failover domain, and c0 is for a
+// node without a rank. "on" is the white text on the dark c1; "off" needs no rule.
 const style = `text { font: 13px sans-serif; fill: #1c2430 }
 .head { font-weight: bold } .title { font-size: 18px; font-weight: bold }
 .note { fill: #535d6b } .bad { fill: #b3261e; font-weight: bold } .on { fill: #fff }
@@ -51,7 +57,7 @@ func (p *Page) SVG(w io.Writer) error {
 			"\n", width, height)
 	fmt.Fprintf(d, "<title>%s</title>\n<style>\n%s\n</style>\n", title, style)
 	d.rect("page", 0, 0, width, height)
-	fmt.Fprintf(d, `<text class="title" x="%d" y="%d">%s</text>`+"\n", margin, margin+14, title)
+	fmt.Fprintf(d, `<text class="title" x="%d" y="%d">%s</text>`+"\n", margin, margin+titleBaseline, title)
 	d.text("note", margin, margin+2*lineRoom, width-2*margin, p.votes())
 	for i, c := range m.Columns {
 		d.column(c, margin+labelWidth+i*cellWidth, margin+titleRoom, headHeight)
@@ -80,8 +86,10 @@ func (p *Page) votes() string {
 	return text
 }
 
+// drawing writes SVG elements. Its methods ignore errors, because the Writer keeps the first one for Flush.
 type drawing struct{ *bufio.Writer }
 
+// column draws the head of a node's column. The last line has all fence methods that get no line of their own.
 func (d drawing) column(c Column, x, y, height int) {
 	const room = cellWidth - 2*padding
 	d.rect("node", x, y, cellWidth-padding/2, height)
@@ -101,6 +109,7 @@ func (d drawing) column(c Column, x, y, height int) {
 	}
 }
 
+// row draws a service: its name, and a cell for each node that may run it.
 func (d drawing) row(r Row, y, right int) {
 	notes := append(slices.Clone(r.Addresses), "recovery: "+r.Recovery)
 	if !r.Autostart {
@@ -117,7 +126,7 @@ func (d drawing) row(r Row, y, right int) {
 			class = "on"
 		}
 		d.rect(fmt.Sprint("c", min(c.Choice, 3)), x, y+padding/2, cellWidth-padding/2, rowHeight-padding)
-		d.text(class, x+padding, y+rowHeight/2+4, cellWidth-2*padding, c.String())
+		d.text(class, x+padding, y+rowHeight/2+cellBaseline, cellWidth-2*padding, c.String())
 	}
 	fmt.Fprintf(d, `<line x1="%d" y1="%d" x2="%d" y2="%[2]d"/>`+"\n", margin, y+rowHeight, right-padding/2)
 }
@@ -128,17 +137,17 @@ func (d drawing) rect(class string, x, y, width, height int) {
 
 // text writes a line. One that is wider than room is cut, and gets a tooltip.
 func (d drawing) text(class string, x, y, room int, s string) {
-	whole := ""
+	tooltip := ""
 	if short := fit(s, room, class == "head"); short != s {
-		whole, s = "<title>"+xmldoc.Escape(cut(s, hoverMax))+"</title>", short
+		tooltip, s = "<title>"+xmldoc.Escape(cut(s, hoverMax))+"</title>", short
 	}
-	fmt.Fprintf(d, `<text class="%s" x="%d" y="%d">%s%s</text>`+"\n", class, x, y, whole, xmldoc.Escape(s))
+	fmt.Fprintf(d, `<text class="%s" x="%d" y="%d">%s%s</text>`+"\n", class, x, y, tooltip, xmldoc.Escape(s))
 }
 
 // hoverMax is how many characters of a name that does not fit are kept.
 const hoverMax = 300
 
-// cut is a text of not more than most characters.
+// cut shortens a text to a number of characters, including the ellipsis that it then ends with.
 func cut(s string, most int) string {
 	if r := []rune(s); len(r) > most {
 		return string(r[:most-1]) + "…"
@@ -148,13 +157,13 @@ func cut(s string, most int) string {
 
 // fit cuts a text to a width in pixels.
 func fit(s string, pixels int, bold bool) string {
-	room, dots := pixels*10, width('…', bold)
-	used, end := 0, 0 // end: where the last rune ends that leaves room for the dots
+	room, dots := pixels*10, runeWidth('…', bold) // These are tenths of a pixel.
+	used, end := 0, 0                             // end: where the last rune ends that leaves room for the dots
 	for i, r := range s {
 		if used+dots <= room {
 			end = i
 		}
-		used += width(r, bold)
+		used += runeWidth(r, bold)
 		if used > room {
 			return s[:end] + "…"
 		}
@@ -162,9 +171,9 @@ func fit(s string, pixels int, bold bool) string {
 	return s
 }
 
-// width is about how wide a character is, in tenths of a pixel: that of DejaVu
+// runeWidth is about how wide a character is, in tenths of a pixel: that of DejaVu
 // Sans and Verdana at 13 pixels, the widest of the common fonts.
-func width(r rune, bold bool) int {
+func runeWidth(r rune, bold bool) int {
 	w := 79
 	switch {
 	case strings.ContainsRune("iljI.,:;'|! \u00a0", r):

@@ -41,6 +41,7 @@ func (p *Page) Text(w io.Writer) error {
 	return b.Flush()
 }
 
+// printer writes the sections of a page. It checks no errors, because the bufio.Writer keeps the first one for Flush.
 type printer struct{ b *bufio.Writer }
 
 func (t printer) line(format string, args ...any) { fmt.Fprintf(t.b, format+"\n", args...) }
@@ -52,17 +53,17 @@ func (t printer) head(title string) {
 func (t printer) nodes(p *Page) {
 	t.head("Nodes")
 	for _, n := range p.Nodes {
-		second := ""
+		details := ""
 		if n.AltName != "" {
-			second = ", second ring " + n.AltName
+			details = ", second ring " + n.AltName
 		}
 		if len(n.Attributes) > 0 {
-			second += ", attributes " + strings.Join(n.Attributes, " ")
+			details += ", attributes " + strings.Join(n.Attributes, " ")
 		}
 		if n.Capacity != "" {
-			second += ", capacity " + n.Capacity
+			details += ", capacity " + n.Capacity
 		}
-		t.line("  %s: node %d, %s%s", n.Name, n.ID, phrase.Count(n.Votes, "vote"), second)
+		t.line("  %s: node %d, %s%s", n.Name, n.ID, phrase.Count(n.Votes, "vote"), details)
 	}
 	if len(p.Nodes) == 0 {
 		t.line("  none")
@@ -72,6 +73,7 @@ func (t printer) nodes(p *Page) {
 func (t printer) quorum(p *Page) {
 	q := p.Quorum
 	t.head("Quorum")
+	// A quorum device on the network (Qnetd) takes the place of the disk, also in DiskVotes and Case.Disk.
 	device := "disk"
 	if q.Qnetd != "" {
 		device = "device at " + q.Qnetd
@@ -103,27 +105,31 @@ func (t printer) quorum(p *Page) {
 		}
 		t.line("    %s%s: %s, %s", down, disk, phrase.Count(c.Votes, "vote"), verdict)
 	}
-	if d := p.Disk; d != nil {
-		auto := ""
-		if d.VotesAuto {
-			auto = " (one less than there are nodes)"
+	if p.Disk != nil {
+		t.quorumDisk(p.Disk)
+	}
+}
+
+func (t printer) quorumDisk(d *Disk) {
+	auto := ""
+	if d.VotesAuto {
+		auto = " (one less than there are nodes)"
+	}
+	t.line("  Quorum disk: %s, %s%s.", d.Where, phrase.Count(d.Votes, "vote"), auto)
+	t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. "+
+		"A new master is elected after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
+	if d.MasterWins {
+		t.line("    The vote goes only to the master, so one node wins if two lose contact.")
+	}
+	for _, h := range d.Heuristics {
+		t.line("    Heuristic %s", h)
+	}
+	if len(d.Heuristics) > 0 {
+		outcome := "gives up its vote"
+		if d.Reboots {
+			outcome += " and reboots"
 		}
-		t.line("  Quorum disk: %s, %s%s.", d.Where, phrase.Count(d.Votes, "vote"), auto)
-		t.line("    Each node writes every %s; one that misses more than %d in a row is evicted, after %s. "+
-			"A new master is elected after %s.", d.Interval, d.TKO, d.Evicts, d.Recovery)
-		if d.MasterWins {
-			t.line("    The vote goes only to the master, so one node wins if two lose contact.")
-		}
-		for _, h := range d.Heuristics {
-			t.line("    Heuristic %s", h)
-		}
-		if len(d.Heuristics) > 0 {
-			outcome := "gives up its vote"
-			if d.Reboots {
-				outcome += " and reboots"
-			}
-			t.line("    A node with a score below %d of %d %s.", d.MinScore, d.MaxScore, outcome)
-		}
+		t.line("    A node with a score below %d of %d %s.", d.MinScore, d.MaxScore, outcome)
 	}
 }
 
@@ -139,11 +145,11 @@ func (t printer) fencing(p *Page) {
 			continue
 		}
 		for i, m := range n.Methods {
-			first := "first"
+			when := "first"
 			if i > 0 {
-				first = "if that fails"
+				when = "if that fails"
 			}
-			t.line("  %s, %s: %s", n.Name, first, m.Name)
+			t.line("  %s, %s: %s", n.Name, when, m.Name)
 			for _, u := range m.Devices {
 				t.line("    %s", u)
 			}
@@ -230,7 +236,7 @@ func (t printer) resource(r *Resource, depth int) {
 	if len(r.Checks) > 0 {
 		notes = append(notes, "checked "+strings.Join(r.Checks, ", "))
 	}
-	if r.Mark != "" {
+	if r.Mark != "" { // It says how the resource is recovered, if that differs from its service.
 		notes = append(notes, r.Mark)
 	}
 	if r.Shared {

@@ -38,7 +38,7 @@ const (
 // step is one thing that a service starts: a part of its own, or the promoted role of another service.
 type step struct {
 	part *part
-	// of is the clone if this step promotes part.
+	// of is the ID of the clone if this step promotes part, which then belongs to that clone. It is "" for a start.
 	of string
 }
 
@@ -63,6 +63,7 @@ func (s step) stop() event {
 	return event{s.part.id(), "stop"}
 }
 
+// first and last rely on a service having at least one step. One without resources gets a dummy primitive.
 func (s *service) first() step { return s.steps[0] }
 func (s *service) last() step  { return s.steps[len(s.steps)-1] }
 
@@ -103,8 +104,9 @@ func (t *translation) chain(s *service) {
 	}
 }
 
-// guard keeps the promoted role from the instances that are not eligible. Pacemaker adds preferences and stickiness to
-// a promotion score, and would promote an instance that its agent has never offered.
+// guard keeps the promoted role from the instances whose promotion score is missing or negative. An agent puts that
+// score into the node attribute master-ID. Pacemaker adds preferences and stickiness to it, and would otherwise
+// promote an instance that its agent has never offered.
 func (t *translation) guard(s *service) {
 	for _, p := range s.parts {
 		if !p.promotable {
@@ -114,7 +116,8 @@ func (t *translation) guard(s *service) {
 		for _, m := range p.members {
 			score := "master-" + m.id
 			r.tests = append(r.tests,
-				expression{score, "not_defined", "", ""}, expression{score, "lt", "integer", "0"})
+				expression{attribute: score, operation: "not_defined"},
+				expression{attribute: score, operation: "lt", typ: "integer", value: "0"})
 		}
 		t.locate(step{p, s.id()}, "eligible", -infinity, r)
 		t.note("Pacemaker adds preferences to the promotion scores, and moves a role when another node gets a " +
@@ -122,16 +125,20 @@ func (t *translation) guard(s *service) {
 	}
 }
 
+// colocate keeps x on the node of with, or away from it if the score is negative. influence is givesWay or "".
 func (t *translation) colocate(x, with step, score int, influence string) {
 	word := "-with-"
 	if score < 0 {
 		word = "-not-with-"
 	}
 	id := t.ids.claim(x.part.id() + word + with.part.id())
-	t.colocations = append(t.colocations,
-		colocation{id, x.part.id(), x.role(), with.part.id(), with.role(), score, influence})
+	t.colocations = append(t.colocations, colocation{
+		id: id, resource: x.part.id(), role: x.role(), with: with.part.id(), withRole: with.role(),
+		score: score, influence: influence,
+	})
 }
 
+// order adds an order constraint, unless there is one that differs only in its ID.
 func (t *translation) order(first, then event, kind string, symmetrical bool) {
 	same := func(o order) bool { return o == order{o.id, first, then, kind, symmetrical} }
 	if !slices.ContainsFunc(t.orders, same) {
@@ -140,13 +147,14 @@ func (t *translation) order(first, then event, kind string, symmetrical bool) {
 	}
 }
 
+// locate gives x a score on the nodes where a rule is true. name becomes a part of the ID of the constraint.
 func (t *translation) locate(x step, name string, score int, r rule) {
 	id := t.ids.claim(x.part.id() + "-" + name)
 	t.locations = append(t.locations, location{id: id, resource: x.part.id(), role: x.role(), score: score, rule: r})
 }
 
 func (t *translation) locateOn(x step, node string, score int) {
-	if x.role() != "" { // pcs knows roles only in rules
+	if x.role() != "" { // pcs can name a role only in a rule. #uname is the name of the node.
 		t.locate(x, "on-"+node, score, rule{tests: []expression{{"#uname", "eq", "", node}}})
 		return
 	}
@@ -162,7 +170,8 @@ type scoreTiers struct {
 	// prefer and atStart have a score for each condition.
 	prefer, atStart []int
 	// stay is the stickiness of each resource.
-	stay  int
+	stay int
+	// total is the highest sum that a node can get from the tiers so far.
 	total int
 }
 
@@ -183,7 +192,8 @@ func (l *scoreTiers) tiers(count int) []int {
 	return all
 }
 
-// rank gives the nodes of a domain a score for each priority that is worse than theirs.
+// rank gives the nodes of a domain a score for each priority that is worse than theirs. A lower number is a better
+// priority, so the numbers are negated to sort the worst one first.
 func (l *scoreTiers) rank(d *resource.Domain) {
 	var priorities []int
 	for _, n := range d.Nodes {
@@ -203,6 +213,7 @@ func (t *translation) scores(s *service) scoreTiers {
 	if s.Instances == resource.AllInstances { // it has no choice, and a score would count for the promotion
 		return l
 	}
+	// Without a domain, no node is favored. An empty restricted domain has that effect below.
 	d := cmp.Or(t.set.Domain(s.Domain), &resource.Domain{Restricted: true})
 	// Each of these functions adds the tiers of one criterion above all earlier ones, so their order is the ranking.
 	// members favours the nodes of an unrestricted domain, rank their priorities, and stay the present node.
@@ -214,6 +225,7 @@ func (t *translation) scores(s *service) scoreTiers {
 			}
 		}
 	}
+	// Each resource of the service adds its own stickiness, except for a <promote>, which is not a primitive.
 	stay := func() { l.stay = l.tier(max(len(s.members)-len(s.Promotes), 1)) }
 	rank := func() { l.rank(d) }
 	atStart := func() { l.atStart = l.tiers(len(s.PreferAtStart)) }
@@ -258,7 +270,7 @@ func (t *translation) place(s *service) {
 	}
 	for i, score := range l.atStart {
 		c := s.PreferAtStart[i]
-		if t.follows(t.find(c.Service), s, map[*service]bool{}) { // only this attribute may close a circle
+		if t.follows(t.find(c.Service), s, map[*service]bool{}) { // Only prefer_at_start can form a cycle.
 			t.note("%s: prefer_at_start=%q is left out, because that service follows this one, "+
 				"and Pacemaker cannot do both; ask for a node attribute", s.id(), c)
 			continue
@@ -274,12 +286,12 @@ func (t *translation) condition(s *service, x step, c resource.Condition, score 
 	switch {
 	case c.Combination != "":
 		t.combination(x, c, score)
-	case c.Service == "" && score == infinity: // a score of INFINITY would forbid no node
+	case c.Service == "" && score == infinity: // INFINITY would only attract, so the other nodes are banned instead.
 		c.Not = !c.Not
 		t.locate(x, "needs-"+c.Attribute, -infinity, attributeRule(c))
 	case c.Service == "":
 		t.locate(x, "prefers-"+c.Attribute, score, attributeRule(c))
-	case other == nil:
+	case other == nil: // That service is not exported.
 		t.note("%s: the condition %s is left out with that service", s.id(), c)
 	case !c.Not:
 		t.colocate(x, other.last(), score, givesWay)
@@ -337,6 +349,7 @@ func attributeRule(c resource.Condition) rule {
 func disjointCases(c resource.Condition) (cases [][]expression) {
 	if c.Combination == "" {
 		r := attributeRule(c)
+		// An "or" has two tests: "not_defined", and then a comparison.
 		switch {
 		case r.join != "or":
 			return [][]expression{r.tests}
@@ -345,36 +358,39 @@ func disjointCases(c resource.Condition) (cases [][]expression) {
 		}
 		return [][]expression{r.tests[:1], r.tests[1:]}
 	}
-	both := func(a, b [][]expression) (all [][]expression) {
-		for _, x := range a {
-			for _, y := range b {
-				all = append(all, slices.Concat(x, y))
-			}
-		}
-		return all
+	// Evaluate the operands from left to right, as && and || do. One decides an "and" if it is false, and an "or" if
+	// it is true. cases collects the ways in which some operand decides, and undecided those in which none has so far.
+	// A plain "and" or a negated "or" holds if no operand decides; the other two hold if one does.
+	undecided, isAnd := [][]expression{nil}, c.Combination.NeedsAll()
+	for _, operand := range c.Combination.Parts() {
+		deciding, notDeciding := operand, operand
+		deciding.Not = operand.Not != isAnd
+		notDeciding.Not = !deciding.Not
+		cases = append(cases, crossProduct(undecided, disjointCases(deciding))...)
+		undecided = crossProduct(undecided, disjointCases(notDeciding))
 	}
-	// Evaluate the parts from left to right, as && and || do. A part decides an "and" if it is false, and an "or" if
-	// it is true. cases collects the ways in which some part decides, and undecided those in which none has so far. A
-	// plain "and" or a negated "or" holds if no part decides; the other two hold if one does.
-	undecided, all := [][]expression{nil}, c.Combination.NeedsAll()
-	for _, part := range c.Combination.Parts() {
-		deciding := part
-		deciding.Not = part.Not != all
-		part.Not = !deciding.Not
-		cases = append(cases, both(undecided, disjointCases(deciding))...)
-		undecided = both(undecided, disjointCases(part))
-	}
-	if all != c.Not {
+	if isAnd != c.Not {
 		return undecided
 	}
 	return cases
+}
+
+// crossProduct joins each list of tests in a with each one in b. The results are the cases in which both hold.
+func crossProduct(a, b [][]expression) (all [][]expression) {
+	for _, x := range a {
+		for _, y := range b {
+			all = append(all, slices.Concat(x, y))
+		}
+	}
+	return all
 }
 
 // relate adds what a service waits for, and what waits for it.
 func (t *translation) relate(s *service) {
 	hard := s.DependMode != resource.DependSoft
 	for _, id := range s.Depend {
-		other := t.find(id)
+		other := t.find(id) // It is not nil, because a service is exported only together with those that it needs.
+		// Only a hard dependency is symmetrical, so that the stop of the other service stops this one too.
 		t.order(other.last().start(), s.first().start(), "Mandatory", hard)
 		if other.Instances != 0 && hard {
 			t.colocate(s.anchor(), other.last(), infinity, givesWay)

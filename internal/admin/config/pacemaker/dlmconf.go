@@ -1,3 +1,6 @@
+// This file generates the configuration of dlm_controld, the daemon of the distributed lock manager. That would
+// normally fence failed nodes by itself. With the agent fence_domain, it only waits until fenced has done so.
+
 package pacemaker
 
 import (
@@ -20,9 +23,11 @@ func DLMWithFenced(c *config.Config, agent string) string {
 	if p := c.DLM.Protocol; p == "tcp" || p == "sctp" {
 		fmt.Fprintf(&b, "protocol=%s\n", p)
 	}
-	for _, name := range []string{"log_debug", "enable_fencing", "enable_plock", "plock_debug", "plock_rate_limit",
-		"plock_ownership",
-		"drop_resources_time", "drop_resources_count", "drop_resources_age"} {
+	// These options have the same names in both files. If <dlm> and <gfs_controld> both set one, <dlm> wins.
+	for _, name := range []string{
+		"log_debug", "enable_fencing", "enable_plock", "plock_debug", "plock_rate_limit", "plock_ownership",
+		"drop_resources_time", "drop_resources_count", "drop_resources_age",
+	} {
 		for _, element := range []string{"dlm", "gfs_controld"} {
 			if e := c.Doc.Root.Child(element); e != nil && e.Get(name) != "" {
 				fmt.Fprintf(&b, "%s=%s\n", name, word(e.Get(name)))

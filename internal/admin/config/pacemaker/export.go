@@ -8,6 +8,10 @@
 // A fence device becomes one stonith resource, with a map from nodes to plugs,
 // for all nodes whose device lines differ in the plug alone; methods become
 // levels of the topology.
+//
+// In cluster.conf, a node has methods, which are tried in order. A method has device lines (config.Device), which must
+// all succeed. Each line refers to a fence device (config.FenceDevice), and adds options such as the plug, which is
+// the node's name on that device. "stonith" is Pacemaker's word for fencing.
 package pacemaker
 
 import (
@@ -97,6 +101,7 @@ func Export(c *config.Config, format string, opt Options) (string, error) {
 	return x.text(), nil
 }
 
+// exporter is one call of Export. The embedded model has the services: its parts are Pacemaker's resources.
 type exporter struct {
 	Options
 	model
@@ -137,7 +142,7 @@ type level struct {
 	devices []string
 }
 
-// checkNames looks whether all names are plain words: they stand in commands.
+// checkNames checks that all names are plain words, because they go into shell commands without quotes.
 func (x *exporter) checkNames() error {
 	plain := func(at xmldoc.Pos, what, name string) error {
 		if strings.ContainsAny(name, " '\"`$&|;<>()*?[]{}#~!\\") || strings.ContainsFunc(name, unicode.IsControl) {
@@ -262,7 +267,8 @@ func (x *exporter) switchesOnAgain(m config.Method, device string) bool {
 	return slices.ContainsFunc(m.Devices, func(d config.Device) bool { return d.Name == device && x.switchesOn(d) })
 }
 
-// passed returns the options of a node's device without the false switches, which fenced would leave out too.
+// passed returns the options that fenced would pass to the agent of a node's device. It leaves out switches with a
+// false value, which some agents must not get at all.
 func (x *exporter) passed(d config.Device, fd config.FenceDevice) config.FenceOptions {
 	return config.FenceOptions(slices.Concat(d.Args, fd.Args)).WithoutFalseSwitches(func() config.FenceSwitches {
 		if x.Switches == nil {
@@ -386,11 +392,11 @@ func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 		if a.Value == "" || !hasSecret {
 			continue
 		}
-		name, named := secrets.Named(a.Value)
+		name, named := secrets.Named(a.Value) // The value may be a reference to a file in secrets.Dir.
 		fd := x.conf.FenceDevice(device)
 		ourAgent := fd != nil && config.FenceAgentNamed(fd.Agent).Builtin
 		if named && ourAgent {
-			continue // the agent reads it
+			continue // Our agents resolve the reference themselves, and it reveals nothing.
 		}
 		if named {
 			addOnce(&x.notes, fmt.Sprintf("%s is the content of %s/%s.", variable(device, a.Name), secrets.Dir, name))
@@ -479,7 +485,8 @@ func (x *exporter) needsLevels() bool {
 	return false
 }
 
-// dropFencingEnabled works with every Pacemaker. To set that property would not: older tools refuse its name.
+// dropFencingEnabled deletes the property fencing-enabled, so that stonith-enabled counts. That works with every
+// Pacemaker. Setting it to true would not, because older tools refuse its name.
 const dropFencingEnabled = "# Since Pacemaker 3.0.2, fencing-enabled overrides stonith-enabled.\n" +
 	"crm_attribute --type crm_config --name fencing-enabled --delete\n"
 
@@ -617,7 +624,8 @@ func writeXML(b *strings.Builder, e *xmldoc.Element, depth int) {
 	b.WriteString(indent + "</" + e.Name + ">\n")
 }
 
-// comments are the notes and what is to be said about passwords.
+// comments returns the lines at the top of the output: a title, the warnings about passwords, and the notes. where
+// says where a password would end up.
 func (x *exporter) comments(where string) []string {
 	out := []string{fmt.Sprintf("Fencing of the cluster %s, cluster.conf version %d.", x.conf.Name, x.conf.Version)}
 	if len(x.parts) > 0 {
@@ -681,51 +689,68 @@ func (x *exporter) dlm() {
 	}
 	x.b.WriteString("\n# Where fenced runs, it does the fencing, and dlm_controld waits for it:\n" +
 		"# fence_all /usr/sbin/fence_domain\n# Without it, dlm_controld does the same by itself:\n")
-	var devices, connects, unfence []string
 	if x.hasFenceRace() {
 		x.note("fence_race=%q has no equivalent: give the devices of one node a delay", x.conf.FenceDaemon.Race)
 	}
+	var fencing dlmFencing
 	for _, n := range x.conf.Nodes {
-		if len(n.Methods) == 0 {
-			x.note("node %s has no method: nothing can fence it", n.Name)
-		}
-		if n.FenceDelay > 0 {
-			x.note("node %s: the delay of its fence element has no equivalent; its devices may have one, "+
-				"if their agents know it", n.Name)
-		}
-		last := -1 // the highest index in devices that this node has used so far
-		for mi, m := range n.Methods {
-			lines := x.dlmMethod(n, m)
-			for di, l := range lines {
-				name := l.device
-				prefix := fmt.Sprintf("connect %s node=%d", name, n.ID)
-				otherPlug := func(c string) bool { return c != prefix+l.own && strings.HasPrefix(c+" ", prefix+" ") }
-				// dlm_controld runs devices together if their names differ only after a colon. A single device keeps
-				// its name, unless the node is already connected to it with other arguments.
-				if len(lines) > 1 {
-					name = fmt.Sprintf("%s_%d:%d", n.Name, mi+1, di+1)
-				} else if slices.ContainsFunc(connects, otherPlug) {
-					name = fmt.Sprintf("%s_%d", n.Name, mi+1)
-				}
-				line := fmt.Sprintf("device %s %s%s", name, l.agent, l.args)
-				addOnce(&devices, line)
-				addOnce(&connects, fmt.Sprintf("connect %s node=%d%s", name, n.ID, l.own))
-				if at := slices.Index(devices, line); at < last {
-					x.note("node %s: its devices are tried in the order in which they appear here, "+
-						"not in that of its methods", n.Name)
-				} else {
-					last = at
-				}
-			}
-		}
-		for _, dev := range n.Unfence {
-			addOnce(&unfence, dev.Name)
-		}
+		x.addDLMNode(&fencing, n)
 	}
-	x.writeDLMDevices(devices, connects, unfence)
+	x.writeDLMDevices(fencing.devices, fencing.connects, fencing.unfence)
 }
 
-// writeDLMDevices writes the lines of the devices and their connections. unfence has names of devices.
+// dlmFencing collects the fencing of dlm.conf: the "device" lines, the "connect" lines, and the names of the devices
+// that unfence.
+type dlmFencing struct{ devices, connects, unfence []string }
+
+// addDLMNode adds the devices of a node's methods, and connects the node to them.
+func (x *exporter) addDLMNode(to *dlmFencing, n config.Node) {
+	if len(n.Methods) == 0 {
+		x.note("node %s has no method: nothing can fence it", n.Name)
+	}
+	if n.FenceDelay > 0 {
+		x.note("node %s: the delay of its fence element has no equivalent; its devices may have one, "+
+			"if their agents know it", n.Name)
+	}
+	last := -1 // This is the highest index in to.devices that the node has used so far.
+	for methodIndex, m := range n.Methods {
+		lines := x.dlmMethod(n, m)
+		for lineIndex, l := range lines {
+			// dlm_controld runs devices together if their names differ only after a colon. A single device keeps its
+			// name, unless the node is already connected to it with other arguments.
+			name := l.device
+			if len(lines) > 1 {
+				name = fmt.Sprintf("%s_%d:%d", n.Name, methodIndex+1, lineIndex+1)
+			} else if to.connectsOtherwise(n, l) {
+				name = fmt.Sprintf("%s_%d", n.Name, methodIndex+1)
+			}
+			device := fmt.Sprintf("device %s %s%s", name, l.agent, l.args)
+			addOnce(&to.devices, device)
+			addOnce(&to.connects, fmt.Sprintf("connect %s node=%d%s", name, n.ID, l.own))
+			at := slices.Index(to.devices, device)
+			if at < last { // An earlier node has put this device further up in the file.
+				x.note("node %s: its devices are tried in the order in which they appear here, "+
+					"not in that of its methods", n.Name)
+			} else {
+				last = at
+			}
+		}
+	}
+	for _, dev := range n.Unfence {
+		addOnce(&to.unfence, dev.Name)
+	}
+}
+
+// connectsOtherwise reports whether a node is already connected to the device of l, with other arguments than l has.
+func (f *dlmFencing) connectsOtherwise(n config.Node, l dlmLine) bool {
+	prefix := fmt.Sprintf("connect %s node=%d", l.device, n.ID)
+	return slices.ContainsFunc(f.connects, func(c string) bool {
+		return c != prefix+l.own && strings.HasPrefix(c+" ", prefix+" ") // The blanks tell node=1 from node=10.
+	})
+}
+
+// writeDLMDevices writes the lines of the devices and their connections. The second word of each line is the name of
+// its device. unfence has only such names.
 func (x *exporter) writeDLMDevices(devices, connects, unfence []string) {
 	for _, name := range unfence {
 		if !slices.ContainsFunc(devices, func(d string) bool { return strings.Fields(d)[1] == name }) {
@@ -747,8 +772,8 @@ func (x *exporter) writeDLMDevices(devices, connects, unfence []string) {
 	}
 }
 
-// dlmLine is a device of a method: the agent with its arguments, and those of the
-// node.
+// dlmLine is a device of a method. args are the arguments of the fence device, and own are those of the node. Each
+// argument begins with a blank.
 type dlmLine struct{ device, agent, args, own string }
 
 // dlmMethod returns the lines of a method. It returns none, and adds a note, if a part of it cannot be written.

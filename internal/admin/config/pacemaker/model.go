@@ -14,7 +14,8 @@ import (
 // This file has the model of the exported services, and writes it in three formats: the methods pcs and crm write the
 // commands of those tools, and the methods cib write XML.
 
-// model is what Pacemaker gets besides the fencing, in its own terms. It has a writer for each format.
+// model is what Pacemaker gets besides the fencing. It uses Pacemaker's terms: a primitive is a single resource, and
+// the CIB is the configuration as XML.
 type model struct {
 	properties  args
 	nodes       []node
@@ -76,16 +77,18 @@ type operation struct {
 	level int
 }
 
-// words returns the attributes as both commands take them.
-func (o operation) words() args {
-	all := slices.Clone(o.attrs)
+// words returns the attributes and the parameters in one list, as pcs and crm take them.
+func (o operation) words() args { return slices.Concat(o.attrs, o.params()) }
+
+// params returns the parameters that the operation gives its agent.
+func (o operation) params() (all args) {
 	if o.level > 0 {
 		all.add("OCF_CHECK_LEVEL", strconv.Itoa(o.level))
 	}
 	return all
 }
 
-// location has a node or a rule.
+// location is a location constraint. It has either a node or a rule.
 type location struct {
 	id, resource, role, node string
 	score                    int
@@ -112,7 +115,8 @@ func (c colocation) element(constraints *xmldoc.Element) *xmldoc.Element {
 		"with-rsc", c.with, "with-rsc-role", c.withRole, "score", scoreText(c.score), "influence", c.influence)
 }
 
-// event is an action of a resource. It is always named: in an order, the default of the second one is the first.
+// event is one side of an order: a resource, and the name of its action. The name is always written, because Pacemaker
+// would otherwise use the action of the first side for the second one too.
 type event struct{ resource, name string }
 
 type order struct {
@@ -125,7 +129,8 @@ type order struct {
 // ids are the ids of a CIB that are in use.
 type ids map[string]bool
 
-// claim takes the first name that is free, or the last one with a number. It replaces what XML forbids in an id.
+// claim reserves and returns the first of the names that is free. If none is, it tries the last one with "-2", "-3"
+// and so on. It replaces what XML forbids in an id.
 func (taken ids) claim(names ...string) string {
 	for i := 0; ; i++ {
 		id := strings.Map(func(r rune) rune {
@@ -171,7 +176,7 @@ func optional(name, value string) string {
 	return quote(name, value)
 }
 
-// text returns the rule for the shell. compare joins an operation and a type.
+// text returns the rule for the shell. compare writes an operation with its type, which pcs and crm do differently.
 func (r rule) text(compare func(operation, typ string) string) string {
 	var all []string
 	for _, e := range r.tests {
@@ -187,6 +192,7 @@ func (r rule) text(compare func(operation, typ string) string) string {
 	return strings.Join(all, " "+r.join+" ")
 }
 
+// pcs writes the model as commands of pcs.
 func (m *model) pcs(b *strings.Builder) {
 	command := func(start string, list args) {
 		if len(list) > 0 {
@@ -214,7 +220,7 @@ func (m *model) pcs(b *strings.Builder) {
 			command("pcs resource meta "+p.group, p.meta)
 		}
 	}
-	m.gap(b)
+	m.separateConstraints(b)
 	for _, l := range m.locations {
 		if l.node != "" { // "location add" would take an id, but pcs 0.11 and 0.12 want its score in different ways
 			line(b, "pcs constraint location", l.resource, "prefers", l.node+"="+scoreText(l.score))
@@ -234,8 +240,8 @@ func (m *model) pcs(b *strings.Builder) {
 	}
 }
 
-// gap puts an empty line in front of the constraints.
-func (m *model) gap(b *strings.Builder) {
+// separateConstraints writes an empty line if constraints follow.
+func (m *model) separateConstraints(b *strings.Builder) {
 	if len(m.locations)+len(m.colocations)+len(m.orders) > 0 {
 		b.WriteString("\n")
 	}
@@ -250,6 +256,7 @@ func operations(all []operation) string {
 	return strings.Join(lines, " ")
 }
 
+// crm writes the model as commands of crmsh. It fails for a parameter that cannot be written for crmsh.
 func (m *model) crm(b *strings.Builder) error {
 	if len(m.properties) > 0 {
 		line(b, section("crm configure property", m.properties))
@@ -267,7 +274,7 @@ func (m *model) crm(b *strings.Builder) error {
 			return err
 		}
 	}
-	m.gap(b)
+	m.separateConstraints(b)
 	score := func(n int) string { return strings.Replace(scoreText(n), "INFINITY", "inf", 1) + ":" }
 	inRole := func(id, role string) string { return strings.TrimSuffix(id+":"+role, ":") }
 	for _, l := range m.locations {
@@ -322,7 +329,8 @@ func (p *part) crm(b *strings.Builder) error {
 	return nil
 }
 
-// add appends an element. It leaves out attributes without a value, except in an <nvpair>.
+// add appends an element. attrs are pairs of a name and a value. It leaves out attributes without a value, except in
+// an <nvpair>.
 func add(parent *xmldoc.Element, name string, attrs ...string) *xmldoc.Element {
 	var kept []string
 	for pair := range slices.Chunk(attrs, 2) {
@@ -333,7 +341,7 @@ func add(parent *xmldoc.Element, name string, attrs ...string) *xmldoc.Element {
 	return parent.Append(xmldoc.NewElement(name, kept...))
 }
 
-// values appends a set of values to an element, if there are any.
+// values appends a set of <nvpair> to parent, unless list is empty. name is that of the set, such as meta_attributes.
 func (taken ids) values(parent *xmldoc.Element, name, id string, list args) {
 	if len(list) == 0 {
 		return
@@ -351,7 +359,7 @@ func (m *model) cib(root *xmldoc.Element, taken ids) {
 	fencing := args{{Name: "stonith-enabled", Value: "true"}, {Name: "fencing-enabled", Value: "true"}}
 	taken.values(add(root, "crm_config"), "cluster_property_set", "cib-bootstrap-options",
 		append(fencing, m.properties...))
-	section := func(name string) *xmldoc.Element {
+	child := func(name string) *xmldoc.Element {
 		if e := root.Child(name); e != nil {
 			return e
 		}
@@ -359,21 +367,21 @@ func (m *model) cib(root *xmldoc.Element, taken ids) {
 	}
 	for _, n := range m.nodes {
 		id := strconv.Itoa(n.id)
-		e := add(section("nodes"), "node", "id", id, "uname", n.name)
+		e := add(child("nodes"), "node", "id", id, "uname", n.name)
 		taken.values(e, "instance_attributes", "nodes-"+id, n.attributes)
 		taken.values(e, "utilization", "nodes-"+id+"-utilization", n.utilization)
 	}
 	for _, p := range m.parts {
-		p.cib(section("resources"), taken)
+		p.cib(child("resources"), taken)
 	}
 	for _, l := range m.locations {
-		l.cib(section("constraints"), taken)
+		l.cib(child("constraints"), taken)
 	}
 	for _, c := range m.colocations {
-		c.element(section("constraints"))
+		c.element(child("constraints"))
 	}
 	for _, o := range m.orders {
-		add(section("constraints"), "rsc_order", "id", o.id, "first", o.first.resource, "first-action", o.first.name,
+		add(child("constraints"), "rsc_order", "id", o.id, "first", o.first.resource, "first-action", o.first.name,
 			"then", o.then.resource, "then-action", o.then.name, "kind", o.kind,
 			"symmetrical", strconv.FormatBool(o.symmetrical))
 	}
@@ -406,7 +414,7 @@ func (p *part) cib(resources *xmldoc.Element, taken ids) {
 			for _, a := range o.attrs {
 				attrs = append(attrs, a.Name, a.Value)
 			}
-			taken.values(add(list, "op", attrs...), "instance_attributes", id+"-params", o.words()[len(o.attrs):])
+			taken.values(add(list, "op", attrs...), "instance_attributes", id+"-params", o.params())
 		}
 	}
 }

@@ -3,6 +3,10 @@
 // A part is what a constraint can name: a primitive, a group, or a clone of one of these. Most services become one
 // part. A service is split into several where it has a <promote>, or where only some of its resources can be promoted.
 // Whatever has no equivalent becomes a note, which is a comment in the output.
+//
+// A service that runs on several nodes has Instances, and becomes a clone. Another service can promote one of those
+// instances with a <promote> among its resources, which becomes the promoted role of the clone. The model is
+// Pacemaker's configuration, before it is printed.
 
 package pacemaker
 
@@ -46,7 +50,8 @@ func (s *service) id() string { return s.Node.ID() }
 // translation makes the model of the services.
 type translation struct {
 	*exporter
-	set  *resource.Set
+	set *resource.Set
+	// kept are the services that are exported.
 	kept []*service
 	// primitiveIDs has the id of each resource.
 	primitiveIDs map[*resource.Node]string
@@ -59,7 +64,7 @@ func (x *exporter) services() {
 		x.note("%s is left out: %s", f.ID, x.conf.Redactor().Text(f.Why.Message()))
 	}
 	t := translation{exporter: x, set: set, primitiveIDs: map[*resource.Node]string{}}
-	for _, r := range x.all {
+	for _, r := range x.all { // The fence devices already have their ids, which no other resource may take.
 		x.ids.claim(r.name)
 	}
 	t.choose()
@@ -82,15 +87,15 @@ func (x *exporter) services() {
 		t.split(s)
 	}
 	for _, s := range t.kept {
-		t.chain(s)
+		t.chain(s) // It ties the parts of a service together, and may name those of another one.
 	}
 	for _, s := range t.kept {
-		t.guard(s)
-		t.place(s)
-		t.relate(s)
+		t.guard(s)  // Only an instance with a promotion score may be promoted.
+		t.place(s)  // It adds the failover domain and the conditions.
+		t.relate(s) // It adds the dependencies between services.
 	}
-	t.nodes()
-	t.rest()
+	t.addNodes()
+	t.noteSections()
 }
 
 // find returns a service that is exported, or nil.
@@ -107,12 +112,7 @@ func (t *translation) find(id string) *service {
 func (t *translation) choose() {
 	for _, top := range t.set.Tree {
 		s := &service{Node: top, Service: top.Service(), Relations: t.set.Relations(top)}
-		resource.OperateNode(resource.Validate, top, resource.Shell{Run: func(c resource.Call) int {
-			if c.Node.Resource.Rule.Type != "service" {
-				s.members = append(s.members, c.Node)
-			}
-			return 0
-		}})
+		s.members = membersOf(top)
 		t.kept = append(t.kept, s)
 	}
 	// An earlier service may need the dropped one, so each round checks all services again.
@@ -124,6 +124,17 @@ func (t *translation) choose() {
 			t.find(id).promoter = s // It exists: obstacle has dropped each service that needs a missing one.
 		}
 	}
+}
+
+// membersOf returns the resources of a service in the order of a start. Its walk only visits them, and runs no agent.
+func membersOf(top *resource.Node) (members []*resource.Node) {
+	resource.OperateNode(resource.Validate, top, resource.Shell{Run: func(c resource.Call) int {
+		if c.Node.Resource.Rule.Type != "service" {
+			members = append(members, c.Node)
+		}
+		return 0
+	}})
+	return members
 }
 
 // dropOne removes the first service that cannot be exported from t.kept, and reports whether there was one.
@@ -219,14 +230,15 @@ func (t *translation) split(s *service) {
 	for _, p := range s.parts {
 		t.wrap(s, p)
 	}
-	if len(s.Uses) > 0 && len(s.parts) > 0 {
+	if len(s.Uses) > 0 && len(s.parts) > 0 { // The first primitive stands for what the whole service uses.
 		s.parts[0].members[0].utilization = amounts(s.Uses)
 	}
-	t.noteRest(s)
+	t.noteDifferences(s)
 	t.parts = append(t.parts, s.parts...)
 }
 
-// wrap gives a part its group, its clone and its meta attributes.
+// wrap gives a part its group, its clone and its meta attributes. A part has at least one member, and only a service
+// with a promoter has promotable parts.
 func (t *translation) wrap(s *service, p *part) {
 	name := s.Node.Resource.Name()
 	groupKeepsName := len(s.parts) == 1 && p.members[0].id != name // The group gets the name of the service.
@@ -268,7 +280,8 @@ func (t *translation) wrap(s *service, p *part) {
 		p.meta.add("resource-stickiness", strconv.Itoa(stay))
 	}
 	p.meta = append(p.meta, s.limit(s.Node).meta()...)
-	if p.id() == p.members[0].id { // it has one set of meta attributes, and its own values count
+	// A primitive without a group or a clone takes the meta attributes of the part, unless it has its own values.
+	if p.id() == p.members[0].id {
 		own := &p.members[0].meta
 		for _, a := range p.meta {
 			if !slices.ContainsFunc(*own, func(b config.Arg) bool { return a.Name == b.Name }) {
@@ -377,7 +390,7 @@ func within(n *resource.Node, has func(*resource.Node) bool) bool {
 func isIndependent(n *resource.Node) bool { return n.Independent }
 func isNonCritical(n *resource.Node) bool { return n.NonCritical }
 
-// primitive makes the primitive of a resource.
+// primitive makes the primitive of a resource for the part in. It sets in.notify if the agent wants notifications.
 func (t *translation) primitive(s *service, n *resource.Node, in *part) *primitive {
 	p := &primitive{id: t.primitiveIDs[n], agent: "ocf:haobox:" + n.Resource.Rule.Type}
 	get := n.Get
@@ -410,6 +423,7 @@ func (t *translation) primitive(s *service, n *resource.Node, in *part) *primiti
 	}
 	p.operations = append(p.operations, t.monitors(s, n, in.promotable)...)
 	if l := s.limit(n); l != s.limit(s.Node) {
+		// Without a threshold of its own, the primitive would inherit that of its group or clone.
 		l.failures = cmp.Or(l.failures, infinity)
 		p.meta = append(p.meta, l.meta()...)
 	}
@@ -429,6 +443,8 @@ func (t *translation) notifies(a resource.OCFAgent) bool {
 	return rule == nil || rule.HasAction(resource.ActionNotify)
 }
 
+// ocfParams returns the attributes of an <ocf> that are meant for its agent. They are those that <ocf> itself does not
+// declare.
 func ocfParams(n *resource.Node) (all args) {
 	for _, v := range n.Values() {
 		if n.Resource.Rule.Param(v.Name) == nil {
@@ -438,12 +454,12 @@ func ocfParams(n *resource.Node) (all args) {
 	return all
 }
 
-// nativeParams returns what one of our agents cannot find out by itself under Pacemaker. That has no tree to inherit
-// from, and no services.
+// nativeParams returns the parameters for one of haobox's own agents, without those that the agent finds out by
+// itself. Inherited values are written out, because Pacemaker has no resource tree to inherit from.
 func nativeParams(n *resource.Node, id string) (all args) {
 	rules := resource.Builtin() // with the defaults of the agents, not those of <resource-defaults>
 	for _, v := range n.Values() {
-		p := rules.Find(n.Resource.Rule.Type).Param(v.Name)
+		p := rules.Find(n.Resource.Rule.Type).Param(v.Name) // Only an <ocf> has values that its type does not declare.
 		ofWholeService := n.Parent == nil && v.Name != "name"
 		switch {
 		case v.Value == "", v.Value == p.Default, p.Inherit == "service%name":
@@ -493,7 +509,7 @@ func (t *translation) timeout(n *resource.Node, a resource.Action) string {
 
 // operation returns an operation that is not repeated.
 func (t *translation) operation(s *service, n *resource.Node, name string) operation {
-	ours, _, _ := strings.Cut(name, "_") // migrate
+	ours, _, _ := strings.Cut(name, "_") // Both migrate_to and migrate_from are our action migrate.
 	a := resource.Action{Name: ours}
 	if i := slices.IndexFunc(n.Actions, func(a resource.Action) bool { return a.Name == ours }); i >= 0 {
 		a = n.Actions[i]
@@ -536,8 +552,8 @@ func (t *translation) monitors(s *service, n *resource.Node, promotable bool) (a
 	return all
 }
 
-// noteRest says what Pacemaker does in another way for a service.
-func (t *translation) noteRest(s *service) {
+// noteDifferences says what Pacemaker does in another way for a service.
+func (t *translation) noteDifferences(s *service) {
 	say := func(applies bool, format string, args ...any) {
 		if applies {
 			t.note("%s: %s", s.id(), fmt.Sprintf(format, args...))
@@ -573,8 +589,8 @@ func amounts(list []resource.Amount) (all args) {
 	return all
 }
 
-// nodes adds the attributes and the capacities of the nodes.
-func (t *translation) nodes() {
+// addNodes adds the attributes and the capacities of the nodes.
+func (t *translation) addNodes() {
 	for _, n := range t.conf.Nodes {
 		capacity, _ := resource.ParseAmounts(n.Capacity) // the validator reports it
 		if len(capacity) > 0 || len(n.Attributes) > 0 {
@@ -587,8 +603,8 @@ func (t *translation) nodes() {
 	}
 }
 
-// rest names the other sections of the file that Pacemaker does not get.
-func (t *translation) rest() {
+// noteSections names the other sections of the file that Pacemaker does not get.
+func (t *translation) noteSections() {
 	root := t.conf.Doc.Root
 	if t.conf.Qdevice != nil {
 		t.note("<qdevice> belongs to corosync.conf: keep that file, and enable corosync-qdevice.service")

@@ -12,8 +12,8 @@ import (
 
 const gfs2Page = "/usr/share/doc/haobox/gfs2.md"
 
-// gfs2 says what GFS2 needs now, or replaces it with XFS on a volume group that moves with
-// its service.
+// gfs2 adds a row to the migration's report for each GFS2 file system, because RHEL 10 has no GFS2. With
+// --without-gfs2, it replaces the file system with XFS on a volume group that moves with its service.
 func (g *migration) gfs2(c *config.Config) {
 	set := c.Set(g.machine.Rules.Clone())
 	for _, r := range set.Resources {
@@ -29,19 +29,23 @@ func (g *migration) gfs2(c *config.Config) {
 	}
 }
 
-// mapperName matches a logical volume of the device mapper. The group is its volume group.
+// mapperName matches /dev/mapper/GROUP-VOLUME, and captures GROUP. A hyphen within either name is doubled there.
 var mapperName = regexp.MustCompile(`^/dev/mapper/((?:[^-/]|--)+)-[^-]`)
 
 // volumeGroup returns the volume group that a resource uses, or "".
 func volumeGroup(r *resource.Resource) string {
 	device := r.Value("device")
-	if m := mapperName.FindStringSubmatch(device); m != nil && !strings.Contains(device, "-part") {
+	isPartition := strings.Contains(device, "-part") // /dev/mapper/mpatha-part1 only looks like a logical volume.
+	m := mapperName.FindStringSubmatch(device)
+	if m != nil && !isPartition {
 		return strings.ReplaceAll(m[1], "--", "-")
 	}
-	f := strings.Split(device, "/")
-	inDevFolder := len(f) == 4 && f[1] == "dev"
-	if inDevFolder && !slices.Contains([]string{"mapper", "md", "mpath", "block", "cciss"}, f[2]) {
-		return f[2]
+	// The other name of a logical volume is /dev/GROUP/VOLUME.
+	parts := strings.Split(device, "/")
+	inDevFolder := len(parts) == 4 && parts[1] == "dev"
+	otherFolders := []string{"mapper", "md", "mpath", "block", "cciss"}
+	if inDevFolder && !slices.Contains(otherFolders, parts[2]) {
+		return parts[2]
 	}
 	return r.Value("vg_name")
 }
@@ -50,8 +54,10 @@ func volumeGroup(r *resource.Resource) string {
 // one node, so that is refused if several services use the volume group.
 func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 	group := volumeGroup(r)
+	// uses are the elements that define r in a service, or refer to it. services has an entry for each resource on the
+	// volume group, including r, so the same service may be there several times in a row.
 	var services, uses []*xmldoc.Element
-	managed := false
+	hadLVM := false
 	for _, top := range set.Tree {
 		top.All(func(n *resource.Node) {
 			if n.Resource == r {
@@ -59,12 +65,12 @@ func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 			}
 			if volumeGroup(n.Resource) == group {
 				services = append(services, top.Elem)
-				managed = managed || n.Resource.Rule.Type == "lvm"
+				hadLVM = hadLVM || n.Resource.Rule.Type == "lvm"
 			}
 		})
 	}
 	refuse := func(why, fix string) {
-		g.missing[id(r)] = true
+		g.missing[id(r)] = true // This marks the resource as one that does not work.
 		g.addRow(Wrong, r.Elem, id(r), "cannot be converted to XFS: "+why, "", fix)
 	}
 	switch {
@@ -79,10 +85,11 @@ func (g *migration) toXFS(set *resource.Set, r *resource.Resource) {
 			"merge the services, give each its own volume group, or share the files with NFS")
 		return
 	}
-	added := slices.ContainsFunc(services[0].ChildrenNamed("lvm"), func(e *xmldoc.Element) bool {
+	// Exactly one service is left. It may have got its <lvm> from an earlier call, which set.Tree does not show.
+	gotLVM := slices.ContainsFunc(services[0].ChildrenNamed("lvm"), func(e *xmldoc.Element) bool {
 		return e.Get("vg_name") == group
 	})
-	if !managed && !added {
+	if !hadLVM && !gotLVM {
 		services[0].Prepend(xmldoc.NewElement("lvm", "name", group, "vg_name", group))
 	}
 	uses[0].Rename("fs")

@@ -5,7 +5,7 @@
 //	fmt.Print(rhel6.Text(r.Rows))
 //	os.WriteFile("new.conf", r.Doc.Bytes(), 0o640)
 //
-// The rules are in rules.go; what is wrong with a file, package config knows.
+// The rules in rules.go correct a copy of the file. Package config then finds the faults that are left.
 package rhel6
 
 import (
@@ -67,8 +67,7 @@ type Machine struct {
 // Result is the answer for one file.
 type Result struct {
 	Rows []Row
-	// Doc is the corrected file. Comments, order, and what nobody knows are those of
-	// the original.
+	// Doc is the corrected file. It keeps the comments, the order and the unknown elements of the original.
 	Doc *xmldoc.Document
 }
 
@@ -97,20 +96,21 @@ func New(doc *xmldoc.Document, m Machine) *Result {
 	if slices.ContainsFunc(g.rows, func(r Row) bool { return r.Corrected != "" }) {
 		config.Bump(g.doc)
 	}
-	g.faults()
+	g.reportCorrectedFile()
 	slices.SortStableFunc(g.rows, func(a, b Row) int {
 		return cmp.Or(slices.Index(verdicts, a.Verdict)-slices.Index(verdicts, b.Verdict), a.Line-b.Line)
 	})
-	return &Result{g.rows, g.doc}
+	return &Result{Rows: g.rows, Doc: g.doc}
 }
 
 // addRow adds a row about an element.
 func (g *migration) addRow(v Verdict, e *xmldoc.Element, what, text, corrected, fix string) {
-	g.rows = append(g.rows, Row{v, e.Pos().Line, what, text, corrected, fix})
+	g.rows = append(g.rows,
+		Row{Verdict: v, Line: e.Pos().Line, What: what, Text: text, Corrected: corrected, Fix: fix})
 }
 
-// faults reports what is wrong with the corrected file, and then what works.
-func (g *migration) faults() {
+// reportCorrectedFile adds rows for what is wrong with the corrected file, and then for what works.
+func (g *migration) reportCorrectedFile() {
 	c := config.Decode(g.doc)
 	report := config.Validate(g.doc, config.Options{Rules: g.machine.Rules})
 	for _, i := range report.Issues {
@@ -121,7 +121,8 @@ func (g *migration) faults() {
 				})
 		}
 	}
-	if report.Joinable() {
+	if report.Joinable() { // The file has no fatal fault, so a node could start with it.
+		// Assume that corosync's key exists: a missing key is no fault of the file.
 		_, notes := corosyncconf.Translate(c, corosyncconf.Options{HaveKey: true})
 		for _, n := range notes {
 			v := Changed
@@ -130,8 +131,13 @@ func (g *migration) faults() {
 			}
 			g.rows = append(g.rows, Row{Verdict: v, Line: n.Pos.Line, What: "corosync", Text: n.Text})
 		}
-		g.works(c)
+		g.reportWorkingCluster(c)
 	}
+	g.reportWorkingServices(c)
+}
+
+// reportWorkingServices adds a row for each service that has all its agents, with the types of its resources.
+func (g *migration) reportWorkingServices(c *config.Config) {
 	set, _ := c.Services(g.machine.Rules) // The services that it leaves out have their rows from Validate.
 	for _, top := range set.Tree {
 		whole, parts := true, []string{}
@@ -147,9 +153,9 @@ func (g *migration) faults() {
 	}
 }
 
-// works reports members, votes and fencing.
-func (g *migration) works(c *config.Config) {
-	const present = 0 // Then the quorum follows from the expected votes alone.
+// reportWorkingCluster adds rows for the nodes and their votes, the quorum disk, and the fence devices that work.
+func (g *migration) reportWorkingCluster(c *config.Config) {
+	const present = 0 // With no count of present votes, Quorum goes by the expected votes of cluster.conf alone.
 	votes := fmt.Sprintf("%s; quorum is %d of %s",
 		phrase.Count(len(c.Nodes), "node"), c.Quorum(present), phrase.Count(c.NodeVotes()+c.DeviceVotes(), "vote"))
 	g.addRow(Works, g.doc.Root.Child("clusternodes"), "clusternodes", votes, "", "")
@@ -175,24 +181,24 @@ func (g *migration) works(c *config.Config) {
 // each line.
 func Text(rows []Row) string {
 	var b strings.Builder
-	line, what := 0, 0 // the widths of these two columns
-	n, corrected := map[Verdict]int{}, 0
+	lineWidth, whatWidth := 0, 0
+	count, corrected := map[Verdict]int{}, 0
 	for _, r := range rows {
-		line, what = max(line, len(strconv.Itoa(r.Line))), max(what, len(r.What))
-		n[r.Verdict]++
+		lineWidth, whatWidth = max(lineWidth, len(strconv.Itoa(r.Line))), max(whatWidth, len(r.What))
+		count[r.Verdict]++
 		if r.Corrected != "" {
 			corrected++
 		}
 	}
 	const widestWhat = 40 // A longer path shifts only its own line.
-	what = min(what, widestWhat)
-	indent := len("CHANGED  line ") + line + len("  ") + what + len("  ") // where the text of a row begins
+	whatWidth = min(whatWidth, widestWhat)
+	indent := len("CHANGED  line ") + lineWidth + len("  ") + whatWidth + len("  ") // where the text of a row begins
 	for _, r := range rows {
 		word := strings.ToUpper(string(r.Verdict))
 		if r.Verdict == Works {
 			word = string(r.Verdict)
 		}
-		fmt.Fprintf(&b, "%-7s  line %-*d  %-*s  %s\n", word, line, r.Line, what, r.What, r.Text)
+		fmt.Fprintf(&b, "%-7s  line %-*d  %-*s  %s\n", word, lineWidth, r.Line, whatWidth, r.What, r.Text)
 		for _, more := range []struct{ sign, text string }{{"corrected:", r.Corrected}, {"->", r.Fix}} {
 			if more.text != "" {
 				fmt.Fprintf(&b, "%*s%s %s\n", indent, "", more.sign, more.text)
@@ -200,6 +206,6 @@ func Text(rows []Row) string {
 		}
 	}
 	fmt.Fprintf(&b, "\n%d wrong, %d missing, %d changed, %d as before; %s corrected.\n",
-		n[Wrong], n[Missing], n[Changed], n[Works], phrase.Count(corrected, "place"))
+		count[Wrong], count[Missing], count[Changed], count[Works], phrase.Count(corrected, "place"))
 	return b.String()
 }

@@ -1,3 +1,13 @@
+// This file has the rules that check a cluster.conf of RHEL 6. Each rule corrects g.doc where it can, and reports each
+// finding with
+//
+//	g.addRow(verdict, element, what, text, corrected, fix)
+//
+// what names the element, and text says what differs. corrected is the change that the rule has made, and fix is what
+// a person has to do. Either may be "". The verdict is Changed if the meaning is different now, Missing if this
+// machine lacks an agent or a script, and Wrong if a person must repair the file. A rule also marks the resources and
+// fence devices that do not work in g.missing, by "type:name".
+
 package rhel6
 
 import (
@@ -17,7 +27,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// rules are what differs from RHEL 6, in the order in which they correct.
+// rules run in this order. Each gets the configuration as the rules before it have corrected it.
 var rules = []func(*migration, *config.Config){
 	(*migration).nodeIDs, (*migration).votes, (*migration).diskLog, (*migration).removeObsolete,
 	(*migration).encryption,
@@ -25,8 +35,8 @@ var rules = []func(*migration, *config.Config){
 	(*migration).resources, (*migration).gfs2,
 }
 
-// obsolete are attributes, or with none whole elements, that are no longer read. The
-// corrected file leaves them out.
+// obsolete lists the attributes that are no longer read, by the path of their element below <cluster>. An entry
+// without attrs stands for the whole element. The corrected file leaves them out.
 var obsolete = []struct{ path, attrs, why string }{
 	{"", "alias", "only the name is used"},
 	{"cman", "transport broadcast", knet},
@@ -80,12 +90,12 @@ func (g *migration) removeObsolete(*config.Config) {
 	}
 }
 
-// below are all elements with a path.
-func below(e *xmldoc.Element, path string) []*xmldoc.Element {
-	if path == "" {
+// below returns the descendants of e at a relative path, such as "cman/multicast". For "" it returns e itself.
+func below(e *xmldoc.Element, relPath string) []*xmldoc.Element {
+	if relPath == "" {
 		return []*xmldoc.Element{e}
 	}
-	first, rest, _ := strings.Cut(path, "/")
+	first, rest, _ := strings.Cut(relPath, "/")
 	var out []*xmldoc.Element
 	for _, c := range e.ChildrenNamed(first) {
 		out = append(out, below(c, rest)...)
@@ -93,7 +103,7 @@ func below(e *xmldoc.Element, path string) []*xmldoc.Element {
 	return out
 }
 
-// hasComments reports whether somebody wrote something into an element.
+// hasComments reports whether an element has a comment at any depth, which its removal would lose.
 func hasComments(e *xmldoc.Element) bool {
 	return slices.ContainsFunc(e.Nodes, func(n xmldoc.Node) bool {
 		if n.Element != nil && hasComments(n.Element) {
@@ -103,7 +113,7 @@ func hasComments(e *xmldoc.Element) bool {
 	})
 }
 
-// nodeIDs numbers nodes: RHEL 4 did without.
+// nodeIDs numbers the nodes that have no nodeid, as in files that date from RHEL 4.
 func (g *migration) nodeIDs(*config.Config) {
 	edit.AddNodeIDs(g.doc, 1, func(n config.Node) {
 		g.addRow(Changed, n.Elem, "clusternode "+n.Name, "every node needs a nodeid",
@@ -131,7 +141,7 @@ func (g *migration) votes(c *config.Config) {
 	}
 }
 
-// diskLog moves what qdiskd logs to where all daemons have it.
+// diskLog moves the log settings of qdiskd from <quorumd> to <logging>. Values that are already there stay.
 func (g *migration) diskLog(*config.Config) {
 	for _, q := range below(g.doc.Root, "quorumd") {
 		level, facility := q.Get("log_level"), q.Get("log_facility")
@@ -163,10 +173,10 @@ func (g *migration) diskLog(*config.Config) {
 	}
 }
 
-// encryption is about what protects the cluster's packets.
+// encryption turns on the encryption of the cluster's packets, and reports key files that may not suit corosync 3.
 func (g *migration) encryption(c *config.Config) {
 	totem := g.doc.Root.Child("totem")
-	if !c.Totem.SecAuth {
+	if !c.Totem.SecAuth { // It is on by default, so <totem> exists here.
 		g.addRow(Changed, totem, "totem", "secauth is off: the next releases of corosync refuse plain text",
 			"secauth removed: packets are encrypted", "")
 		totem.RemoveAttr("secauth")
@@ -182,7 +192,7 @@ func (g *migration) encryption(c *config.Config) {
 	}
 }
 
-// firstStart is about nodes that were never seen.
+// firstStart reports the settings under which RHEL 6 fenced a node that it had never seen.
 func (g *migration) firstStart(c *config.Config) {
 	if c.Cman.TwoNode {
 		g.addRow(Changed, g.doc.Root.Child("cman"), "cman",
@@ -196,7 +206,8 @@ func (g *migration) firstStart(c *config.Config) {
 	}
 }
 
-// fencing is about agents and methods.
+// fencing reports the fence agents that are missing or behave differently, and methods with several devices. It keeps
+// fence_zvmip on plain text unless the device has an option for TLS.
 func (g *migration) fencing(c *config.Config) {
 	for _, d := range c.FenceDevices {
 		what := "fencedevice " + d.Name
@@ -260,7 +271,8 @@ func (g *migration) zvmSystems(c *config.Config) {
 				}
 				verdict, text := Changed, "status cannot prove that a node is off"
 				needsStatus := options.Action() == "off" || options.Verify() || len(m.Devices) > 1
-				if needsStatus { // No logon proves it.
+				// A plain reboot is proven by the logon that ends it. In these cases only the status can prove it.
+				if needsStatus {
 					verdict, text = Wrong, "a node that is already logged off cannot be fenced"
 				}
 				report(verdict, d, "without SSI_Query, which the old agent did not need, "+text,
@@ -270,7 +282,7 @@ func (g *migration) zvmSystems(c *config.Config) {
 	}
 }
 
-// locking is about the lock manager and what needs it.
+// locking reports the units that now run the lock manager (DLM) and clustered LVM.
 func (g *migration) locking(*config.Config) {
 	if e := g.doc.Root.Child("dlm"); e != nil {
 		g.addRow(Changed, e, "dlm",
@@ -283,7 +295,7 @@ func (g *migration) locking(*config.Config) {
 	}
 }
 
-// events are programs for the central master.
+// events reports S/Lang event scripts. RHEL 6 ran them only with central_processing, so only then are they missed.
 func (g *migration) events(c *config.Config) {
 	for _, e := range below(g.doc.Root, "rm/events/event") {
 		if c.RM.CentralProcessing {
@@ -293,7 +305,8 @@ func (g *migration) events(c *config.Config) {
 	}
 }
 
-// resources is about agents, and the scripts that systemd replaced.
+// resources reports the resources that cannot run on this machine, and replaces missing init scripts with units of
+// systemd. c.Set may modify the resource types that it is given, so each call gets a clone.
 func (g *migration) resources(c *config.Config) {
 	for _, r := range c.Set(g.machine.Rules.Clone()).Resources {
 		switch {
@@ -327,19 +340,19 @@ func (g *migration) resources(c *config.Config) {
 
 func id(r *resource.Resource) string { return r.Rule.Type + ":" + r.Name() }
 
-// toUnit makes a resource of type systemd of a script, wherever it is used.
+// toUnit turns a <script> into a <systemd>. If it is defined in <resources>, its references are renamed too.
 func (g *migration) toUnit(r *resource.Resource, unit string) {
-	var refs func(e *xmldoc.Element)
-	refs = func(e *xmldoc.Element) {
+	var renameRefs func(e *xmldoc.Element)
+	renameRefs = func(e *xmldoc.Element) {
 		if e.Name == "script" && e.Get("ref") == r.Name() {
 			e.Rename("systemd")
 		}
 		for _, c := range e.Elements() {
-			refs(c)
+			renameRefs(c)
 		}
 	}
 	if r.Elem.Parent.Name == "resources" {
-		refs(g.doc.Root.Child("rm"))
+		renameRefs(g.doc.Root.Child("rm"))
 	}
 	r.Elem.Rename("systemd")
 	r.Elem.RemoveAttr("file")

@@ -43,7 +43,7 @@ type effect struct {
 
 // noteStarts sets startsProcesses and startsUnit for a subtree. starts says that all of it starts.
 func (e *effect) noteStarts(x *resource.Node, starts bool) {
-	if x.NeedStart && !x.Reconfig {
+	if x.NeedStart && !x.Reconfig { // With Reconfig, it takes its new parameters without a restart.
 		starts = true
 	}
 	if starts {
@@ -58,6 +58,7 @@ func (e *effect) noteStarts(x *resource.Node, starts bool) {
 // expectation returns what a service that is up has to do after the change.
 func (e effect) expectation(s *api.Service) configapply.Expectation {
 	h := s.Health
+	// If the check has no result yet and nothing restarts, a later failure cannot be blamed on the change.
 	undecided := h.State == api.HealthPending && !e.changed
 	// Watching a restarted server is useful only if its end would be noticed in time. That is so for a unit. The
 	// process of a script needs a health check or a port.
@@ -66,6 +67,8 @@ func (e effect) expectation(s *api.Service) configapply.Expectation {
 	// A new port may be closed to them on purpose, so that is not demanded then, unless it is the service's only port.
 	samePort := e.checkPort == 0 || slices.Equal(h.Ports, []uint16{e.checkPort})
 	unhealthy := h.State == api.HealthFailing || h.Recovering || undecided
+	// rgmanager, too, allows twice the time that a start is known to need.
+	learnedGrace := 2 * time.Duration(h.StartSeconds) * time.Second
 	return configapply.Expectation{
 		Service: s.Name,
 		Baseline: configapply.Baseline{
@@ -76,7 +79,7 @@ func (e effect) expectation(s *api.Service) configapply.Expectation {
 		},
 		Impact: configapply.Impact{Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged},
 		Demands: configapply.Demands{
-			Grace:    max(e.grace, 2*time.Duration(h.StartSeconds)*time.Second), // as rgmanager learns it
+			Grace:    max(e.grace, learnedGrace),
 			MustHold: e.changed && e.startsProcesses && watched,
 		},
 	}
@@ -133,7 +136,7 @@ func effectOn(was, now *resource.Node) (e effect) {
 		if !x.NeedStart {
 			return
 		}
-		e.changed = e.changed || x != now
+		e.changed = e.changed || x != now // A mark on the service element alone changes no resource.
 		if !x.Reconfig && x.IsStorage() {
 			storageChanges = true
 		}

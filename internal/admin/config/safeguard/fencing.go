@@ -28,7 +28,8 @@ import (
 // its guest may not exist now.
 func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candidate) (problems, warnings []string) {
 	if c.Secret.ID().Kind == secrets.File {
-		// The agent needs a path. A fixed one is safe, because only one change is made at a time.
+		// The agent reads such a secret from a file, so it gets the path of a temporary one. A fixed path is safe,
+		// because only one change is made at a time.
 		const trial = secrets.Dir + "/.trial.file"
 		if err := env.FS.WriteFile(trial, []byte(c.Secret.Value), 0o600); err != nil {
 			return []string{err.Error()}, nil
@@ -45,7 +46,7 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candid
 	defer cancel()
 	domain, _ := api.NewClient(env.FS).FenceDomain(ctx) // Without fenced, no node is known to be a member.
 	problems, warnings = compareAbsent(conf, domain.Nodes, ondemand.LoadIdentities(env.FS, conf.Name))
-	if problems != nil || !conf.FenceDaemon.Prove {
+	if problems != nil || !conf.FenceDaemon.Prove { // Without Prove, cluster.conf forbids automatic status queries.
 		return problems, warnings
 	}
 	checker := ondemand.NewChecker(env, conf, ondemand.CheckOptions{NoRecord: true, Drivers: hypervisor.Drivers()})
@@ -99,9 +100,10 @@ func compareAbsent(
 func tryNode(ctx context.Context, checker *ondemand.Checker, conf *config.Config, node *config.Node) (fault string) {
 	err := checker.CheckNode(ctx, node, func(r ondemand.MethodResult) {
 		if r.Refused && fault == "" {
+			failed := node.Methods[r.Method-1] // r.Method counts from 1.
 			why := conf.Redactor().Text(cmp.Or(r.Reason(), "its agent has failed"))
 			fault = fmt.Sprintf("%s cannot be fenced by the method %s with this change: %s; correct the device or "+
-				"its password", node.Name, node.Methods[r.Method-1].Name, why)
+				"its password", node.Name, failed.Name, why)
 		}
 	})
 	if err != nil && fault == "" {
@@ -145,14 +147,14 @@ func changedMethods(c configapply.Candidate) *config.Config {
 	return conf
 }
 
-// hasUnknownSecret reports whether a result of argumentsOf needs a secret whose value no node has yet.
+// hasUnknownSecret reports whether the arguments of some devices need a secret whose value no node has yet.
 func hasUnknownSecret(devices [][]config.Arg) bool {
 	return slices.ContainsFunc(slices.Concat(devices...), func(a config.Arg) bool {
 		return a.Value == secrets.Unknown
 	})
 }
 
-// hasNewDevice reports whether a result of argumentsOf has a list that no device of a node had in the old file.
+// hasNewDevice reports whether any of the devices gets arguments that no device of the node got in the old file.
 func hasNewDevice(old *config.Config, was *config.Node, devices [][]config.Arg) bool {
 	var known [][]config.Arg
 	for _, m := range was.Methods {
@@ -178,7 +180,8 @@ func needsUnfencing(node *config.Node, m config.Method) bool {
 	})
 }
 
-// argumentsOf returns what the agent of each device of a method gets, sorted, and without what cannot make it fail.
+// argumentsOf returns what the agent of each device of a method gets, sorted. It omits delay, because a change of
+// that cannot make the agent fail.
 func argumentsOf(conf *config.Config, m config.Method) (all [][]config.Arg) {
 	for _, d := range m.Devices {
 		args := slices.Clone(d.Args)

@@ -23,7 +23,7 @@ func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.
 	stopped := stoppedFirst(old, next)
 	simulated, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).
 		ForecastChange(ctx, api.ChangeForecastRequest{Config: string(next.Doc.Bytes()), Stopped: stopped})
-	if err != nil {
+	if err != nil { // Without a simulation, the two files still show what may be interrupted.
 		f.Interruptions = explain.MayInterrupt(before, after)
 		for _, id := range stopped {
 			f.Interruptions = append(f.Interruptions, "this stops "+id+" first, because its storage changes")
@@ -39,7 +39,7 @@ func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.
 		if slices.Contains(stopped, x.Service) {
 			line += ", because its storage changes"
 		}
-		if x.From == "" {
+		if x.From == "" { // The service is not running now.
 			f.Starts = append(f.Starts, line)
 		} else {
 			f.Interruptions = append(f.Interruptions, line)
@@ -54,6 +54,7 @@ func stoppedFirst(old, next *config.Config) []string {
 	if !touchesServices(old, next) {
 		return nil
 	}
+	// A donor is a service that loses a disk while another one gets a disk.
 	ids := confchange.Donors(old.Set(resource.Builtin()), next.Set(resource.Builtin()))
 	for id, e := range effects(old, next) {
 		if e.needsStop {

@@ -30,19 +30,21 @@ import (
 // Checks are the configapply.Safeguards of a node. They ask its daemons, and run its fence agents.
 type Checks struct{}
 
-// Preflight implements configapply.Safeguards.
+// Preflight implements configapply.Safeguards. Once there is a problem, it skips the checks that reach out to disks
+// and fence devices, unless Force makes the change go on.
 func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Candidate) (f configapply.Findings) {
 	if touchesServices(c.Old, c.New) {
 		f = tryResources(ctx, env, c)
 		f.Problems = append(f.Problems, stranded(c.Old, c.New)...)
 		f.Added = addedWithUnits(c.Old, c.New)
 		if f.Problems == nil || c.Force {
-			h := appdata.Plan(ctx, env, c)
-			f.Problems = append(f.Problems, h.Problems...)
-			f.Warnings = append(f.Warnings, h.Warnings...)
-			f.Handover = h
+			handover := appdata.Plan(ctx, env, c) // It plans how the data of new services get onto their disks.
+			f.Problems = append(f.Problems, handover.Problems...)
+			f.Warnings = append(f.Warnings, handover.Warnings...)
+			f.Handover = handover
 		}
 	}
+	// This fails while an unfinished change of the cluster key may have left the nodes with different keys.
 	if err := api.CheckKeys(env.FS, c.New.Name); err != nil {
 		f.Problems = append(f.Problems, err.Error())
 	}
@@ -91,6 +93,7 @@ func touchesServices(old, next *config.Config) bool {
 	return !confchange.SameElement(old, next, "rm") || !slices.EqualFunc(old.Nodes, next.Nodes, sameButForFencing)
 }
 
+// sameButForFencing reports whether two nodes are the same apart from <fence> and <unfence>.
 func sameButForFencing(a, b config.Node) bool {
 	rest := func(n config.Node) *xmldoc.Document {
 		e := n.Elem.Clone()
@@ -108,7 +111,7 @@ func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate
 		return configapply.Findings{Warnings: []string{"the resources were not checked, because " + why}}
 	}
 	if len(c.New.Doc.Root.Child("rm").Elements()) == 0 {
-		return configapply.Findings{}
+		return configapply.Findings{} // The file has no resources.
 	}
 	st, err := statusOnceStarted(ctx, env, c.Progress)
 	switch {
@@ -210,10 +213,12 @@ func startsAsNew(before, after *resource.Set, top *resource.Node) bool {
 	return isNew && startsByItself
 }
 
-// addedWithUnits returns the new services that have units, and that the cluster starts by itself.
+// addedWithUnits returns the new services that have systemd units, and that the cluster starts by itself. If units or
+// data are taken over, the change is rolled back unless these services run.
 func addedWithUnits(old, next *config.Config) (added []configapply.Expectation) {
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
-	claims := rivals.Claims(after, "")
+	const anyNode = ""
+	claims := rivals.Claims(after, anyNode) // A claim is what only the cluster may start, such as a unit.
 	for _, top := range after.Tree {
 		hasUnits := slices.ContainsFunc(claims, func(c rivals.Claim) bool {
 			return c.Units != nil && slices.Contains(c.Services, top.ID())

@@ -28,6 +28,10 @@ import (
 // Package verify has these states for a service that has neither passed nor failed. Busy: the cluster is working on
 // it. Idle: it is not running, but that may yet change. Unproven: its health is not known yet. Holding: it has to
 // stay healthy for minHealthyTime.
+//
+// In an Expectation, New, Changed and CheckChanged say that the change adds the service, alters its resources, or
+// alters its health check. MayWait says that a new service may stay stopped, and MustHold that its server restarts.
+// Disabled says that a person had disabled it before. Verification.Forced says that there will be no rollback.
 
 // These times are our choice.
 const (
@@ -82,7 +86,8 @@ func isDown(s *api.Service) bool {
 	return stopped && !s.StopFailed() && s.Wait.For == ""
 }
 
-// Verify implements configapply.Safeguards.
+// Verify implements configapply.Safeguards. It gives up after v.Limit, or after the longer healthLimit if it has had
+// to wait for the health of a service.
 func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verification) configapply.Verdict {
 	began, healthLimit := env.Clock.Now(), v.Limit
 	for _, e := range v.Services {
@@ -101,32 +106,32 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 	answered, told := env.Clock.Now(), ""
 	for {
 		st, err := daemons.Status(ctx)
-		now, l := env.Clock.Now(), assessment{}
+		now, found := env.Clock.Now(), assessment{}
 		switch {
 		case api.IsNotRunning(err) && now.Sub(answered) > restartLimit:
 			return configapply.Verdict{Unknown: configapply.ErrDaemonNotRunning}
 		case err != nil:
-			l.waits = "rgmanager does not answer"
+			found.waits = "rgmanager does not answer"
 		case !isWorking(st):
-			l.waits = "this node has no quorum"
+			found.waits = "this node has no quorum"
 		default:
 			answered = now
-			l = w.assess(now, st)
+			found = w.assess(now, st)
 		}
 		switch {
-		case l.waits == "":
-			return l.verdict
+		case found.waits == "":
+			return found.verdict
 		case limited.Err() != nil, now.Sub(began) >= v.Limit && !w.awaitsHealth:
 			return configapply.Verdict{Unknown: fmt.Errorf(
 				`after %v, %s; the cluster is still working on it: see "haobox status"`,
-				phrase.Duration(max(v.Limit, now.Sub(began).Truncate(time.Second))), l.waits)}
+				phrase.Duration(max(v.Limit, now.Sub(began).Truncate(time.Second))), found.waits)}
 		case now.Sub(answered) > silenceLimit:
-			return configapply.Verdict{Unknown: fmt.Errorf(`%s: see "haobox status"`, l.waits)}
-		case l.waits != told:
-			told = l.waits
+			return configapply.Verdict{Unknown: fmt.Errorf(`%s: see "haobox status"`, found.waits)}
+		case found.waits != told:
+			told = found.waits
 			v.Progress(told)
 		}
-		sendRequests(limited, daemons, w, l.requests)
+		sendRequests(limited, daemons, w, found.requests)
 		_ = env.Clock.Sleep(limited, pollInterval) // If the limit has ended, the next round notices that.
 	}
 }
@@ -167,8 +172,8 @@ type assessment struct {
 
 // assess says what follows from a status. It handles the services that need not run or cannot be verified, and leaves
 // the others to assessExpected. It records the requests that it returns in w.asked.
-func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
-	l.verdict.Nodes = map[string]string{}
+func (w *watch) assess(now time.Time, st *api.Status) (found assessment) {
+	found.verdict.Nodes = map[string]string{}
 	var expected []configapply.Expectation
 	var subjects []verify.Subject
 	for _, e := range w.Services {
@@ -181,8 +186,8 @@ func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
 		switch {
 		case mustDisable && !w.asked[s.Name]: // A rollback disables what was disabled before the change.
 			w.asked[s.Name] = true
-			l.requests = append(l.requests, api.Request{Service: s.Name, Action: "disable"})
-			l.waits = "disabling " + short(s.Name) + " again"
+			found.requests = append(found.requests, api.Request{Service: s.Name, Action: "disable"})
+			found.waits = "disabling " + short(s.Name) + " again"
 		case e.New && s.State == api.ServiceFailed:
 			// Parts of the service may still be running. A rollback would remove the service, and the cluster would
 			// forget them. So the verdict is unknown, and not down.
@@ -198,24 +203,24 @@ func (w *watch) assess(now time.Time, st *api.Status) (l assessment) {
 			continue
 		case e.New && w.Restore: // A rollback removes the service, so only wait until the cluster is done with it.
 			if s.Busy() != "" {
-				l.waits = cmp.Or(l.waits, short(s.Name)+" "+s.Busy())
+				found.waits = cmp.Or(found.waits, short(s.Name)+" "+s.Busy())
 			}
 		default:
 			expected = append(expected, e)
 			subjects = append(subjects, verify.Subject{Service: s, Terms: w.terms(e, s)})
 		}
 	}
-	return w.assessExpected(now, st, l, expected, subjects)
+	return w.assessExpected(now, st, found, expected, subjects)
 }
 
-// assessExpected completes l with the verdicts on the services that have to run. subjects has one entry for each of
+// assessExpected adds to found the verdicts on the services that have to run. subjects has one entry for each of
 // expected.
 func (w *watch) assessExpected(
-	now time.Time, st *api.Status, l assessment, expected []configapply.Expectation, subjects []verify.Subject,
+	now time.Time, st *api.Status, found assessment, expected []configapply.Expectation, subjects []verify.Subject,
 ) assessment {
 	verdicts := w.verifier.Judge(now, st, subjects...)
 	// While the cluster is working on any service, another one may be down only because it waits for that one.
-	working := l.waits != "" ||
+	working := found.waits != "" ||
 		slices.ContainsFunc(verdicts, func(v verify.Verdict) bool { return v.State == verify.Busy })
 	w.awaitsHealth = w.awaitsHealth || slices.ContainsFunc(st.Services, func(s api.Service) bool {
 		return s.Wait.For == api.WaitForHealth
@@ -228,7 +233,7 @@ func (w *watch) assessExpected(
 		canRequestStart := action != "" && !w.asked[s.Name]
 		failedAsNew := down && e.New && s.Reason != ""
 		if s.Up() && !down {
-			l.verdict.Nodes[short(e.Service)] = s.OwnerName
+			found.verdict.Nodes[short(e.Service)] = s.OwnerName
 		}
 		waits := ""
 		switch {
@@ -241,9 +246,10 @@ func (w *watch) assessExpected(
 			w.asked[s.Name] = true
 			waits = "starting " + v.Name
 			w.verifier.Forget(s.Name)
-			l.requests = append(l.requests, api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"})
-		case v.State == verify.Down && l.verdict.Down == "": // This verdict counts once nothing else is awaited.
-			l.verdict.Down, l.verdict.Reason = v.Name, v.Cause
+			request := api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"}
+			found.requests = append(found.requests, request)
+		case v.State == verify.Down && found.verdict.Down == "": // This verdict counts once nothing else is awaited.
+			found.verdict.Down, found.verdict.Reason = v.Name, v.Cause
 		case v.State == verify.Idle:
 			waits = "waiting for " + v.Name
 		case v.State == verify.Holding:
@@ -254,9 +260,9 @@ func (w *watch) assessExpected(
 			w.awaitsHealth = w.awaitsHealth || v.State == verify.Unproven
 			waits = v.String()
 		}
-		l.waits = cmp.Or(l.waits, waits)
+		found.waits = cmp.Or(found.waits, waits)
 	}
-	return l
+	return found
 }
 
 // terms returns what is expected of a service. s is its present status.
@@ -310,7 +316,7 @@ func (w *watch) remedy(s *api.Service) string {
 // become a clone, or ceased to be one.
 func serviceFor(st *api.Status, name string) *api.Service {
 	s := st.Summary(name)
-	configured, _, isInstance := strings.Cut(name, "@")
+	configured, _, isInstance := strings.Cut(name, "@") // An instance is named CLONE@NODE.
 	if s == nil && isInstance {
 		return st.Summary(configured)
 	}

@@ -15,6 +15,7 @@ import (
 // Handlers carries out the operations of this package on a node.
 type Handlers struct{ Node clusterops.Local }
 
+// peers returns a client that calls the operations of this package on the nodes. Calls for this node go straight to h.
 func (h Handlers) peers(conf *config.Config) peer.Client {
 	local := rpc.Table{TryAlert.Handle(h.TryAlert), InspectMetrics.Handle(h.InspectMetrics)}
 	return peer.Client{Env: h.Node.Env, Conf: conf, Local: local}

@@ -30,7 +30,8 @@ import (
 
 // This file turns the port for Prometheus on and off. After the change of cluster.conf, it asks each member for the
 // PortState of that port until all have followed. The methods whose names end in Fault judge a PortState: each returns
-// what is wrong for the user, or "".
+// what is wrong for the user, or "". It is rgmanager that serves the metrics, so a node where it is Stopped serves
+// none.
 
 const (
 	// scrapeLimit bounds one request for the metrics. It is the default scrape_timeout of Prometheus.
@@ -41,6 +42,7 @@ const (
 	portPause = 500 * time.Millisecond
 )
 
+// edit writes the settings into the element metrics of cluster.conf. Those that the request leaves out stay unchanged.
 func (in MetricsSetup) edit(doc *xmldoc.Document) error {
 	e := doc.Root.Ensure("logging").Ensure("metrics")
 	if in.Port < 0 || in.Port > math.MaxUint16 {
@@ -88,11 +90,11 @@ func (h Handlers) EnableMetrics(ctx context.Context, in MetricsSetup) (out Metri
 	if err != nil {
 		return out, err
 	}
-	m := conf.Metrics()
+	m := conf.Metrics() // It is not nil, because edit has added the element and checked it.
 	for _, n := range conf.Nodes {
 		out.Targets = append(out.Targets, net.JoinHostPort(cmp.Or(n.Address, n.Name), strconv.Itoa(m.Port)))
 	}
-	if in.Check || in.Force {
+	if in.Check || in.Force { // A dry run has changed nothing, and a forced change is not verified.
 		return out, nil
 	}
 	rpc.Progress(ctx, fmt.Sprintf("Checking that each node serves metrics on port %d.", m.Port))
@@ -178,6 +180,7 @@ func (h Handlers) await(
 	return all, cmp.Or(ctx.Err(), err)
 }
 
+// firstFault returns an error for the first member that could not be asked, or has a fault. Offline nodes are skipped.
 func firstFault(all []peer.Result[PortState], fault func(PortState) string) error {
 	for _, r := range slices.DeleteFunc(slices.Clone(all), isOffline) {
 		if r.Err != nil {
@@ -205,6 +208,7 @@ func (h Handlers) InspectMetrics(ctx context.Context, in PortQuery) (s PortState
 	s.Serves = servesMetrics(ctx, in.Port)
 	if m := conf.Metrics(); m != nil && s.Serves {
 		err = firewall.With(ctx, env, func(c *firewalld.Conn) {
+			// Each t is one kind of traffic that allowed clients send to this node's own addresses.
 			for _, t := range firewall.MetricsTraffic(m, firewall.Resolve(ctx, env, firewall.Hosts(conf)...).Own) {
 				_, access := c.Admits(firewalld.Runtime, t)
 				// Senders that an administrator has put into the zone drop or block are kept out on purpose (Bans).
@@ -218,6 +222,7 @@ func (h Handlers) InspectMetrics(ctx context.Context, in PortQuery) (s PortState
 	return s, err
 }
 
+// servesMetrics reports whether a local port answers with our metrics, and not with those of another exporter.
 func servesMetrics(ctx context.Context, port int) bool {
 	c := unixhttp.Client{Limit: scrapeLimit, Dial: func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+strconv.Itoa(port))

@@ -46,7 +46,7 @@ var (
 	}
 )
 
-// These are questions between members.
+// Members call these operations on each other.
 var (
 	TryAlert = rpc.Operation[AlertTrial, rpc.None]{
 		Name: "member.try-alert", Permission: access.Root, Limit: alertLimit,
@@ -156,11 +156,11 @@ type AlertTrial struct {
 
 // MetricsSetup is the input of EnableMetrics. A setting that is left out stays as it is.
 type MetricsSetup struct {
-	// Port is a TCP port. It is 9611 at first.
+	// Port is a TCP port. When metrics are first enabled, the default is 9611.
 	Port int `json:"port,omitempty"`
-	// Allow has the addresses and networks that may read the metrics, or the word "all", which holds at first.
+	// Allow has the addresses and networks that may read the metrics, or the word "all", which is the initial value.
 	Allow []string `json:"allow,omitempty"`
-	// Firewall says whether the nodes open the port in firewalld. At first they do.
+	// Firewall says whether the nodes open the port in firewalld. The initial value is true.
 	Firewall *bool `json:"firewall,omitempty"`
 	clusterops.ChangeOptions
 }

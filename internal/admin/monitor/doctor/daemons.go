@@ -14,15 +14,17 @@ import (
 // here is the name of this node in the texts of package selfcheck.
 const here = "this node"
 
-// problems adds what the checks of "haobox status" have found.
+// problems adds problems in the form that "haobox status" uses, all with the verdict v.
 func (r *report) problems(v severity.Level, all []api.Problem) {
 	for _, x := range all {
 		r.add(v, x.Text, x.Remedy)
 	}
 }
 
-// checkDaemons checks the processes of this machine, and the node API of the others.
+// checkDaemons warns of daemons on this machine whose program was replaced after their start, and of members whose
+// node API does not answer. It returns the text of its "ok" line, which is "" because it has none.
 func checkDaemons(f *Facts, r *report) string {
+	// If "haobox status" reports replaced programs, withProblems adds that, and it must not appear twice.
 	if !slices.ContainsFunc(f.Problems, func(x api.Problem) bool { return x.Kind == statuspage.KindProgramReplaced }) {
 		r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
 	}
@@ -33,7 +35,7 @@ func checkDaemons(f *Facts, r *report) string {
 	return ""
 }
 
-// ownChecks names the check that finds a kind of problem by itself, and then says more about it than "haobox status".
+// ownChecks names, for a kind of problem of "haobox status", the doctor's check that finds it too, in more detail.
 var ownChecks = map[api.ProblemKind]string{
 	statuspage.KindConfigNotInForce: "config",
 	statuspage.KindConfigsDiffer:    "members",
@@ -61,12 +63,14 @@ func withProblems(all []Finding, f *Facts) []Finding {
 		})
 		reported := same >= 0 || told
 		switch {
+		// A warning from the check is raised to a problem. Otherwise a line that is there already stays as it is.
 		case same >= 0 && verdict == severity.Problem:
 			all[same].Verdict, all[same].Fix = verdict, cmp.Or(all[same].Fix, x.Remedy)
 		case !reported && x.Level != api.LevelGood:
 			r.add(verdict, x.Text, x.Remedy)
 		}
 	}
+	// Without any report from a node, the lack of problems proves nothing.
 	if len(f.Problems) == 0 && len(f.Reports) > 0 {
 		r.add(severity.OK, `"haobox status" shows no problems`, "")
 	}

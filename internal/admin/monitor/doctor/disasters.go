@@ -19,21 +19,26 @@ func checkDisasters(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
 	}
+	// The loss of a single node is not a disaster.
 	answers := slices.DeleteFunc(slices.Clone(f.Promises), func(a whatif.Answer) bool {
 		return a.Event.Kind == whatif.NodeLoss
 	})
 	if f.Promises == nil {
-		schedule := state.Imagine(f.Conf, f.Conf.Outline())
+		schedule := state.Imagine(f.Conf, f.Conf.Outline()) // It simulates where rgmanager would put the services.
 		answers = whatif.Cluster{Layout: f.Conf.Layout(), Schedule: schedule}.AskDisasters()
 	}
-	var notes []string
 	// Leave out the losses that cluster.conf alone shows to be fatal: the check "config" already warns of those.
 	inFile := f.Conf.Disasters()
-	for _, a := range whatif.Merge(slices.DeleteFunc(answers, func(a whatif.Answer) bool {
-		return slices.ContainsFunc(inFile, func(o whatif.Answer) bool {
-			return o.Subject == a.Subject && !o.Survives && f.Conf.Spread(o)
-		})
-	})) {
+	alreadyWarned := func(a whatif.Answer) bool {
+		for _, known := range inFile {
+			if known.Subject == a.Subject && !known.Survives && f.Conf.Spread(known) {
+				return true
+			}
+		}
+		return false
+	}
+	var notes []string
+	for _, a := range whatif.Merge(slices.DeleteFunc(answers, alreadyWarned)) {
 		if a.Survives || !f.Conf.Spread(a) {
 			notes = append(notes, "the cluster "+a.Clause())
 		} else {

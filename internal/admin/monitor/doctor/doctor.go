@@ -71,7 +71,7 @@ type Facts struct {
 	Rules resource.Rules
 	// OCF has the metadata of the OCF agents that Conf names and this machine has.
 	OCF map[resource.OCFAgent]*resource.Rule
-	// Running is the configuration that the daemons of this node use, if they do.
+	// Running is the configuration that the daemons of this node use, or nil if none are running.
 	Running *config.Config
 
 	// Members holds the answers of other nodes, by name.
@@ -103,7 +103,8 @@ type Facts struct {
 	Remarks []statuspage.Remark
 	// Promises are the answers of "haobox status" on which losses the cluster would survive, or nil.
 	Promises []whatif.Answer
-	// SBD is nil unless a fence method of this node relies on sbd.
+	// SBD is nil unless a fence method of this node relies on sbd, the daemon for fencing through a disk or a
+	// watchdog.
 	SBD *SBD
 	// QnetdFault says why this node cannot get the votes of the quorum device on the network, and what to do.
 	QnetdFault string
@@ -155,7 +156,7 @@ type Facts struct {
 	// FencingStopped says why the check did not get to all methods, or is "".
 	FencingStopped string
 
-	// Agents says what is wrong with each fence agent, or has "" for it.
+	// Agents says what is wrong with each fence agent. The text is "" for one that is fine.
 	Agents map[string]string
 	// OptInHints name the third-party fence agents with which a failover waits for the token timeout.
 	OptInHints []string
@@ -169,10 +170,9 @@ type Facts struct {
 
 	// Disks lists the devices with the quorum disk's label, or the one that cluster.conf names.
 	Disks []Disk
-	// DiskFault says why that one cannot be used.
+	// DiskFault says why the device that cluster.conf names cannot be used.
 	DiskFault string
-	// Unlinked are the z/VM guests of the cluster without a link to it; nil if
-	// that was not asked.
+	// Unlinked are the z/VM guests of the cluster without a link to the quorum disk. It is nil if z/VM was not asked.
 	Unlinked []string
 
 	// DiskTimeouts is empty unless cluster.conf lets the storage pause.
@@ -200,8 +200,8 @@ type Zone struct {
 // Disk is a device with a quorum disk.
 type Disk struct {
 	Path string
-	// Bus is the channel subsystem's name of it or of its adapter, "0.0.0200", "" on
-	// other machines. Type is chzdev's, "dasd" or "zfcp-host".
+	// Bus is the bus ID of the disk or of its adapter on IBM Z, such as "0.0.0200". It is "" on other machines. Type
+	// is the device type for chzdev(8): "dasd" or "zfcp-host".
 	Bus, Type string
 	// AtBoot says that the machine brings it online when it boots.
 	AtBoot bool
@@ -275,19 +275,19 @@ func Judge(f *Facts) []Finding {
 		}
 		all = append(all, r.all...)
 	}
-	all = withProblems(all, f)
+	all = withProblems(all, f) // This adds what "haobox status" shows, so that both commands agree.
 	var out []Finding
 	for _, v := range [...]severity.Level{severity.Problem, severity.Warning, severity.Unknown, severity.OK} {
-		for _, f := range all {
-			if f.Verdict == v {
-				out = append(out, f)
+		for _, finding := range all {
+			if finding.Verdict == v {
+				out = append(out, finding)
 			}
 		}
 	}
 	return out
 }
 
-// Worst is the verdict on all findings of Judge.
+// Worst returns the worst verdict among the findings of Judge, which has put it first.
 func Worst(all []Finding) severity.Level {
 	if len(all) == 0 {
 		return severity.OK

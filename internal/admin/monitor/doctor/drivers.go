@@ -26,22 +26,23 @@ func driverChecks() (all []driver.Check) {
 
 // examineMachine checks that this machine is the one that the other nodes would switch off.
 func examineMachine(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+	// Devices is also nil for a node that the configuration lacks.
 	if n.Conf == nil || n.Conf.Node(n.Name).Devices() == nil {
 		return nil, nil
 	}
-	// The check "fencing" reports a hypervisor that does not answer.
-	v, _ := hypervisor.Drivers().CheckMachine(ctx, env, n.Conf, n.Name)
+	// The check "fencing" reports a hypervisor that does not answer. The verdict is valid even after that error.
+	verdict, _ := hypervisor.Drivers().CheckMachine(ctx, env, n.Conf, n.Name)
 	text := "this machine does not report which guest or partition it is"
-	if name := cmp.Or(v.Machine.Guest, v.Machine.Name()); name != "" {
+	if name := cmp.Or(verdict.Machine.Guest, verdict.Machine.Name()); name != "" {
 		text = "this machine is " + name
 	}
-	if v.Unchecked != nil {
-		text += "; unchecked: " + strings.Join(v.Unchecked, ", and ")
+	if verdict.Unchecked != nil {
+		text += "; unchecked: " + strings.Join(verdict.Unchecked, ", and ")
 	}
 	switch {
-	case v.Err() != nil:
-		f.Add(severity.Problem, v.Fault, v.Remedy)
-	case v.Pending:
+	case verdict.Err() != nil:
+		f.Add(severity.Problem, verdict.Fault, verdict.Remedy)
+	case verdict.Pending: // The guest has booted at a new location, which is not yet known to be one of its systems.
 		f.Add(severity.Warning, text, "make the SMAPI server of this guest's z/VM system reachable")
 	default:
 		f.Add(severity.OK, text, "")
@@ -54,22 +55,23 @@ func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (
 	if n.Conf == nil {
 		return nil, nil
 	}
-	var ends []time.Time
-	all := hypervisor.Drivers().Inspect(ctx, env, n.Conf, "")
+	const allDevices = ""
+	var expiries []time.Time
+	all := hypervisor.Drivers().Inspect(ctx, env, n.Conf, allDevices)
 	for _, c := range all {
 		if !c.Expires.IsZero() { // The check "fencing" reports a server that was not reached.
-			ends = append(ends, c.Expires)
+			expiries = append(expiries, c.Expires)
 		}
 	}
-	for _, x := range selfcheck.Certificates(env.Clock.Now(), all) {
+	for _, problem := range selfcheck.Certificates(env.Clock.Now(), all) {
 		verdict := severity.Problem
-		if x.Kind == statuspage.KindCertificateExpires {
+		if problem.Kind == statuspage.KindCertificateExpires {
 			verdict = severity.Warning
 		}
-		f.Add(verdict, x.Text, x.Remedy)
+		f.Add(verdict, problem.Text, problem.Remedy)
 	}
-	if f == nil && ends != nil {
-		first := slices.MinFunc(ends, time.Time.Compare)
+	if f == nil && expiries != nil {
+		first := slices.MinFunc(expiries, time.Time.Compare)
 		f.Add(severity.OK,
 			"the certificates that fencing needs are valid until "+first.UTC().Format(time.DateOnly), "")
 	}
@@ -85,7 +87,7 @@ func driverRows() (rows []check) {
 				r.all = append(r.all,
 					Finding{Verdict: x.Verdict, Check: c.Name, Text: x.Text, Fix: x.Fix, Safe: x.Safe})
 			}
-			return ""
+			return "" // The findings include their own "ok" line, so the report needs no default one.
 		}})
 	}
 	return rows

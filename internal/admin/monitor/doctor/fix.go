@@ -13,15 +13,15 @@ import (
 // fixLimit bounds each command of "doctor --fix".
 const fixLimit = 30 * time.Second
 
-// Fix runs the safe commands among findings, and says so on env.Stderr before and after each. It
-// reports whether there were any.
+// Fix applies the fixes of the findings that are marked Safe, because they disturb nothing that runs. It tells of each
+// and of its result on env.Stderr, and goes on after a failure. It reports whether it has tried any.
 func Fix(ctx context.Context, env platform.Env, all []Finding) (ran bool) {
 	for _, f := range all {
 		if !f.Safe {
 			continue
 		}
 		ran = true
-		if f.Open != nil {
+		if f.Open != nil { // The finding is about closed ports, which are opened through firewalld instead of f.Fix.
 			result := "done"
 			if err := openFirewall(ctx, f.Open); err != nil {
 				result = "failed: " + err.Error()

@@ -20,7 +20,8 @@ import (
 // daemonLimit bounds each question to a daemon, as in "haobox status".
 const daemonLimit = 5 * time.Second
 
-// daemons looks at the processes of this machine, and asks its daemons what "haobox status" asks them.
+// daemons finds the daemons of this machine whose program has been replaced, the problems that "haobox status" would
+// report, and the members whose node API does not answer.
 func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	silent := make(chan []string, 1)
 	go func() { silent <- e.silentMembers(ctx) }()
@@ -31,12 +32,14 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	//   - A node that has yet to start is no fault, and other checks report a configuration that cannot be read.
 	//   - A running corosync alone proves nothing, as it may be Pacemaker's or an administrator's. It counts only if
 	//     haobox has been started here, and has left its running configuration.
-	_, neverStarted := e.env.FS.Stat(config.RunningPath)
-	member := facts.Status != nil && neverStarted == nil
+	_, statErr := e.env.FS.Stat(config.RunningPath)
+	startedHere := statErr == nil
+	member := facts.Status != nil && startedHere
+	// These two fields hold the errors of asking the daemons.
 	daemonsStopped := api.IsNotRunning(facts.RGManager) && api.IsNotRunning(facts.Fenced)
 	inCluster := member || !daemonsStopped
 	if err == nil && inCluster {
-		status.Deepen(ctx, e.env, &facts)
+		status.Deepen(ctx, e.env, &facts) // It adds the facts that only a thorough check collects.
 		page = statuspage.Judge(facts)
 	}
 	unreachable := <-silent
@@ -46,11 +49,12 @@ func (e examiner) daemons(ctx context.Context, _ *Facts) (answer, error) {
 	}, nil
 }
 
-// silentMembers returns Facts.Unreachable. Other checks report a node that is down, and a cluster without a key.
+// silentMembers returns a sentence for each other member whose node API cannot be used. It leaves out what other
+// checks report: a node that is down, and a cluster without a key.
 func (e examiner) silentMembers(ctx context.Context) (faults []string) {
 	conf, err := localnode.RunningConfig(e.env)
 	if err != nil {
-		return nil
+		return nil // Without a running configuration, there are no members to ask.
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*daemonLimit)
 	defer cancel()

@@ -102,6 +102,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	// z/VM may revoke a user after a few wrong passwords. So only the question in login.first tries the password at
 	// once. Those in login.after wait for it, and are skipped if the password was refused.
 	login := firstLogin{fenced: api.NewClient(e.env.FS).WithLimit(corosyncLimit), done: make(chan struct{})}
+	// A question's limit is the sum of the limits of what it waits for in turn.
 	f := gather(ctx, base, questions, sayWaiting, append([]question{
 		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
 		{"corosync", machineLimit, e.corosync},
@@ -145,7 +146,7 @@ func gather(
 				results <- result{q.check, q.limit, nil, context.DeadlineExceeded}
 			})
 		})
-		defer cancel()
+		defer cancel() // This runs when gather returns, and so ends the questions that are still at work.
 	}
 	// out shares the maps Unanswered and FromDrivers with base. Only this goroutine uses them: no question reads them.
 	out := *base
@@ -219,7 +220,8 @@ func (e examiner) readConfig(ctx context.Context, f *Facts) {
 	f.Running, _ = localnode.ReadConfig(e.env, config.RunningPath, localnode.Running)
 }
 
-// examiner has the questions.
+// examiner has the questions, each in a method that is mostly named after its check. They get the facts of readConfig,
+// in which Conf is nil without a usable cluster.conf. An answer that comes with an error is dropped.
 type examiner struct{ env platform.Env }
 
 // cluster asks corosync for its status, and compares its settings with cluster.conf.
@@ -249,7 +251,7 @@ func (e examiner) cluster(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Status, f.Match = &s, m }, err
 }
 
-// others returns the addresses of the other nodes.
+// others returns the first address of each other node, by the node's name. f.Conf must not be nil.
 func (e examiner) others(ctx context.Context, f *Facts) map[string]netip.Addr {
 	out := map[string]netip.Addr{}
 	var mu sync.Mutex
@@ -302,6 +304,8 @@ func (e examiner) members(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Members, f.Sum, f.RunningSum = heard, sum, running }, nil
 }
 
+// corosync finds the version of the installed corosync, which is "" without one, and the options with which
+// corosync.conf would be made for it.
 func (e examiner) corosync(ctx context.Context, f *Facts) (answer, error) {
 	var out bytes.Buffer
 	_, err := e.env.Runner.Run(ctx,
@@ -320,6 +324,7 @@ func (e examiner) corosync(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Corosync, f.CorosyncFault, f.Options = version, fault, o }, nil
 }
 
+// names looks up the addresses of all hosts in cluster.conf, and the names of those addresses.
 func (e examiner) names(ctx context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil {
 		return nil, nil
@@ -341,9 +346,7 @@ func (e examiner) names(ctx context.Context, f *Facts) (answer, error) {
 			if err != nil {
 				silent = append(silent, name)
 			}
-			for a, names := range reverse {
-				back[a] = names
-			}
+			maps.Copy(back, reverse)
 		})
 	}
 	all.Wait()
@@ -356,7 +359,7 @@ func (e examiner) ports(context.Context, *Facts) (answer, error) {
 	sockets := map[string]int{} // by inode
 	for _, file := range []string{"/proc/net/udp", "/proc/net/udp6"} {
 		text, err := e.env.FS.ReadFile(file)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a kernel without IPv6
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // A kernel without IPv6 lacks the second file.
 			return nil, err
 		}
 		readSockets(string(text), sockets)
@@ -371,7 +374,8 @@ func (e examiner) ports(context.Context, *Facts) (answer, error) {
 	}
 	for _, p := range processes {
 		dir := "/proc/" + p.Name()
-		open, _ := e.env.FS.ReadDir(dir + "/fd") // no process, gone, or another user's
+		// Errors are ignored: the entry may not be a process, or the process has ended or belongs to another user.
+		open, _ := e.env.FS.ReadDir(dir + "/fd")
 		for _, fd := range open {
 			link, _ := e.env.FS.Readlink(dir + "/fd/" + fd.Name())
 			inode, is := strings.CutPrefix(link, "socket:[")
@@ -438,6 +442,8 @@ func openFirewall(ctx context.Context, z *Zone) error {
 	return c.Err()
 }
 
+// clock finds out whether this machine's clock is synchronised and, for root, how far the other nodes' clocks are
+// ahead.
 func (e examiner) clock(ctx context.Context, f *Facts) (answer, error) {
 	synchronised, err := netprobe.Client{}.Synchronised()
 	if err != nil {
@@ -451,7 +457,8 @@ func (e examiner) clock(ctx context.Context, f *Facts) (answer, error) {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(ctx, memberLimit)
 				defer cancel()
-				if ahead, err := (netprobe.Client{}).Clock(ctx, a); err == nil { // many networks do not let it through
+				// Many networks block this request, so a node that does not answer is left out.
+				if ahead, err := (netprobe.Client{}).Clock(ctx, a); err == nil {
 					mu.Lock()
 					defer mu.Unlock()
 					clocks[name] = ahead
@@ -463,6 +470,7 @@ func (e examiner) clock(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Synchronised, f.Clocks = synchronised, clocks }, nil
 }
 
+// kernel finds the modules that are loaded or built in, and those that are installed.
 func (e examiner) kernel(context.Context, *Facts) (answer, error) {
 	release, err := e.env.FS.ReadFile("/proc/sys/kernel/osrelease")
 	if err != nil {
@@ -473,6 +481,7 @@ func (e examiner) kernel(context.Context, *Facts) (answer, error) {
 	running, _ := e.env.FS.ReadFile("/proc/modules")
 	builtin, _ := e.env.FS.ReadFile(dir + "/modules.builtin")
 	systems, _ := e.env.FS.ReadFile("/proc/filesystems")
+	// A file system that the kernel lists counts as loaded. Its line may begin with the flag "nodev".
 	loaded := readModules(string(running) + string(builtin) + strings.ReplaceAll(string(systems), "nodev", ""))
 	var installed map[string]bool
 	if text, err := e.env.FS.ReadFile(dir + "/modules.dep"); err == nil {
@@ -528,6 +537,7 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Fencing, f.FencingStopped = results, stopped }, nil
 }
 
+// agents looks for the fence agents and for the other files that the configuration needs.
 func (e examiner) agents(_ context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil {
 		return nil, nil
@@ -626,11 +636,11 @@ func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 	if err != nil || len(found) == 0 {
 		return nil, nil //nolint:nilerr // quorumDisk says what is wrong.
 	}
-	if found[0].Type != "dasd" || f.Guest == "" {
+	if found[0].Type != "dasd" || f.Guest == "" { // Only a DASD of a z/VM guest has links.
 		return nil, nil
 	}
 	client, guests, err := zvm.FirstClient(ctx, e.env, f.Conf)
-	if client == nil {
+	if client == nil { // Without an error, cluster.conf has no fence device for z/VM.
 		return nil, err
 	}
 	without, err := unlinked(ctx, client, f.Guest, found[0].Bus, guests)
@@ -642,7 +652,8 @@ func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 func unlinked(
 	ctx context.Context, client *smapi.Client, self, bus string, guests map[string]string,
 ) ([]string, error) {
-	links, err := client.DiskLinks(ctx, self, bus[strings.LastIndexByte(bus, '.')+1:])
+	deviceNumber := bus[strings.LastIndexByte(bus, '.')+1:]
+	links, err := client.DiskLinks(ctx, self, deviceNumber)
 	if err != nil {
 		return nil, fmt.Errorf("ask z/VM who has the quorum disk: %w", err)
 	}
@@ -666,6 +677,8 @@ func (e examiner) watchdog(_ context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Watchdog = (*Watchdog)(&info) }, err
 }
 
+// selinux finds the mode of SELinux, the label of this program, and whether dlm_controld is confined without our
+// policy module.
 func (e examiner) selinux(ctx context.Context, f *Facts) (answer, error) {
 	mode, err := e.env.FS.ReadFile("/sys/fs/selinux/enforce")
 	if errors.Is(err, fs.ErrNotExist) {

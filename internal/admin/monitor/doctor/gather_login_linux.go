@@ -9,7 +9,8 @@ import (
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 )
 
-// asker is question.ask.
+// asker asks one of the doctor's questions, which gather the facts for its checks. It does not write to the Facts that
+// it gets. Instead it returns an answer: a function that stores what was found, or nil.
 type asker = func(context.Context, *Facts) (answer, error)
 
 // firstLogin keeps the doctor from sending a wrong SMAPI password several times, because z/VM may revoke the user
@@ -26,10 +27,10 @@ type firstLogin struct {
 func (l *firstLogin) first(ask asker) asker {
 	return func(ctx context.Context, f *Facts) (answer, error) {
 		defer close(l.done)
-		set, err := ask(ctx, f)
-		var found Facts
-		if set != nil {
-			set(&found)
+		store, err := ask(ctx, f)
+		var found Facts // This is a scratch copy, to see what the answer holds.
+		if store != nil {
+			store(&found)
 		}
 		l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
 			return api.PasswordRefused(m.Reason())
@@ -39,7 +40,7 @@ func (l *firstLogin) first(ask asker) asker {
 		if incomplete && !l.refused {
 			l.refused = l.knownAsRefused(ctx)
 		}
-		return set, err
+		return store, err
 	}
 }
 

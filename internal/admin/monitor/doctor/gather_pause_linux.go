@@ -21,7 +21,8 @@ import (
 // multipathCheck is the default polling_interval of multipath.conf(5), which is the unit of no_path_retry.
 const multipathCheck = 5 * time.Second
 
-// diskTimeouts finds what gives up on a silent disk, if cluster.conf lets the storage pause.
+// diskTimeouts finds the settings that give up on a silent disk, and returns a function that stores them in the
+// facts. It returns nil if cluster.conf does not let the storage pause.
 func (e examiner) diskTimeouts(ctx context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil || f.Conf.Storage.MaxPause == 0 {
 		return nil, nil
@@ -33,21 +34,24 @@ func (e examiner) diskTimeouts(ctx context.Context, f *Facts) (answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	pills, err := e.sbdTimeouts(ctx, f)
+	watchdogs, err := e.sbdTimeouts(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	all := slices.Concat(paths, pills, dasdTimeouts(e.env.FS))
+	all := slices.Concat(paths, watchdogs, dasdTimeouts(e.env.FS))
 	return func(f *Facts) { f.DiskTimeouts = all }, nil
 }
 
-// sysfsValues returns a pair of device name and value for each device of a class that has the attribute.
-func sysfsValues(files platform.FS, class, attribute string) (all [][2]string) {
+// sysfsValue is the value of an attribute of one device.
+type sysfsValue struct{ device, value string }
+
+// sysfsValues reads an attribute of each device of a class that has it.
+func sysfsValues(files platform.FS, class, attribute string) (all []sysfsValue) {
 	entries, _ := files.ReadDir(class) // Without the driver there is no such folder.
 	for _, entry := range entries {
 		text, err := files.ReadFile(path.Join(class, entry.Name(), attribute))
 		if err == nil {
-			all = append(all, [2]string{entry.Name(), strings.TrimSpace(string(text))})
+			all = append(all, sysfsValue{entry.Name(), strings.TrimSpace(string(text))})
 		}
 	}
 	return all
@@ -57,7 +61,7 @@ func sysfsValues(files platform.FS, class, attribute string) (all [][2]string) {
 // multipath, the timeout of a single path does not matter, because multipath queues the I/O that the path has given
 // up.
 func (e examiner) pathTimeouts(ctx context.Context) ([]DiskTimeout, error) {
-	isMap := func(uuid [2]string) bool { return strings.HasPrefix(uuid[1], "mpath-") }
+	isMap := func(uuid sysfsValue) bool { return strings.HasPrefix(uuid.value, "mpath-") }
 	if !slices.ContainsFunc(sysfsValues(e.env.FS, "/sys/block", "dm/uuid"), isMap) {
 		return transportTimeouts(e.env.FS), nil
 	}
@@ -73,8 +77,8 @@ func (e examiner) pathTimeouts(ctx context.Context) ([]DiskTimeout, error) {
 	return multipathTimeouts(out.String()), nil
 }
 
-// multipathTimeouts reads lines such as "data 12 chk". A map with "on" queues without a limit, and one with "sec" has
-// no path now.
+// multipathTimeouts reads lines with the name of a map and its queueing, such as "data 12 chk" for a map that queues
+// for 12 checks. It skips a map with "on", which queues without a limit, and one with "sec", which has no path now.
 func multipathTimeouts(maps string) (all []DiskTimeout) {
 	for line := range strings.Lines(maps) {
 		f := strings.Fields(line)
@@ -91,7 +95,7 @@ func multipathTimeouts(maps string) (all []DiskTimeout) {
 	return all
 }
 
-// transportTimeouts returns those of iSCSI and Fibre Channel. A value that is no number, such as "off", is no limit.
+// transportTimeouts returns the timeouts of iSCSI and Fibre Channel. A value such as "off" means that there is none.
 func transportTimeouts(files platform.FS) (all []DiskTimeout) {
 	for _, kind := range []struct{ class, attribute, what, fix string }{
 		{"iscsi_session", "recovery_tmo", "iSCSI", "raise node.session.timeo.replacement_timeout with iscsiadm"},
@@ -99,9 +103,9 @@ func transportTimeouts(files platform.FS) (all []DiskTimeout) {
 		{"fc_remote_ports", "fast_io_fail_tmo", "Fibre Channel", "use multipath, or turn fast_io_fail_tmo off"},
 	} {
 		for _, v := range sysfsValues(files, "/sys/class/"+kind.class, kind.attribute) {
-			seconds, err := strconv.Atoi(v[1])
+			seconds, err := strconv.Atoi(v.value)
 			if err == nil && seconds >= 0 {
-				all = append(all, DiskTimeout{kind.what + " fails the I/O of " + v[0],
+				all = append(all, DiskTimeout{kind.what + " fails the I/O of " + v.device,
 					time.Duration(seconds) * time.Second, kind.fix})
 			}
 		}
@@ -109,20 +113,21 @@ func transportTimeouts(files platform.FS) (all []DiskTimeout) {
 	return all
 }
 
-// dasdTimeouts returns those that somebody has set. By default a DASD waits without a limit.
+// dasdTimeouts returns the timeouts that somebody has set on a DASD, a disk of IBM Z. By default a DASD waits without
+// a limit.
 func dasdTimeouts(files platform.FS) (all []DiskTimeout) {
 	const class = "/sys/bus/ccw/devices"
 	for _, attribute := range []string{"failfast", "timeout"} {
 		for _, v := range sysfsValues(files, class, attribute) {
-			seconds, _ := strconv.Atoi(v[1]) // What is no number counts as 0, which means off.
+			seconds, _ := strconv.Atoi(v.value) // Anything but a number counts as 0, which means off.
 			if seconds == 0 {
 				continue
 			}
 			if attribute == "failfast" {
 				seconds = 0 // failfast is a flag: the I/O fails at once.
 			}
-			all = append(all, DiskTimeout{"DASD " + v[0] + " fails its I/O", time.Duration(seconds) * time.Second,
-				"chzdev dasd " + v[0] + " " + attribute + "=0"})
+			all = append(all, DiskTimeout{"DASD " + v.device + " fails its I/O", time.Duration(seconds) * time.Second,
+				"chzdev dasd " + v.device + " " + attribute + "=0"})
 		}
 	}
 	return all

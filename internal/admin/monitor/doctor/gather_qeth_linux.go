@@ -8,19 +8,23 @@ import (
 	"github.com/haobox/haobox/platform/netif"
 )
 
-// takeover finds the qeth cards in layer 3 mode that the addresses of services would use.
+// takeover gathers the facts for the check of IP address takeover: the network cards of IBM Z (qeth) in layer 3 mode
+// that the addresses of services would use. Without takeover, such a card refuses an address that another system still
+// has registered.
+//
+// It only reads f. The answer is a function that stores the cards in the facts, or nil if there is nothing to store.
 func (e examiner) takeover(_ context.Context, f *Facts) (answer, error) {
 	addresses := f.resourcesOf("ip")
 	if len(addresses) == 0 {
 		return nil, nil
 	}
 	const watch = false // The interfaces are read only once.
-	net, err := netif.Open(watch)
+	interfaces, err := netif.Open(watch)
 	if err != nil {
 		return nil, err
 	}
-	defer net.Close()
-	state, err := net.State()
+	defer interfaces.Close()
+	state, err := interfaces.State()
 	if err != nil {
 		return nil, err
 	}

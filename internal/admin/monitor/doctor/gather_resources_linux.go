@@ -18,10 +18,13 @@ import (
 
 // resources finds the rivals of the cluster: units and lines in fstab that start its resources behind its back. It
 // examines this node directly, so that it works before the cluster runs, and asks rgmanager about the other nodes. The
-// faults of replicated databases go into the same list.
+// faults of replicated databases go into the same list. It only reads f, and returns a function that stores the
+// findings.
 func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 	databases := e.databases(ctx, f)
-	if len(f.claims("")) == 0 {
+	const allNodes = ""
+	// A claim is something that only the cluster may start, such as a unit or a mount.
+	if len(f.claims(allNodes)) == 0 {
 		return func(f *Facts) { f.Rivals = databases }, nil
 	}
 	name, _ := localnode.LocalName(ctx, e.env, f.Conf) // The check "names" reports a failure.

@@ -10,7 +10,8 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// sbd looks at the daemon and its unit, if a fence method of this node relies on them.
+// sbd checks the daemon sbd, which resets this node when another one tells it to through a shared disk, and whether
+// its unit is enabled. It returns no answer unless a fence method of this node relies on sbd.
 func (e examiner) sbd(ctx context.Context, f *Facts) (answer, error) {
 	if f.Conf == nil {
 		return nil, nil
@@ -22,13 +23,13 @@ func (e examiner) sbd(ctx context.Context, f *Facts) (answer, error) {
 	if os.Geteuid() != 0 {
 		return nil, errRoot
 	}
-	found := &SBD{Enabled: true}
+	found := &SBD{Enabled: true} // Without systemd, there is no unit to complain about.
 	if systemd.Running() {
 		units, err := systemd.Manager{}.Describe(ctx, sbd.Unit)
 		if err != nil {
 			return nil, err
 		}
-		found.Enabled = units[0].File == "enabled"
+		found.Enabled = units[0].File == "enabled" // Describe returns one result for each name.
 	}
 	fault := daemon.CheckSBD(ctx, e.env, f.Conf, node)
 	if fault != nil {

@@ -10,10 +10,12 @@ import (
 // reportOtherCluster adds a finding if this node must stay out of its cluster, or if corosync and cluster.conf
 // disagree. It returns true if the caller must not judge corosync's members and quorum, because they are not those of
 // this cluster.
-//
-// Match.Connect returns nil if the daemons may use this corosync in spite of the differences.
 func reportOtherCluster(f *Facts, r *report) bool {
-	switch m := f.Match; {
+	m := f.Match // It compares corosync with cluster.conf.
+	// Connect connects to nothing. It returns why the daemons would refuse this corosync, or nil. They tolerate minor
+	// differences once they have accepted it, and never accept the sample cluster.
+	usable := m.Connect() == nil
+	switch {
 	case f.StaysOut != nil:
 		r.add(severity.Problem, f.StaysOut.Problem(), f.StaysOut.Remedy)
 		return true
@@ -22,11 +24,11 @@ func reportOtherCluster(f *Facts, r *report) bool {
 			corosyncconf.ReplaceSample)
 	case len(m.Differences) == 0:
 		return false
-	case m.Connect() == nil:
+	case usable:
 		r.add(severity.Problem,
 			fmt.Sprintf("corosync and cluster.conf differ, which is expected only during a change: %v", m),
 			`finish the change: correct cluster.conf, raise its config_version, and run "cman_tool version -r"`)
-	case f.Status == nil:
+	case f.Status == nil: // corosync is not running, so the differences are those of its file.
 		r.add(severity.Problem,
 			fmt.Sprintf("%s does not match cluster.conf, so no daemon will start: %v", corosyncconf.Path, m),
 			corosyncconf.ReplaceOther)
@@ -34,5 +36,5 @@ func reportOtherCluster(f *Facts, r *report) bool {
 		r.add(severity.Problem, fmt.Sprintf("%v, so no daemon starts: %v", corosyncconf.ErrOtherCluster, m),
 			corosyncconf.ReplaceOther)
 	}
-	return f.Match.Connect() != nil
+	return !usable
 }

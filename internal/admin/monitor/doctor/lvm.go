@@ -6,19 +6,21 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// Volume is what the agent says of an lvm resource on this machine.
+// Volume is what the resource agent lvm reports about one of its resources on this machine.
 type Volume struct {
 	Resource string
-	// Guard is what keeps other nodes from the group. Fault is what is wrong, with the
-	// remedy after a semicolon, or "" if nothing is.
+	// Guard names the mechanism that keeps other nodes from activating the volume group. Fault is what is wrong, with
+	// the remedy after a semicolon, or "" if nothing is.
 	Guard, Fault string
 }
 
-// checkVolumes checks the volume groups that move with services.
+// checkVolumes adds a problem to r for each faulty volume group that moves with a service. It returns the text for the
+// case that all is well, which the caller shows only if r has stayed empty.
 func checkVolumes(f *Facts, r *report) string {
 	var fine []string
 	for _, v := range f.Volumes {
 		if v.Fault != "" {
+			// The prefix is that of the agent's error messages, and means nothing to the reader of this report.
 			text, fix, _ := strings.Cut(strings.TrimPrefix(v.Fault, "HA LVM:  "), "; ")
 			r.add(severity.Problem, v.Resource+": "+text, fix)
 		}

@@ -84,7 +84,7 @@ func checkKernel(f *Facts, r *report) string {
 			continue
 		}
 		switch fs := res.Value("fstype"); fs {
-		case "ext2", "ext3", "ext4":
+		case "ext2", "ext3", "ext4": // The module ext4 mounts all three.
 			need("ext4", user)
 		case "xfs", "btrfs", "gfs2", "ocfs2":
 			need(fs, user)
@@ -228,7 +228,7 @@ func (f *Facts) devices(node string) (out []string) {
 	return out
 }
 
-// plugs returns the names of a node at its fence devices, as agents write them.
+// plugs returns the names by which the messages of fence agents may call a node: those at its devices, and its own.
 func (f *Facts) plugs(node string) []string {
 	out := []string{}
 	for _, d := range f.Conf.Node(node).Devices() {
@@ -262,8 +262,9 @@ func Needs(set *resource.Set) (out []Need) {
 				continue
 			}
 		default:
-			if use := res.Traits().Replacement; use != "" {
-				file, fix = path.Join(resource.AgentDir, res.Rule.Agent), use
+			// Only a type whose agent is not part of haobox has a Replacement, which says what to use instead.
+			if advice := res.Traits().Replacement; advice != "" {
+				file, fix = path.Join(resource.AgentDir, res.Rule.Agent), advice
 			}
 		}
 		if file != "" {
@@ -294,6 +295,8 @@ type supportFile struct {
 	text, fix string
 }
 
+// supportFiles returns the files that the alerts, the secrets and the shared storage of cluster.conf need. The texts
+// for alerts and secrets are those of package selfcheck, which returns exactly one problem for one missing item.
 func (f *Facts) supportFiles() (out []supportFile) {
 	if f.Conf == nil {
 		return nil
@@ -374,8 +377,9 @@ func checkQuorumDisk(f *Facts, r *report) string {
 			fix = "link the minidisk to this guest, bring it online (chzdev -e dasd 0.0.0200), " +
 				"then mkqdisk -L lists it"
 		}
-		r.add(severity.Problem, strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault,
-			": "),
+		// The colon is dropped if no DiskFault follows it.
+		text := strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault, ": ")
+		r.add(severity.Problem, text,
 			fix+"; if the disk is new, label it on one node: mkqdisk -c DEVICE -l LABEL")
 		return ""
 	}
@@ -389,19 +393,20 @@ func checkQuorumDisk(f *Facts, r *report) string {
 			"give the wrong one another label with mkqdisk")
 	}
 	for _, d := range f.Disks {
-		if d.Bus != "" && !d.AtBoot {
+		if d.Bus != "" && !d.AtBoot { // Only a disk with a bus ID of IBM Z has to be brought online.
 			r.addSafe(severity.Warning,
 				fmt.Sprintf("the quorum disk %s (%s) is online now, but not after the next boot", d.Path, d.Bus),
 				"chzdev --enable --persistent "+d.Type+" "+d.Bus)
 		}
 	}
+	// If cluster.conf names the disk by this very path, the path is not repeated.
 	return strings.TrimSuffix(f.Disks[0].Path+" "+what, " "+f.Disks[0].Path)
 }
 
 // checkDiskLinks checks the other guests' links to the quorum disk.
 func checkDiskLinks(f *Facts, r *report) string {
 	switch {
-	case f.Unlinked == nil:
+	case f.Unlinked == nil: // z/VM was not asked. An empty list means that all guests have the link.
 		return ""
 	case len(f.Unlinked) > 0:
 		r.add(severity.Problem,
@@ -418,18 +423,20 @@ func checkSELinux(f *Facts, r *report) string {
 	if f.SELinux == "" {
 		return ""
 	}
-	v := severity.Warning
+	verdict := severity.Warning
 	if f.SELinux == "enforcing" {
-		v = severity.Problem
+		verdict = severity.Problem
 	}
 	if f.ConfinedDLM {
-		r.add(v, "SELinux prevents dlm_controld from asking fenced: GFS2 and lvmlockd stay blocked after a node fails",
+		r.add(verdict,
+			"SELinux prevents dlm_controld from asking fenced: GFS2 and lvmlockd stay blocked after a node fails",
 			"install the package haobox-selinux")
 	}
-	parts := strings.Split(f.Label, ":")
+	parts := strings.Split(f.Label, ":") // A label is USER:ROLE:TYPE:LEVEL.
 	wrongType := len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t")
 	if wrongType {
-		r.addSafe(v, fmt.Sprintf("SELinux prevents systemd from starting %s: it has the type %s", f.Program, parts[2]),
+		r.addSafe(verdict,
+			fmt.Sprintf("SELinux prevents systemd from starting %s: it has the type %s", f.Program, parts[2]),
 			"restorecon -F -v "+shell.Word(f.Program))
 	}
 	return f.SELinux

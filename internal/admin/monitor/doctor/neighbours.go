@@ -1,3 +1,9 @@
+// This file checks two programs of other projects that a cluster may rely on: sbd and corosync's quorum device. With
+// sbd, a node is fenced by a message ("poison pill") in its slot on a shared disk, which makes it reset itself.
+//
+// A check adds its findings to the report, and returns the text of its "ok" line. That text is shown only if the check
+// has added no finding, and "" means that the check does not apply. Facts.Status is nil while corosync is not running.
+
 package doctor
 
 import (
@@ -18,11 +24,13 @@ type SBD struct {
 
 // checkSBD checks that a poison pill ends this node, and the others as far as they report it.
 func checkSBD(f *Facts, r *report) string {
-	r.problems(severity.Problem, slices.DeleteFunc(statuspage.Reported(f.Reports), func(x api.Problem) bool {
+	// A node is unguarded if a poison pill might not end it.
+	unguarded := slices.DeleteFunc(statuspage.Reported(f.Reports), func(x api.Problem) bool {
 		return x.Kind != statuspage.KindUnguarded
-	}))
+	})
+	r.problems(severity.Problem, unguarded)
 	switch s := f.SBD; {
-	case s == nil:
+	case s == nil: // No fence method of this node uses sbd.
 		return ""
 	case !s.Enabled:
 		r.addSafe(severity.Problem, "sbd does not start with corosync, so this node gets no services after a boot",

@@ -1,6 +1,9 @@
 // This file checks a node's configuration, its corosync, its names and ports, and its clock.
 // Each check function adds its findings to the report. It returns the text of the "ok" line, which is shown only if it
 // has added none.
+//
+// Facts is what was gathered beforehand, so no check does I/O. f.Conf is cluster.conf on the disk, and f.Running is
+// the configuration that the daemons use. f.Status is corosync's view. Each is nil if there is none.
 
 package doctor
 
@@ -39,12 +42,12 @@ func checkConfig(f *Facts, r *report) string {
 	}
 	ocf := func(a resource.OCFAgent) *resource.Rule { return f.OCF[a] }
 	result := config.Validate(f.Conf.Doc, config.Options{Rules: f.Rules, OCF: ocf})
-	stops := result.FirstFatal()
-	for _, i := range result.Issues {
-		text := fmt.Sprintf("line %d: %s", i.Pos.Line, i.Message())
-		fatal := stops != nil && i.Pos == stops.Pos && i.Text == stops.Text
+	firstFatal := result.FirstFatal()
+	for _, issue := range result.Issues {
+		text := fmt.Sprintf("line %d: %s", issue.Pos.Line, issue.Message())
+		fatal := firstFatal != nil && issue.Pos == firstFatal.Pos && issue.Text == firstFatal.Text
 		switch {
-		case i.Severity == severity.Warning:
+		case issue.Severity == severity.Warning:
 			r.add(severity.Warning, text, "")
 		case fatal:
 			r.add(severity.Problem, text+": this prevents all nodes from joining the cluster", "correct "+f.File)
@@ -52,7 +55,9 @@ func checkConfig(f *Facts, r *report) string {
 			r.add(severity.Problem, text, "correct "+f.File)
 		}
 	}
-	if e, attr := f.Conf.Password(); e != nil && f.Mode.Perm()&0o004 != 0 {
+	worldReadable := f.Mode.Perm()&0o004 != 0
+	e, attr := f.Conf.Password()
+	if e != nil && worldReadable {
 		r.addSafe(severity.Warning,
 			fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)",
 				f.File, e.AttrPos(attr).Line), "chmod o-r "+shell.Word(f.File))
@@ -73,8 +78,8 @@ func checkMembers(f *Facts, r *report) string {
 	if f.Running != nil && f.Status != nil {
 		mine, sum = f.Running, f.RunningSum
 	}
-	self, _ := f.local()
-	var silent, same, newer []string
+	self, _ := f.local() // checkNames reports a machine that is not a node.
+	var silent, compared, newer []string
 	configs := []api.NodeReport{{Node: here, Version: mine.Version, Sum: string(sum)}}
 	for _, n := range f.Conf.Nodes {
 		if n.Name == self {
@@ -87,7 +92,7 @@ func checkMembers(f *Facts, r *report) string {
 		case m.Version > mine.Version && m.State == configapply.Quorate:
 			newer = append(newer, fmt.Sprintf("%s has version %d", n.Name, m.Version))
 		default:
-			same = append(same, n.Name)
+			compared = append(compared, n.Name)
 			configs = append(configs, api.NodeReport{Node: n.Name, Version: m.Version, Sum: string(m.Sum)})
 		}
 	}
@@ -105,7 +110,7 @@ func checkMembers(f *Facts, r *report) string {
 				"or a firewall blocks it", list(silent), verb(silent, "it has", "they have")),
 			fmt.Sprintf("if the cluster is running there, open UDP port %d", confPort(f.Conf)))
 	}
-	return "the same on " + list(same)
+	return "the same on " + list(compared)
 }
 
 // checkCluster checks corosync's view.
@@ -157,7 +162,7 @@ func checkCorosync(f *Facts, r *report) string {
 	return version + ", and it can use cluster.conf"
 }
 
-// local is the name of this node in cluster.conf.
+// local returns the name of this node in cluster.conf, and whether it has one.
 func (f *Facts) local() (string, bool) {
 	if f.Conf == nil {
 		return "", false
@@ -167,7 +172,10 @@ func (f *Facts) local() (string, bool) {
 		Lookup:  func(name string) []netip.Addr { return f.Names[name] }})
 }
 
-// checkNames checks the addresses of the nodes, both ways.
+// hostsRemedy is the advice for a name or an address that resolves wrongly.
+const hostsRemedy = "correct /etc/hosts, and keep it identical on all nodes"
+
+// checkNames checks the forward and reverse lookups of the nodes' names.
 func checkNames(f *Facts, r *report) string {
 	if f.Conf == nil {
 		return ""
@@ -179,7 +187,6 @@ func checkNames(f *Facts, r *report) string {
 				"or its addresses", list(configapply.NodeNames(f.Conf)), f.Host),
 			"correct the host name, /etc/hosts or the names in cluster.conf")
 	}
-	const hosts = "correct /etc/hosts, and keep it identical on all nodes"
 	owner, missing := map[netip.Addr]string{}, []string{}
 	for _, name := range firewall.Hosts(f.Conf) {
 		if slices.Contains(f.Unresolved, name) {
@@ -194,29 +201,13 @@ func checkNames(f *Facts, r *report) string {
 		case slices.ContainsFunc(all, netip.Addr.IsLoopback) && len(f.Conf.Nodes) > 1:
 			r.add(severity.Problem,
 				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
-					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hosts)
+					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hostsRemedy)
 		case isSelf && !localnode.Resolves(name, names):
 			r.add(severity.Problem,
 				fmt.Sprintf("%s is this node, but its address, %v, does not belong to this machine",
-					name, all[0]), hosts)
+					name, all[0]), hostsRemedy)
 		}
-		for _, a := range all {
-			other := owner[a]
-			shared := other != "" && other != name
-			if shared && !a.IsLoopback() {
-				r.add(severity.Problem, fmt.Sprintf("%s and %s have the same address, %v", other, name, a), hosts)
-			}
-			owner[a] = name
-			for _, back := range f.Reverse[a] {
-				back = strings.TrimSuffix(back, ".")
-				n := f.Conf.Node(back)
-				namesOtherNode := n != nil && n.Host() != name
-				if namesOtherNode && !a.IsLoopback() {
-					r.add(severity.Warning,
-						fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hosts)
-				}
-			}
-		}
+		checkAddressOwners(f, r, name, owner)
 	}
 	if len(missing) > 0 {
 		r.add(severity.Problem, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)),
@@ -228,6 +219,28 @@ func checkNames(f *Facts, r *report) string {
 				" to /etc/hosts: a node must be able to boot without a name service")
 	}
 	return "this node is " + self + "; all nodes have addresses"
+}
+
+// checkAddressOwners reports the addresses of a host name that also belong to another one. owner has the host name of
+// each address that was seen so far, and gets those of this one.
+func checkAddressOwners(f *Facts, r *report, name string, owner map[netip.Addr]string) {
+	for _, a := range f.Names[name] {
+		other := owner[a]
+		shared := other != "" && other != name
+		if shared && !a.IsLoopback() {
+			r.add(severity.Problem, fmt.Sprintf("%s and %s have the same address, %v", other, name, a), hostsRemedy)
+		}
+		owner[a] = name
+		for _, back := range f.Reverse[a] {
+			back = strings.TrimSuffix(back, ".")
+			n := f.Conf.Node(back)
+			namesOtherNode := n != nil && n.Host() != name
+			if namesOtherNode && !a.IsLoopback() {
+				r.add(severity.Warning,
+					fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hostsRemedy)
+			}
+		}
+	}
 }
 
 // ownPrograms are the programs that may have our ports.
@@ -274,7 +287,7 @@ func (f *Facts) neededPorts() (out []string) {
 	}
 	shared := func(r *resource.Resource) bool { return r.Value("fstype") == "gfs2" || r.Value("fstype") == "ocfs2" }
 	if f.Conf.Doc.Root.Child("clvmd") != nil || slices.ContainsFunc(f.resourceSet().Resources, shared) {
-		out = append(out, dlmPort)
+		out = append(out, dlmPort) // Clustered LVM and cluster file systems use the lock manager.
 	}
 	return out
 }

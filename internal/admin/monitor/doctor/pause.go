@@ -11,7 +11,7 @@ import (
 type DiskTimeout struct {
 	// What says what happens, such as "multipath fails the I/O of data".
 	What string
-	// After is how long the disk may be silent before.
+	// After is how long the disk may be silent before that happens.
 	After time.Duration
 	// Fix says how to raise it.
 	Fix string
@@ -19,6 +19,9 @@ type DiskTimeout struct {
 
 // checkStoragePause checks that the layers below the cluster outlast max_pause too. If one gives up earlier, the
 // services get I/O errors during a pause that the cluster was told to sit out.
+//
+// The result is the text of the "ok" line, which is shown only if no finding was added to r. It is "" if the check
+// does not apply.
 func checkStoragePause(f *Facts, r *report) string {
 	if f.Conf == nil || f.Conf.Storage.MaxPause == 0 {
 		return ""

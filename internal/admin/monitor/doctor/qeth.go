@@ -4,9 +4,12 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// checkQeth checks the addresses of services on qeth cards in layer 3 mode. It returns the text that is shown only
-// if it has added nothing to r, or "" if the machine has no such card.
+// checkQeth warns if a qeth card (the network adapter of IBM Z) could not take over the address of a service after a
+// failover. That concerns only cards in layer 3 mode, and f.Cards has no others.
+//
+// It returns the text of the "ok" line, which is shown only if there was no warning, or "" if there is no such card.
 func checkQeth(f *Facts, r *report) string {
+	// f.Cards lists a card once for each of its addresses, but one warning for each fix is enough.
 	reported := map[string]bool{}
 	for _, card := range f.Cards {
 		if why, fix := card.Obstacle(); why != "" && !reported[fix] {

@@ -1,3 +1,5 @@
+// This file parses what the doctor reads about UDP sockets, kernel modules, and the channel devices of IBM Z.
+
 package doctor
 
 import (
@@ -43,16 +45,17 @@ const busID = `[0-9a-f]\.[0-3]\.[0-9a-f]{4}`
 // deviceInPath matches a device in a path of sysfs.
 var deviceInPath = lazyregexp.New(`/(` + busID + `)\b`)
 
-// busOf finds a disk's device of the channel subsystem in its path in sysfs, and
-// what chzdev calls its type. Of a SCSI disk it is the adapter. It returns nothing
-// for a virtio disk of a KVM guest, which the kernel brings online by itself.
+// busOf returns the bus ID of a disk from its path in sysfs, and its device type as chzdev names it. For a SCSI disk,
+// these are those of its adapter. It returns nothing for a virtio disk of a KVM guest, which the kernel brings online
+// by itself.
 func busOf(sysfs string) (bus, typ string) {
 	all := deviceInPath().FindAllStringSubmatch(sysfs, -1)
 	if len(all) == 0 || strings.Contains(sysfs, "/virtio") {
 		return "", ""
 	}
+	// The path has the subchannel first and the device after it, as in css0/0.0.0003/0.0.0200/block/dasda.
 	bus, typ = all[len(all)-1][1], "dasd"
-	if strings.Contains(sysfs, "/host") {
+	if strings.Contains(sysfs, "/host") { // Only a SCSI disk has a hostN in its path.
 		typ = "zfcp-host"
 	}
 	return bus, typ
@@ -76,18 +79,21 @@ func onlineAtBoot(bus, text string) bool {
 			continue
 		}
 		for _, m := range deviceRange().FindAllStringSubmatch(line, -1) {
-			inRange := m[2] != "" && m[1] <= bus && bus <= m[2]
-			if m[1] == bus || inRange {
+			first, last := m[1], m[2] // Bus IDs have a fixed width, so they can be compared as strings.
+			inRange := last != "" && first <= bus && bus <= last
+			if first == bus || inRange {
 				return true
 			}
 		}
-		for _, m := range dasdParameter().FindAllStringSubmatch(line, -1) { // without 0.0.
+		// The parameter dasd may also have bare device numbers without "0.0.", as in dasd=200-20f,300.
+		for _, m := range dasdParameter().FindAllStringSubmatch(line, -1) {
 			for _, part := range strings.Split(m[1], ",") {
 				first, last, isRange := strings.Cut(part, "-")
 				if !isRange {
 					last = first
 				}
-				if number := strings.TrimPrefix(bus, "0.0."); pad(first) <= number && number <= pad(last) {
+				number := strings.TrimPrefix(bus, "0.0.")
+				if pad(first) <= number && number <= pad(last) {
 					return true
 				}
 			}
@@ -96,5 +102,5 @@ func onlineAtBoot(bus, text string) bool {
 	return false
 }
 
-// pad is a device number with four digits.
+// pad fills a device number up to four digits with leading zeros.
 func pad(s string) string { return strings.Repeat("0", max(0, 4-len(s))) + s }

@@ -8,50 +8,50 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// Text is the table for people: the worst first, and what to do below each line.
+// Text formats findings as a table for people, in the given order. The fix of a finding is on a line below it, and a
+// summary comes last.
 func Text(all []Finding) string {
+	const verdictWidth = len("WARNING") // No verdict is longer.
+	counts, checkWidth := map[severity.Level]int{}, 0
+	for _, f := range all {
+		counts[f.Verdict]++
+		checkWidth = max(checkWidth, len(f.Check))
+	}
 	var b strings.Builder
-	n, width, safe := map[severity.Level]int{}, 0, 0
 	for _, f := range all {
-		n[f.Verdict]++
-		width = max(width, len(f.Check))
-		if f.Safe {
-			safe++
-		}
-	}
-	for _, f := range all {
-		word := strings.ToUpper(string(f.Verdict))
+		verdict := strings.ToUpper(string(f.Verdict))
 		if f.Verdict == severity.OK {
-			word = "ok"
+			verdict = "ok"
 		}
-		fmt.Fprintf(&b, "%-7s  %-*s  %s\n", word, width, f.Check, f.Text)
-		if f.Fix != "" {
-			mark := ""
-			if f.Safe {
-				mark = "   (or: haobox doctor --fix)"
-			}
-			fmt.Fprintf(&b, "%*s  -> %s%s\n", 7+2+width, "", f.Fix, mark)
+		fmt.Fprintf(&b, "%-*s  %-*s  %s\n", verdictWidth, verdict, checkWidth, f.Check, f.Text)
+		if f.Fix == "" {
+			continue
 		}
+		hint := ""
+		if f.Safe { // The fix disturbs nothing that runs, so doctor can apply it.
+			hint = "   (or: haobox doctor --fix)"
+		}
+		fmt.Fprintf(&b, "%*s  %*s  -> %s%s\n", verdictWidth, "", checkWidth, "", f.Fix, hint)
 	}
-	b.WriteString("\n" + summary(n) + "\n")
+	b.WriteString("\n" + summary(counts) + "\n")
 	return b.String()
 }
 
-// summary is the last line, which stays on the screen.
-func summary(n map[severity.Level]int) string {
+// summary returns a sentence with the number of findings of each verdict other than ok.
+func summary(counts map[severity.Level]int) string {
 	var parts []string
-	if n[severity.Problem] > 0 {
-		parts = append(parts, phrase.Count(n[severity.Problem], "problem"))
+	if counts[severity.Problem] > 0 {
+		parts = append(parts, phrase.Count(counts[severity.Problem], "problem"))
 	}
-	if n[severity.Warning] > 0 {
-		parts = append(parts, phrase.Count(n[severity.Warning], "warning"))
+	if counts[severity.Warning] > 0 {
+		parts = append(parts, phrase.Count(counts[severity.Warning], "warning"))
 	}
-	if n[severity.Unknown] > 0 {
-		parts = append(parts, fmt.Sprintf("%d unknown", n[severity.Unknown]))
+	if counts[severity.Unknown] > 0 {
+		parts = append(parts, fmt.Sprintf("%d unknown", counts[severity.Unknown]))
 	}
 	if len(parts) == 0 {
 		return "Nothing is wrong."
 	}
-	return strings.ToUpper(parts[0][:1]) + parts[0][1:] +
-		strings.TrimSuffix(", "+strings.Join(parts[1:], ", "), ", ") + "."
+	text := strings.Join(parts, ", ")
+	return strings.ToUpper(text[:1]) + text[1:] + "."
 }

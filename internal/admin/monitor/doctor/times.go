@@ -26,7 +26,9 @@ type Time struct {
 // matter when a node fails.
 func Times(c *config.Config) []Time {
 	var out []Time
-	add := func(what string, d time.Duration, from string) { out = append(out, Time{what, d.Seconds(), from}) }
+	add := func(what string, d time.Duration, source string) {
+		out = append(out, Time{What: what, Seconds: d.Seconds(), From: source})
+	}
 	// from names the line of cluster.conf that sets an attribute. If none does, it returns otherwise.
 	from := func(e *xmldoc.Element, attr, otherwise string) string {
 		if e != nil && e.Get(attr) != "" {
@@ -35,7 +37,8 @@ func Times(c *config.Config) []Time {
 		return otherwise
 	}
 	root := c.Doc.Root
-	totem, cman, fd, rm := root.Child("totem"), root.Child("cman"), root.Child("fence_daemon"), root.Child("rm")
+	totem, cman, rm := root.Child("totem"), root.Child("cman"), root.Child("rm")
+	fenceDaemon := root.Child("fence_daemon")
 
 	t := c.Totem
 	if len(corosyncconf.Ports(c)) > 1 {
@@ -48,7 +51,7 @@ func Times(c *config.Config) []Time {
 	}
 	add("the others agree on the new membership", t.Consensus, from(totem, "consensus", consensus))
 	if q := c.Quorumd; q != nil {
-		e := q.Elem
+		e := q.Elem // Its attribute tko is the number of cycles that a node may miss.
 		add("qdiskd writes to the quorum disk every", q.Interval, from(e, "interval", "default"))
 		add("a node that does not write is evicted", q.Interval*time.Duration(q.TKO+1),
 			"interval x (tko + 1), tko "+fmt.Sprint(q.TKO)+" by "+from(e, "tko", "the token"))
@@ -67,22 +70,26 @@ func Times(c *config.Config) []Time {
 		}
 	}
 	d := c.FenceDaemon
-	add("fenced waits before it fences a failed node", d.PostFailDelay, from(fd, "post_fail_delay", "default"))
-	add("fenced waits at startup for missing nodes", d.PostJoinDelay, from(fd, "post_join_delay", "default"))
+	add("fenced waits before it fences a failed node", d.PostFailDelay,
+		from(fenceDaemon, "post_fail_delay", "default"))
+	add("fenced waits at startup for missing nodes", d.PostJoinDelay, from(fenceDaemon, "post_join_delay", "default"))
 	for _, n := range c.Nodes {
 		if n.FenceDelay > 0 {
 			add("extra delay before "+n.Name+" is fenced", n.FenceDelay, from(n.Elem.Child("fence"), "delay", ""))
 		}
 	}
-	if race := fencing.ConfigOf(c, 0); race.Race != fencing.RaceNone {
-		add("the loser of a fence race waits", race.Turn(),
-			from(fd, "fence_race_delay", "token + 5 s for the agent, and the longest delay of a node"))
+	const noNode = 0 // The times of a race are the same on all nodes.
+	fencedConf := fencing.ConfigOf(c, noNode)
+	if fencedConf.Race != fencing.RaceNone {
+		add("the loser of a fence race waits", fencedConf.Turn(),
+			from(fenceDaemon, "fence_race_delay", "token + 5 s for the agent, and the longest delay of a node"))
 	}
-	for _, x := range c.FenceDevices {
-		limit := method.Limit(c, config.Device{Name: x.Name}, method.DefaultAgentLimit)
-		add("a hung agent of fence device "+x.Name+" is killed", limit, from(x.Elem, "agent_limit", "default"))
+	for _, device := range c.FenceDevices {
+		limit := method.Limit(c, config.Device{Name: device.Name}, method.DefaultAgentLimit)
+		add("a hung agent of fence device "+device.Name+" is killed", limit,
+			from(device.Elem, "agent_limit", "default"))
 	}
-	add("a failed fencing waits for a confirmation", d.OverrideTime, from(fd, "override_time", "default"))
+	add("a failed fencing waits for a confirmation", d.OverrideTime, from(fenceDaemon, "override_time", "default"))
 	if c.RM.StatusPollSet {
 		add("no service is checked more often than every", c.RM.StatusPollInterval,
 			from(rm, "status_poll_interval", ""))
@@ -99,11 +106,11 @@ func TimesText(all []Time) string {
 	for _, t := range all {
 		value := "forever"
 		if t.Seconds >= 0 {
-			value = strings.Replace(time.Duration(t.Seconds*float64(time.Second)).Round(time.Millisecond).String(),
-				"m0s", "m", 1)
+			d := time.Duration(t.Seconds * float64(time.Second)).Round(time.Millisecond)
+			value = strings.Replace(d.String(), "m0s", "m", 1) // "5m0s" becomes "5m".
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", value, t.What, t.From)
 	}
-	_ = w.Flush()
+	_ = w.Flush() // A strings.Builder never fails.
 	return b.String()
 }

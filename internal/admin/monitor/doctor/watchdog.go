@@ -33,7 +33,9 @@ func (f *Facts) watchdogPath() string {
 	return cmp.Or(f.Conf.Quorumd.Watchdog, first)
 }
 
-// checkWatchdog checks the device that takes a hanging node down.
+// checkWatchdog checks the device with which qdiskd takes a hanging node down. It adds at most one finding to r, and
+// returns the text to show if it has added none. f.Watchdog is nil if the device is missing. q.Watchdog is "" if
+// cluster.conf names none, and q.Fencing says that a fence method uses fence_qdisk.
 func checkWatchdog(f *Facts, r *report) string {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return ""
@@ -44,27 +46,27 @@ func checkWatchdog(f *Facts, r *report) string {
 		module = "diag288_wdt"
 	}
 	load := fmt.Sprintf("modprobe %s && echo %[1]s >/etc/modules-load.d/watchdog.conf", module)
-	wayOut := "put \"options " + module +
+	allowStop := "put \"options " + module +
 		" nowayout=0\" (or the name of its module) into /etc/modprobe.d/watchdog.conf, and reboot"
-	const fix = "use a hardware watchdog (diag288_wdt on IBM Z, i6300esb under KVM), and name it in quorumd"
+	const useHardware = "use a hardware watchdog (diag288_wdt on IBM Z, i6300esb under KVM), and name it in quorumd"
 	fencingLacksDevice := q.Fencing && w == nil
 	fencingHasSoftdog := q.Fencing && w != nil && w.Software
 	switch {
-	case fencingLacksDevice && module == "softdog":
+	case fencingLacksDevice && module == "softdog": // On IBM Z, loading the module helps, which a later case advises.
 		r.add(severity.Problem, "there is no "+path+
-			", so qdiskd does not start and fence_qdisk cannot fence this node", fix)
+			", so qdiskd does not start and fence_qdisk cannot fence this node", useHardware)
 	case fencingHasSoftdog:
 		r.add(severity.Problem, path+" is softdog, which hangs with the kernel, so fence_qdisk cannot fence this node",
-			fix)
+			useHardware)
 	case w == nil && q.Watchdog == "":
 		r.addSafe(severity.Warning,
 			"there is no "+path+": a completely hung node does not reset itself when it is evicted", load)
 	case w == nil:
 		r.addSafe(severity.Problem, "there is no "+path+", so qdiskd does not start", load)
 	case w.NoWayOut && q.Watchdog != "":
-		r.add(severity.Problem, path+" cannot be stopped (nowayout), so qdiskd does not start", wayOut)
+		r.add(severity.Problem, path+" cannot be stopped (nowayout), so qdiskd does not start", allowStop)
 	case w.NoWayOut:
-		r.add(severity.Warning, path+" cannot be stopped (nowayout), so qdiskd cannot use it", wayOut)
+		r.add(severity.Warning, path+" cannot be stopped (nowayout), so qdiskd cannot use it", allowStop)
 	case q.Watchdog == "" && w.Idle:
 		r.add(severity.Warning,
 			"qdiskd does not use "+path+": a completely hung node does not reset itself when it is evicted",

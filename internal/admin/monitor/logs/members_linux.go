@@ -30,13 +30,14 @@ const consoleAge = 24*time.Hour + time.Minute
 
 // Answer is what one node has found.
 type Answer struct {
-	Lines []Line    `json:"lines"`
+	Lines []Line `json:"lines"`
+	// CutAt is zero unless the lines before that time were left out for lack of room.
 	CutAt time.Time `json:"cut_at,omitzero"`
-	// Unread names the sources whose older lines were not searched; see Log.
+	// Unread names the sources whose older lines were not searched, because the journal was slow or the file long.
 	Unread []string `json:"unread,omitempty"`
 	// Error says why lines are missing, or is "".
 	Error string `json:"error,omitempty"`
-	// Now is the time on its clock.
+	// Now is the time on the answering node's clock.
 	Now time.Time `json:"now"`
 }
 
@@ -46,11 +47,13 @@ type Handlers struct{ Env platform.Env }
 // GetOwn is the handler of GetOwn. It returns the newest MaxLines lines.
 func (h Handlers) GetOwn(ctx context.Context, q Query) (Answer, error) {
 	log, err := Read(ctx, h.Env, q)
-	r := Report{Lines: log.Lines, CutAt: log.Complete}
+	r := Report{Lines: log.Lines, CutAt: log.Complete} // Complete is the time from which no line is missing.
 	r.Trim(MaxLines)
 	a := Answer{Lines: r.Lines, CutAt: r.CutAt, Unread: log.Unread, Now: h.Env.Clock.Now()}
 	// A node without systemd has no journal, so its files have all that there is.
-	if _, absent := h.Env.FS.Stat("/run/systemd/system"); !errors.Is(absent, fs.ErrNotExist) {
+	_, statErr := h.Env.FS.Stat("/run/systemd/system")
+	mayHaveJournal := !errors.Is(statErr, fs.ErrNotExist)
+	if mayHaveJournal {
 		err = errors.Join(err, log.JournalError)
 	}
 	if err != nil {
@@ -69,7 +72,8 @@ func (h Handlers) Get(ctx context.Context, in Request) (r Report, err error) {
 	if err != nil {
 		return r, err
 	}
-	began, q, ask := h.Env.Clock.Now(), in.Query, peer.CallMembers[Query, Answer]
+	began, q := h.Env.Clock.Now(), in.Query
+	ask := peer.CallMembers[Query, Answer]
 	// A console's user may see only the lines of the cluster's daemons. That user cannot log in to a stopped node to
 	// read its lines, so all nodes are asked, and not only the members.
 	console := rpc.OriginOf(ctx).Console != ""
@@ -101,7 +105,7 @@ func (h Handlers) Get(ctx context.Context, in Request) (r Report, err error) {
 		}
 		r.add(x.Out.report(x.Node, began, h.Env.Clock.Now()))
 	}
-	if console {
+	if console { // The tags that the user has asked for were replaced above, so they are applied now.
 		r.Select(Query{Tags: in.Tags})
 		r.Trim(MaxLines)
 	}
@@ -123,7 +127,8 @@ func (a Answer) report(node string, began, ended time.Time) Report {
 			"use journalctl there, or a later --since", strings.Join(a.Unread, ", "))})
 	}
 	// The node has read its clock between began and ended. So it is wrong by at least the distance from that period.
-	if skew := max(a.Now.Sub(ended), began.Sub(a.Now)); !a.Now.IsZero() && skew > maxSkew {
+	skew := max(a.Now.Sub(ended), began.Sub(a.Now))
+	if !a.Now.IsZero() && skew > maxSkew {
 		r.Warnings = []string{fmt.Sprintf("the clock of %s differs from this node's, so the order of the lines "+
 			"is not reliable; synchronize the clocks", node)}
 	}

@@ -20,7 +20,7 @@ const (
 	followPause = 2 * time.Second
 	// followOverlap is how far back each of them goes: a line reaches the journal late, and clocks differ.
 	followOverlap = 10 * time.Second
-	// maxSkew is the difference of two clocks from which on the order of the lines is in doubt.
+	// maxSkew is how far the clock of another node may be off before the order of the lines is in doubt.
 	maxSkew = time.Second
 )
 
@@ -47,8 +47,8 @@ func (g Gap) String() string { return fmt.Sprintf("lines from %s are missing: %s
 // Source returns what some nodes have logged. A node that does not answer is a Gap, and no error.
 type Source func(ctx context.Context, nodes []string, q Query) (Report, error)
 
-// Trim sorts the lines, and keeps the newest of them. What is left has no holes: it begins where the lines of all
-// nodes are complete.
+// Trim sorts the lines, and keeps the newest of them, up to the positive limit most. It also drops the lines
+// before CutAt, so that what is left has no holes: it begins where the lines of all nodes are complete.
 func (r *Report) Trim(most int) {
 	slices.SortStableFunc(r.Lines, byTime)
 	r.Lines = slices.DeleteFunc(r.Lines, func(l Line) bool { return l.Time.Before(r.CutAt) })
@@ -62,7 +62,8 @@ func (r *Report) Trim(most int) {
 func (r *Report) Select(q Query) {
 	s := newSearch(q, config.NewRedactor())
 	r.Lines = slices.DeleteFunc(r.Lines, func(l Line) bool {
-		if l.Time.Before(q.Since) || !s.finds(l, "") {
+		const noService = "" // The journal's field SERVICE is not known here, so only the text can name a service.
+		if l.Time.Before(q.Since) || !s.finds(l, noService) {
 			return true
 		}
 		return q.Tags != nil && !slices.ContainsFunc(q.Tags, l.HasTag)
@@ -77,7 +78,7 @@ func (r *Report) add(other Report) {
 	r.Warnings = append(r.Warnings, other.Warnings...)
 }
 
-// Follower asks again and again, and returns each line once.
+// Follower polls a Source for new lines, and returns each line once.
 type Follower struct {
 	source Source
 	clock  platform.Clock
@@ -113,11 +114,13 @@ func (f *Follower) Next(ctx context.Context) (r Report, err error) {
 		}
 	}
 	f.begun = true
-	groups := map[time.Time][]string{}
+	groups := map[time.Time][]string{} // Nodes whose questions begin at the same time share one call of the source.
 	for _, node := range slices.Sorted(maps.Keys(f.since)) {
 		groups[f.since[node]] = append(groups[f.since[node]], node)
 	}
-	next, q := f.clock.Now().Add(-followOverlap).Truncate(time.Second), f.query
+	// nextSince has whole seconds like a lineKey, so the next answer has all the lines with a key, or none of them.
+	nextSince := f.clock.Now().Add(-followOverlap).Truncate(time.Second)
+	q := f.query
 	for since, nodes := range groups {
 		q.Since = since
 		part, err := f.source(ctx, nodes, q)
@@ -130,15 +133,17 @@ func (f *Follower) Next(ctx context.Context) (r Report, err error) {
 	// The next question begins no earlier than r.CutAt. Older lines were left out, and would come out of order.
 	for node, since := range f.since {
 		if !slices.ContainsFunc(r.Missing, func(g Gap) bool { return g.Node == node }) {
-			f.since[node] = later(later(since, next), r.CutAt)
+			f.since[node] = later(later(since, nextSince), r.CutAt)
 		}
 	}
+	// Forget the lines that no later answer can have.
 	maps.DeleteFunc(f.shown, func(k lineKey, _ int) bool { return k.second < f.since[k.node].Unix() })
 	slices.SortFunc(r.Missing, func(a, b Gap) int { return strings.Compare(a.Node, b.Node) })
 	return r, nil
 }
 
-// takeUnseen returns the lines that no earlier answer had, and records them as shown.
+// takeUnseen returns the lines that no earlier answer had, and records them as shown. It counts them, because a
+// program may log the same text several times in one second.
 func (f *Follower) takeUnseen(lines []Line) (fresh []Line) {
 	count := map[lineKey]int{}
 	for _, l := range lines {

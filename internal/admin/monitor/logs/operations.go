@@ -5,7 +5,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// Get is the operation behind "haobox logs". Its limit has room for this node, and then for the others.
+// Get is the operation behind "haobox logs". It reads the lines of this node, and then asks the other nodes. Its time
+// limit allows the default limit for each of these two steps, and a third one as a margin.
 var Get = rpc.Operation[Request, Report]{
 	Name: "logs.get", Summary: "Get the log lines of the nodes.",
 	Permission: access.View, ReadOnly: true, Limit: 3 * rpc.DefaultLimit,

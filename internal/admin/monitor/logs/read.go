@@ -153,6 +153,8 @@ type search struct {
 }
 
 func newSearch(q Query, redactor *config.Redactor) *search {
+	// The name of the service must end there, so that "web" matches neither "web2" nor "web.old". Dots that end a
+	// sentence may follow it.
 	return &search{
 		Query: q, redactor: redactor, words: strings.Fields(strings.ToLower(q.Words)),
 		service: regexp.MustCompile(regexp.QuoteMeta(strings.ToValidUTF8(q.Service, "?")) + `\.*($|[^\w.-])`),
@@ -279,7 +281,8 @@ func sourcesOf(tags []string) (sources []source) {
 
 func tidy(text string) string { return fold.Short(strings.TrimSpace(text), MaxLine) }
 
-// lineWriter passes each line to a function, until that returns false.
+// lineWriter passes each line to a function, until that returns false. rest is the incomplete line so far. It stops
+// growing at MaxTail bytes, so that a huge entry cannot exhaust the memory.
 type lineWriter struct {
 	each func(line []byte) (more bool)
 	rest []byte
@@ -314,6 +317,16 @@ func (t *journalText) UnmarshalJSON(data []byte) error {
 	return err
 }
 
+// journalFields are the fields of a journal entry that a search uses.
+type journalFields struct {
+	Time    int64       `json:"__REALTIME_TIMESTAMP,string"` // in microseconds
+	Message journalText `json:"MESSAGE"`
+	Program string      `json:"SYSLOG_IDENTIFIER"`
+	PID     string      `json:"_PID"`
+	Unit    string      `json:"_SYSTEMD_UNIT"`
+	Service string      `json:"SERVICE"`
+}
+
 // journal returns the newest lines of a source that the query wants. It has journalctl print the newest line first,
 // and ends it when the excerpt is full. The option --lines cannot do that: it would also count the lines that the
 // query rejects, and together with --since it gives the oldest lines in systemd 252.
@@ -321,14 +334,7 @@ func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()
 	out := &lineWriter{each: func(text []byte) bool {
-		var j struct {
-			Time    int64       `json:"__REALTIME_TIMESTAMP,string"` // in microseconds
-			Message journalText `json:"MESSAGE"`
-			Program string      `json:"SYSLOG_IDENTIFIER"`
-			PID     string      `json:"_PID"`
-			Unit    string      `json:"_SYSTEMD_UNIT"`
-			Service string      `json:"SERVICE"`
-		}
+		var j journalFields
 		if json.Unmarshal(text, &j) != nil { // An entry whose fields have another form is skipped.
 			return true
 		}
@@ -352,7 +358,7 @@ func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 	args := []string{"journalctl", "--quiet", "--no-pager", "--all", "--reverse",
 		fmt.Sprint("--since=@", max(0, q.Since.Unix())),
 		"--output=json", "--output-fields=MESSAGE,SYSLOG_IDENTIFIER,_PID,_SYSTEMD_UNIT,SERVICE"}
-	if !q.Until.IsZero() {
+	if !q.Until.IsZero() { // The option has whole seconds, so round up. q.finds applies the exact limit.
 		args = append(args, fmt.Sprint("--until=@", max(0, q.Until.Unix())+1))
 	}
 	args = append(args, s.matches()...)
@@ -374,11 +380,13 @@ func (q *search) journal(ctx context.Context, s source) (x excerpt, _ error) {
 // can flood it until old ones are deleted, and journald drops rgmanager's lines if a server in the same unit logs too
 // much. Only root writes the files.
 func (q *search) withFile(journal excerpt, s source) excerpt {
-	if s.unit == "" || s.unit == "haobox-ricci.service" { // ricci's file is the worker's.
+	// A source without a unit has no file. Two sources have the program ricci, and its file belongs to the worker.
+	if s.unit == "" || s.unit == "haobox-ricci.service" {
 		return journal
 	}
 	ours := strings.HasPrefix(s.unit, "haobox-")
-	if !ours && journal.seen > 0 { // Their files word the lines differently, so each would appear twice.
+	// Other daemons, such as corosync, word a line differently in their files, so each would appear twice.
+	if !ours && journal.seen > 0 {
 		return journal
 	}
 	// twins counts how often the journal has each text. The file adds only the occurrences beyond that.

@@ -51,7 +51,8 @@ func NewHandlers(env platform.Env) *Handlers {
 	return &Handlers{env: env, monitor: newMonitor(env), examinations: make(chan struct{}, maxExaminations)}
 }
 
-// Watch answers as soon as the status differs from the one that the client knows.
+// Watch answers as soon as the status differs from the one that the client knows. If it has not changed
+// within WatchWait, the answer is empty.
 func (h *Handlers) Watch(ctx context.Context, in WatchQuery) (News, error) {
 	s, err := h.monitor.next(ctx, in.Known)
 	if s == nil {
@@ -84,20 +85,20 @@ func (h *Handlers) Timeline(ctx context.Context, _ rpc.None) ([]status.Mark, err
 	// Ask rgmanager before fenced. In the other order, a node could be fenced between the two questions, and the
 	// timeline would show the start of its services without the fencing that allowed it.
 	rgmanager := h.history(api.RGManager, conf)
-	decisions, silent := rgmanager.Client.Decisions(ctx)
-	if silent != nil {
+	decisions, rgmanagerErr := rgmanager.Client.Decisions(ctx)
+	if rgmanagerErr != nil {
 		// The file stands in for the daemon, whose error is the one to report.
 		saved, _ := rgmanager.Events(ctx, api.EventQuery{Kind: api.EventDecided})
 		decisions = history.Decisions(saved[max(0, len(saved)-status.MaxMarks):], nil)
 	}
-	past, err := h.history(api.Fenced, conf).Events(ctx, api.EventQuery{})
+	past, fencedErr := h.history(api.Fenced, conf).Events(ctx, api.EventQuery{})
 	if events := status.Timeline(seen, past, decisions, conf); len(events) > 0 {
 		return events, nil
 	}
-	return nil, cmp.Or(silent, err)
+	return nil, cmp.Or(rgmanagerErr, fencedErr)
 }
 
-// FenceHistory asks fenced, or reads its history file.
+// FenceHistory asks fenced, or reads its history file. It fails only if neither has any events.
 func (h *Handlers) FenceHistory(ctx context.Context, _ rpc.None) ([]api.FenceOp, error) {
 	past, err := h.history(api.Fenced, h.conf()).Events(ctx, api.EventQuery{})
 	if past == nil {
@@ -117,6 +118,7 @@ func (h *Handlers) Doctor(ctx context.Context, _ rpc.None) ([]doctor.Finding, er
 	case <-ctx.Done():
 		return nil, errors.New(`earlier checks of this node are still running; run "haobox doctor" there`)
 	}
+	// Gather gives up on a check that hangs, but its goroutine goes on. The run keeps its place until all have ended.
 	var questions sync.WaitGroup
 	defer func() { go h.endExamination(&questions) }()
 	env := h.env
@@ -135,7 +137,7 @@ func (h *Handlers) endExamination(questions *sync.WaitGroup) {
 	debug.FreeOSMemory() // The worker is at rest for most of its life.
 }
 
-// FenceAgents returns the names in order.
+// FenceAgents returns the sorted names of the installed fence agents.
 func (h *Handlers) FenceAgents(context.Context, rpc.None) ([]string, error) {
 	return slices.Sorted(maps.Keys(edit.InstalledFenceAgents(h.env))), nil
 }
@@ -149,7 +151,7 @@ func (h *Handlers) FenceAgent(ctx context.Context, in AgentName) (edit.Agent, er
 	return edit.AskFenceAgent(ctx, h.env, file)
 }
 
-// ResourceAgents asks the installed agents for their metadata.
+// ResourceAgents returns the metadata of the installed resource agents, except for the types that are built in.
 func (h *Handlers) ResourceAgents(ctx context.Context, _ rpc.None) (map[string]string, error) {
 	rules, err := resource.LoadRules(ctx, h.env.FS, h.env.Runner, resource.AgentDir, nil)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -228,6 +230,7 @@ func (h *Handlers) ReadReport(_ context.Context, in ReportQuery) (out ReportPart
 	if _, err := io.CopyN(io.Discard, f, int64(in.Offset)); err != nil {
 		return out, rpc.Errorf(rpc.Invalid, "skip %d bytes of the report: %v", in.Offset, err)
 	}
+	// One more byte shows whether this part is the last.
 	part, err := io.ReadAll(io.LimitReader(f, partSize+1))
 	if err == nil && len(part) <= partSize {
 		h.reportID, err = "", h.env.FS.Remove(reportFile)

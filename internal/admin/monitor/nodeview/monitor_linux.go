@@ -29,7 +29,7 @@ import (
 // One goroutine takes the samples. It is woken when a daemon announces a change, and every recheckPause while a client
 // waits. So the load on the daemons hardly grows with the number of clients.
 
-// These times of the monitor are ours. A change has 0.5 s to reach the screen.
+// These pauses are our choice, so that a change reaches the screen within 0.5 s.
 const (
 	// samplePause bounds how often busy daemons are asked.
 	samplePause = 100 * time.Millisecond
@@ -62,7 +62,7 @@ type monitor struct {
 type sample struct {
 	status   *status.Status
 	sum      string         // the checksum of status
-	tag      string         // random, and new for each sum; viewers could test passwords against the sum itself
+	tag      string         // random, and new for each sum; see takeSample
 	conf     *config.Config // the one in use, or nil
 	events   []status.Mark
 	beganAt  time.Time
@@ -96,7 +96,8 @@ func newMonitor(env platform.Env) *monitor {
 	return &monitor{env: env, wake: make(chan struct{}, 1), latest: &sample{replaced: make(chan struct{})}}
 }
 
-// start starts goroutines that end with the process. The worker exits when nobody has asked for a while.
+// start starts the goroutines that follow the daemons and take the samples. Nothing stops them: they end with this
+// process, ricci's worker, which exits when it has had no request for a while.
 func (m *monitor) start() {
 	ctx := context.Background()
 	if up, err := uptime.Read(m.env.FS); err == nil {
@@ -126,11 +127,13 @@ func (m *monitor) resample() {
 	}
 }
 
-// follow takes each line of a daemon's stream, and its end, as news.
+// follow keeps one stream of a daemon open. watch reads it until it breaks, and calls news for each line. Each line
+// asks for a new sample. So does the end of a stream that has worked, because the daemon may have stopped.
 func (m *monitor) follow(ctx context.Context, watch func(news func()) error) {
 	for ctx.Err() == nil {
 		announced := false
-		_ = watch(func() { // the sample reports what is wrong
+		// The error is not needed: a sample shows by itself that a daemon does not answer.
+		_ = watch(func() {
 			announced = true
 			m.changeCount.Add(1)
 			m.resample()
@@ -154,6 +157,8 @@ func (m *monitor) takeSample(ctx context.Context) {
 	s.status, s.conf = m.readStatus(ctx)
 	s.events = status.Observe(slices.Clip(old.events), m.env.Clock.Now(), old.status, s.status, s.conf)
 	text, _ := json.Marshal(s.status) // it has nothing that cannot be encoded
+	// Clients get a random tag instead of the sum. The status includes the checksum of cluster.conf, so a viewer could
+	// test guesses of its passwords against the sum.
 	s.sum, s.tag = checksum(text), old.tag
 	if s.sum != old.sum {
 		s.tag = rand.Text()
@@ -173,11 +178,12 @@ func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Confi
 	}
 	conf := m.file.conf
 	facts, err := status.Facts(ctx, m.env, questionLimit)
-	facts.Engine = cmp.Or(err, facts.Engine)
+	facts.Engine = cmp.Or(err, facts.Engine) // The page shows this error as the reason why there is no status.
 	if conf != nil {
 		s.ConfigVersion = conf.Version
 	}
-	// The embedded engine also answers a node that has left.
+	// Unlike corosync, the embedded engine of demos and tests also answers a node that has left. Treat that as no
+	// answer.
 	st := facts.Status
 	isLocalMember := func(n api.Node) bool { return n.ID == st.Local && n.Online }
 	hasLeft := st != nil && !slices.ContainsFunc(st.Nodes, isLocalMember)
@@ -191,7 +197,7 @@ func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Confi
 		s.Page = *statuspage.Judge(statuspage.Facts{Engine: errNoConfig})
 		return s, nil
 	}
-	status.AddSigns(ctx, m.env, &facts)
+	status.AddSigns(ctx, m.env, &facts) // These are signs of life of the nodes that the cluster waits for.
 	s.Page = *statuspage.Judge(facts)
 	s.Cluster, s.Votes = conf.Name, status.Votes(conf, facts.Status)
 	s.Quorum, s.Expected = conf.Quorum(s.Votes), conf.NodeVotes()+conf.DeviceVotes()
@@ -216,9 +222,9 @@ func (m *monitor) readStatus(ctx context.Context) (*status.Status, *config.Confi
 func (m *monitor) next(ctx context.Context, known string) (*sample, error) {
 	asked := m.env.Clock.Now()
 	m.started.Do(m.start)
-	over, stop := m.env.Clock.After(WatchWait)
-	defer stop()
-	if known == "" || m.current().status == nil { // nobody may have watched for a long time
+	timeout, stopTimeout := m.env.Clock.After(WatchWait)
+	defer stopTimeout()
+	if known == "" || m.current().status == nil {
 		m.resample()
 	}
 	for {
@@ -228,17 +234,17 @@ func (m *monitor) next(ctx context.Context, known string) (*sample, error) {
 		if isNews && freshEnough {
 			return s, nil
 		}
-		recheck, stop := m.env.Clock.After(recheckPause)
+		recheck, stopRecheck := m.env.Clock.After(recheckPause)
 		select {
 		case <-s.replaced:
-			stop()
+			stopRecheck()
 		case <-recheck:
 			m.resample()
-		case <-over:
-			stop()
+		case <-timeout:
+			stopRecheck()
 			return nil, nil
 		case <-ctx.Done():
-			stop()
+			stopRecheck()
 			return nil, ctx.Err()
 		}
 	}

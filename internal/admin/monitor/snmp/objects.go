@@ -110,8 +110,9 @@ func (t *tree) row(table agentx.OID, name string, values ...agentx.Value) {
 	}
 }
 
-// Objects returns the variables for a page and the status that it was made of, sorted by name. st is nil if the
-// cluster does not answer, and conf if it cannot be read. What is unknown is left out, and never counts as functional.
+// Objects returns the variables of the MIB, sorted by name. The page p is the judgement of the cluster that "haobox
+// status" shows, and st is the status from which it was made. st is nil if the cluster does not answer, and conf if it
+// cannot be read. What is unknown is left out, and never counts as functional.
 func Objects(p *statuspage.Page, st *api.Status, conf *config.Config) []agentx.Variable {
 	var t tree
 	name, code := p.Cluster, clusterStopped
@@ -121,14 +122,14 @@ func Objects(p *statuspage.Page, st *api.Status, conf *config.Config) []agentx.V
 	if st != nil {
 		var hosted map[string][]string
 		code = t.quorum(st)
-		if p.Complete {
+		if p.Complete { // An rgmanager that has just started does not know the services yet.
 			var bits int
 			hosted, bits = t.services(p, st, conf)
 			code |= bits
 		}
 		code |= t.nodes(p, hosted)
 	}
-	if code == 0 && !p.OK() {
+	if code == 0 && !p.OK() { // There is a problem for which RHEL's MIB has no bit.
 		code = needsAttention
 	}
 	code = cmp.Or(code, allFunctional)
@@ -139,6 +140,7 @@ func Objects(p *statuspage.Page, st *api.Status, conf *config.Config) []agentx.V
 	return t
 }
 
+// describe returns the texts for the bits of a rhcClusterStatusCode.
 func describe(code int) string {
 	var all []string
 	for bit, words := range []string{
@@ -152,6 +154,8 @@ func describe(code int) string {
 	return strings.Join(all, ", ")
 }
 
+// health adds the objects of haoboxStatus: the level, the problems, and the nodes whose loss the cluster would
+// survive.
 func (t *tree) health(p *statuspage.Page) {
 	var lines []string
 	for _, x := range p.Problems {
@@ -198,6 +202,7 @@ func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) 
 		}
 		t.row(rhcNodesTable, n.Name, row...)
 	}
+	// The MIB lists all nodes, then the available ones, then the others.
 	t.scalars(rhcCluster, rhcClusterNodesNum,
 		slices.Concat(list(slices.Concat(in, out)), list(in), list(out))...)
 	return bits
@@ -228,7 +233,10 @@ func (t *tree) services(
 ) (hosted map[string][]string, bits int) {
 	hosted = map[string][]string{}
 	modes, waits := startModes(conf), obstacles(st)
+	// These three are indexed by rhcServiceStatusCode.
 	var names [failed + 1][]string
+	codeText := [...]string{running: "running", stopped: "stopped", failed: "failed"}
+	codeBit := [...]int{running: 0, stopped: servicesNotRunning, failed: servicesFailed}
 	for _, s := range p.Services {
 		code, node := serviceCode(s, waits[s.Name]), ""
 		if code == running {
@@ -238,8 +246,8 @@ func (t *tree) services(
 			}
 		}
 		names[code] = append(names[code], s.Name)
-		bits |= [...]int{stopped: servicesNotRunning, failed: servicesFailed}[code]
-		t.row(rhcServicesTable, s.Name, number(code), text([...]string{"running", "stopped", "failed"}[code]),
+		bits |= codeBit[code]
+		t.row(rhcServicesTable, s.Name, number(code), text(codeText[code]),
 			text(cmp.Or(modes[s.Name], "unknown")), text(node))
 	}
 	t.scalars(rhcCluster, rhcClusterServicesNum, slices.Concat(list(slices.Concat(names[:]...)),
@@ -247,14 +255,16 @@ func (t *tree) services(
 	return hosted, bits
 }
 
-// serviceCode calls a service running only if it has started, and its owner can still tell.
+// serviceCode calls a service running only if it has started, and the cluster can confirm that it still runs.
 func serviceCode(s statuspage.ServiceRow, wait api.Obstacle) int {
 	started := s.State == api.ServiceStarted.String() || s.State == api.ServiceMigrating.String()
+	// While the service waits for one of these, its state is only the last one that was known.
+	unconfirmed := slices.Contains(
+		[]api.Obstacle{api.WaitForQuorum, api.WaitForOwner, api.WaitForCheck, api.WaitForRefresh}, wait)
 	switch {
 	case s.State == api.ServiceFailed.String():
 		return failed
-	case started && !slices.Contains(
-		[]api.Obstacle{api.WaitForQuorum, api.WaitForOwner, api.WaitForCheck, api.WaitForRefresh}, wait):
+	case started && !unconfirmed:
 		return running
 	}
 	return stopped

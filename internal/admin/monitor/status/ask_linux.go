@@ -37,8 +37,11 @@ func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.N
 		return a, nil
 	}
 	defer e.Close()
-	if _, m, err := localnode.Fit(ctx, env, conf, corosync.Config{Limit: limit}); err == nil && m.Connect() != nil {
-		a.Engine = m.Connect() // its members and quorum are not those of this cluster
+	// Fit compares the running corosync with cluster.conf. Connect opens nothing: it returns why a daemon would refuse
+	// that corosync, whose members and quorum are then not those of this cluster. If Fit fails, the status is shown.
+	_, match, err := localnode.Fit(ctx, env, conf, corosync.Config{Limit: limit})
+	if err == nil && match.Connect() != nil {
+		a.Engine = match.Connect()
 		return a, nil
 	}
 	s, err := e.Status(ctx)
@@ -51,7 +54,7 @@ func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.N
 }
 
 // Facts asks the daemons of this node, and where rgmanager does not answer, the
-// cluster engine. limit bounds each question.
+// cluster engine. limit bounds each question. As in Ask, the fields RGManager and Fenced of the result are errors.
 func Facts(ctx context.Context, env platform.Env, limit time.Duration) (statuspage.Facts, error) {
 	f, err := daemon.GatherFacts(ctx, env, limit, func() (daemon.NodeStatus, error) { return Ask(ctx, env, limit) })
 	if f.RGManager == nil { // rgmanager answers. Only then is its file of problems up to date.
@@ -82,8 +85,8 @@ const pageLimit = 5 * time.Second
 func Page(ctx context.Context, env platform.Env, thorough bool) (*statuspage.Page, error) {
 	f, err := Facts(ctx, env, pageLimit)
 	if api.IsNotRunning(f.RGManager) && api.IsNotRunning(f.Fenced) {
-		_, noConf := localnode.RunningConfig(env)
-		f.NoCluster = errors.Is(noConf, fs.ErrNotExist)
+		_, confErr := localnode.RunningConfig(env)
+		f.NoCluster = errors.Is(confErr, fs.ErrNotExist)
 	}
 	if err != nil && !f.NoCluster {
 		return nil, err

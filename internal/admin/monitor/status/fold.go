@@ -39,6 +39,11 @@ func Fold(marks []Mark) []Entry {
 	for i, m := range marks {
 		entries[i] = Entry{Mark: m, Times: 1, Marks: []Mark{m}}
 	}
+	return foldRepeats(foldWaves(entries))
+}
+
+// foldWaves joins the entries of the same kind.
+func foldWaves(entries []Entry) []Entry {
 	type waveKey struct {
 		kind MarkKind
 		// era keeps the services before an event of a node apart from those after it, which may have another cause. It
@@ -46,13 +51,17 @@ func Fold(marks []Mark) []Entry {
 		era int
 	}
 	era := 1
-	entries = foldBy(entries, wavePause, wave, func(e Entry) waveKey {
+	return foldBy(entries, wavePause, wave, func(e Entry) waveKey {
 		if e.Service == "" {
 			era++
 			return waveKey{e.Kind, 0}
 		}
 		return waveKey{e.Kind, era}
 	})
+}
+
+// foldRepeats joins the entries with the same text on the same node.
+func foldRepeats(entries []Entry) []Entry {
 	type repeatKey struct {
 		node, text string
 		// era is as in waveKey, but counts only the marks of the service's own node.
@@ -75,25 +84,30 @@ func foldBy[K comparable](all []Entry, pause time.Duration, join func([]Entry) (
 	key func(Entry) K) (out []Entry) {
 	type series struct {
 		entries []Entry
-		last    int
+		// last is the index of its newest entry in all.
+		last int
 	}
-	open, of := map[K]*series{}, make([]*series, len(all))
+	latest := map[K]*series{}
+	seriesOf := make([]*series, len(all))
 	for i, e := range all {
 		k := key(e)
-		if open[k] == nil || e.Time.Sub(all[open[k].last].Time) > pause {
-			open[k] = &series{}
+		s := latest[k]
+		if s == nil || e.Time.Sub(all[s.last].Time) > pause {
+			s = &series{}
+			latest[k] = s
 		}
-		of[i] = open[k]
-		of[i].entries = append(of[i].entries, e)
-		of[i].last = i
+		s.entries, s.last = append(s.entries, e), i
+		seriesOf[i] = s
 	}
+	// Going backward meets the newest member of a series first, so the others know whether they were joined into it.
 	joined := map[*series]bool{}
 	for i, e := range slices.Backward(all) {
-		if i == of[i].last {
-			if sum, ok := join(of[i].entries); ok {
-				e, joined[of[i]] = sum, true
+		s := seriesOf[i]
+		if i == s.last {
+			if sum, ok := join(s.entries); ok {
+				e, joined[s] = sum, true
 			}
-		} else if joined[of[i]] {
+		} else if joined[s] {
 			continue
 		}
 		out = append(out, e)
@@ -112,12 +126,14 @@ func merge(all []Entry) Entry {
 	return sum
 }
 
+// repeat sums up a series as a repeat, and reports whether it is long enough for one.
 func repeat(all []Entry) (Entry, bool) {
 	sum := merge(all)
 	sum.Times = len(all)
 	return sum, len(all) >= repeatSize
 }
 
+// wave sums up a series as a wave, and reports whether it has enough different subjects for one.
 func wave(all []Entry) (Entry, bool) {
 	sum := merge(all)
 	nodes, services := map[string]bool{}, map[string]bool{}

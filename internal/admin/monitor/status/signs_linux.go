@@ -5,8 +5,9 @@
 // services, and the fence devices. Finding no sign does not prove that a node is off.
 //
 // A sign is Indirect if only a device reports it, Answering if the machine answers, and Active if the cluster or a
-// service runs there. Signs.Searched names the nodes for which the search was completed. The status page advises going
-// on only without those, so a search that cannot be made leaves the list empty instead of returning an error.
+// service runs there. Signs.Searched names the nodes for which the search was completed, and Signs.Gap says why it
+// was not. The status page advises going on without a node only if that node is in Searched. So a search that cannot
+// be made leaves the list empty instead of returning an error.
 
 package status
 
@@ -157,7 +158,7 @@ func withheldVote(conf *config.Config, st *api.Status) statuspage.Liveness {
 	case conf.Qdevice == nil || slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.DeviceVote }):
 		return 0
 	case conf.Qdevice.Algorithm == config.QdeviceLMS:
-		return statuspage.Indirect // The reason may lie in the past.
+		return statuspage.Indirect // With "last man standing", the reason may lie in the past.
 	case 2*countMembers(st) == len(conf.Nodes):
 		return statuspage.Active // ffsplit votes for one of two halves, so the other half has the vote.
 	}
@@ -166,20 +167,21 @@ func withheldVote(conf *config.Config, st *api.Status) statuspage.Liveness {
 
 func countMembers(st *api.Status) (count int) {
 	for _, n := range st.Nodes {
-		if n.Online && !n.QDisk {
+		if n.Online && !n.QDisk { // The status lists the quorum disk among the nodes.
 			count++
 		}
 	}
 	return count
 }
 
-// A target is a host name or an address, with the sign that its answer is.
+// A target is a host name or an address, with the sign to report if it answers.
 type target struct {
 	host string
 	sign statuspage.Sign
 }
 
-// targets returns the addresses of the services that may be running on the nodes, and all links of those.
+// targets returns the addresses of the services that may be running on the missing nodes, and the names of those nodes
+// on all of corosync's links.
 func (s searcher) targets() (all []target) {
 	owners := map[string]string{}
 	for _, g := range s.status.Services {
@@ -251,8 +253,10 @@ func (s searcher) anyAnswers(ctx context.Context, addresses []netip.Addr) bool {
 	ctx, cancel := platform.WithLimit(ctx, echoLimit)
 	defer cancel()
 	ways := []func(context.Context, netip.Addr) error{probe.Pinger{Resend: pingLead}.Ping, s.connect}
+	// All ways are tried on all addresses at once. The first answer cancels the rest.
 	errs := parallel.Run(len(addresses)*len(ways), func(i int) error {
-		err := ways[i%len(ways)](ctx, addresses[i/len(ways)].Unmap())
+		try, address := ways[i%len(ways)], addresses[i/len(ways)]
+		err := try(ctx, address.Unmap())
 		if err == nil {
 			cancel()
 		}
@@ -261,6 +265,7 @@ func (s searcher) anyAnswers(ctx context.Context, addresses []netip.Addr) bool {
 	return slices.Contains(errs, nil)
 }
 
+// connect tries ricci's port, after it has given the ping its lead.
 func (s searcher) connect(ctx context.Context, a netip.Addr) error {
 	if err := s.env.Clock.Sleep(ctx, pingLead); err != nil {
 		return err

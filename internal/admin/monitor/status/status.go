@@ -74,7 +74,7 @@ func compareCredibility(a, b *Status) int {
 		compareBool(a.Quorate, b.Quorate),
 		compareBool(a.Member, b.Member),
 		cmp.Compare(a.Ring, b.Ring),
-		compareBool(a.Complete, b.Complete),
+		compareBool(a.Complete, b.Complete), // rgmanager has said which nodes and services there are.
 		cmp.Compare(a.ConfigVersion, b.ConfigVersion),
 		b.Booted.Compare(a.Booted),
 	)
@@ -94,7 +94,7 @@ func compareBool(a, b bool) int {
 // Votes returns how many votes are present, with those of a quorum disk. st may be nil.
 func Votes(conf *config.Config, st *api.Status) (votes int) {
 	for _, n := range cmp.Or(st, new(api.Status)).Nodes {
-		if n.Online && n.QDisk {
+		if n.Online && n.QDisk { // The status lists the quorum disk among the nodes.
 			votes += conf.DeviceVotes()
 		} else if configured := conf.Node(n.Name); n.Online && configured != nil {
 			votes += configured.Votes

@@ -73,13 +73,13 @@ type Mark struct {
 // push out the crash that caused them.
 func Newest(marks []Mark) (newest []Mark) {
 	services := 0
-	for _, e := range slices.Backward(marks) {
-		if e.Service != "" {
+	for _, mark := range slices.Backward(marks) {
+		if mark.Service != "" {
 			services++
 		}
-		withinQuota := e.Service == "" || services <= maxServiceMarks
+		withinQuota := mark.Service == "" || services <= maxServiceMarks
 		if withinQuota && len(newest) < MaxMarks {
-			newest = append(newest, e)
+			newest = append(newest, mark)
 		}
 	}
 	slices.Reverse(newest)
@@ -89,21 +89,21 @@ func Newest(marks []Mark) (newest []Mark) {
 // IsFull reports whether Newest may have left out marks.
 func IsFull(marks []Mark) bool {
 	services := 0
-	for _, e := range marks {
-		if e.Service != "" {
+	for _, mark := range marks {
+		if mark.Service != "" {
 			services++
 		}
 	}
 	return len(marks) >= MaxMarks || services >= maxServiceMarks
 }
 
-// endOfSecond is for times from before this node joined, which come in whole
-// seconds. Rounding down would show a start before the fencing that allowed it.
+// endOfSecond returns the last millisecond of the second that begins at t. Times from before this node joined come in
+// whole seconds. Taken as they are, they could show a start before the fencing that allowed it.
 func endOfSecond(t time.Time) time.Time { return t.Add(time.Second - time.Millisecond) }
 
 // Observe appends the marks for what changed between two statuses of one node: membership, quorum, and starts and
 // stops that have finished. Most of this is in no daemon's history, and it also happens while the daemons are down.
-// was is nil at first.
+// The argument was has the earlier status, and is nil at the first call.
 func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) []Mark {
 	if was == nil {
 		was = &Status{}
@@ -127,15 +127,15 @@ func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) [
 		if unchanged {
 			continue
 		}
-		e := serviceMark(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
+		mark := serviceMark(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
 		if s.Health.State == api.HealthFailing {
-			e.Level = api.LevelBad
+			mark.Level = api.LevelBad
 		}
 		firstSeen := old.Name == "" // It may have started long before this observation.
 		if firstSeen && endOfSecond(s.Since).Before(at) {
-			e.Time = endOfSecond(s.Since)
+			mark.Time = endOfSecond(s.Since)
 		}
-		marks = append(marks, e)
+		marks = append(marks, mark)
 	}
 	return Newest(marks)
 }
@@ -143,33 +143,34 @@ func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) [
 // withHealth appends the mark for the beginning or the end of an outage, which may span several starts.
 func withHealth(marks []Mark, at time.Time, s statuspage.ServiceRow) []Mark {
 	var last Mark
-	for _, e := range marks {
-		aboutHealth := e.Kind == Unhealthy || e.Kind == Healthy
-		if aboutHealth && e.Service == s.Name {
-			last = e
+	for _, mark := range marks {
+		aboutHealth := mark.Kind == Unhealthy || mark.Kind == Healthy
+		if aboutHealth && mark.Service == s.Name {
+			last = mark
 		}
 	}
-	e := Mark{Time: at, Node: s.Node, Service: s.Name}
+	mark := Mark{Time: at, Node: s.Node, Service: s.Name}
 	switch {
 	case s.Health.State == api.HealthFailing && last.Kind != Unhealthy:
-		e.Kind, e.Level, e.Text, e.Why = Unhealthy, api.LevelBad, s.Name+" is unhealthy", s.Health.Text
+		mark.Kind, mark.Level, mark.Text, mark.Why = Unhealthy, api.LevelBad, s.Name+" is unhealthy", s.Health.Text
 	case s.Health.State == api.HealthPassing && last.Kind == Unhealthy:
-		e.Kind, e.Text = Healthy, s.Name+" is serving again"
-		e.Why = fmt.Sprintf("it was unhealthy for %.0f s", at.Sub(last.Time).Seconds())
+		mark.Kind, mark.Text = Healthy, s.Name+" is serving again"
+		mark.Why = fmt.Sprintf("it was unhealthy for %.0f s", at.Sub(last.Time).Seconds())
 	default:
 		return marks
 	}
-	return append(marks, e)
+	return append(marks, mark)
 }
 
+// membershipMarks returns the marks for the nodes that have joined or left, and for a change of quorum.
 func membershipMarks(at time.Time, was, is *Status, conf *config.Config) (marks []Mark) {
 	votes := fmt.Sprintf("votes present: %d, needed for quorum: %d", is.Votes, is.Quorum)
 	for _, n := range is.Nodes {
-		before := slices.ContainsFunc(was.Nodes, func(o statuspage.Node) bool {
+		wasOnline := slices.ContainsFunc(was.Nodes, func(o statuspage.Node) bool {
 			return o.Name == n.Name && o.State == "online"
 		})
 		online := n.State == "online"
-		if online == before {
+		if online == wasOnline {
 			continue
 		}
 		if !was.Member && !n.Local { // This node has just joined, and the others were there first.
@@ -203,26 +204,28 @@ func joinMark(at time.Time, node, why string) Mark {
 	return Mark{Time: at, Node: node, Kind: Joined, Text: node + " joined the cluster", Why: why}
 }
 
+// departureMark returns the mark for a node that is no longer a member. It counts as lost, unless fenced says that it
+// has left cleanly, or says nothing.
 func departureMark(at time.Time, n statuspage.Node, conf *config.Config) Mark {
-	e := Mark{Time: at, Node: n.Name, Kind: Left, Level: api.LevelBusy, Text: n.Name + " left the cluster"}
+	mark := Mark{Time: at, Node: n.Name, Kind: Left, Level: api.LevelBusy, Text: n.Name + " left the cluster"}
 	switch api.FenceState(n.Fencing) {
 	case api.NodeLeft:
-		e.Why = "it shut down cleanly, so it is not fenced"
+		mark.Why = "it shut down cleanly, so it is not fenced"
 	case api.NodeUnknown:
-		e.Why = "fenced does not say whether it shut down cleanly"
+		mark.Why = "fenced does not say whether it shut down cleanly"
 	default:
 		return lossMark(at, n.Name, conf)
 	}
-	return e
+	return mark
 }
 
-func configMark(p api.Event) Mark {
-	e := Mark{Time: p.Time, Kind: Configured, Version: p.Version, Why: p.Detail,
-		Text: fmt.Sprintf("%s changed the configuration to version %d", cmp.Or(p.By, "Somebody"), p.Version)}
-	if p.Node != "" {
-		e.Why = strings.TrimSpace(p.Detail + " on " + p.Node)
+func configMark(event api.Event) Mark {
+	mark := Mark{Time: event.Time, Kind: Configured, Version: event.Version, Why: event.Detail,
+		Text: fmt.Sprintf("%s changed the configuration to version %d", cmp.Or(event.By, "Somebody"), event.Version)}
+	if event.Node != "" {
+		mark.Why = strings.TrimSpace(event.Detail + " on " + event.Node)
 	}
-	return e
+	return mark
 }
 
 func lossMark(at time.Time, node string, conf *config.Config) Mark {
@@ -234,40 +237,43 @@ func lossMark(at time.Time, node string, conf *config.Config) Mark {
 // withUnobserved adds those of fenced's events that this node did not observe, because it was away, ricci was
 // restarted, or no status shows them.
 func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Mark {
-	const near = time.Minute // ours: fenced joins and leaves some time apart from corosync
+	// Two marks within this time are about the same event. fenced joins and leaves some time apart from corosync.
+	const near = time.Minute
 	var marks []Mark
-	for i, p := range past {
-		var e Mark
-		switch p.Kind {
+	for i, event := range past {
+		var mark Mark
+		switch event.Kind {
 		case api.EventJoined:
-			if history.JoinsAgain(p, past[i+1:]) {
+			if history.JoinsAgain(event, past[i+1:]) {
 				continue
 			}
-			e = joinMark(p.Time, p.Node, "it entered the fence domain")
+			mark = joinMark(event.Time, event.Node, "it entered the fence domain")
 		case api.EventLeft:
-			e = departureMark(p.Time, statuspage.Node{Name: p.Node, Fencing: string(api.NodeLeft)}, conf)
+			mark = departureMark(event.Time, statuspage.Node{Name: event.Node, Fencing: string(api.NodeLeft)}, conf)
 		case api.EventLost:
-			e = lossMark(p.Time, p.Node, conf)
+			mark = lossMark(event.Time, event.Node, conf)
 		case api.EventQuorumLost:
-			e = quorumLostMark(p.Time, p.Node, "its partition had only "+p.Detail)
+			mark = quorumLostMark(event.Time, event.Node, "its partition had only "+event.Detail)
 		case api.EventQuorumRegained:
-			e = quorumGainedMark(p.Time, p.Node, "enough votes were present again")
+			mark = quorumGainedMark(event.Time, event.Node, "enough votes were present again")
 		case api.EventConfigured:
-			e = configMark(p)
+			mark = configMark(event)
 		case api.EventMaintenanceOn:
-			who, reason, _ := strings.Cut(p.By, ": ")
-			e = Mark{Time: p.Time, Kind: MaintenanceOn, Level: api.LevelBusy,
+			who, reason, _ := strings.Cut(event.By, ": ")
+			mark = Mark{Time: event.Time, Kind: MaintenanceOn, Level: api.LevelBusy,
 				Text: "Maintenance mode was turned on by " + who,
 				Why:  cmp.Or(reason, "the cluster ignores failures until it is turned off")}
 		case api.EventMaintenanceOff:
-			e = Mark{Time: p.Time, Kind: MaintenanceOff, Text: "Maintenance mode was turned off",
+			mark = Mark{Time: event.Time, Kind: MaintenanceOff, Text: "Maintenance mode was turned off",
 				Why: "the cluster responds to failures again"}
 		default:
 			continue
 		}
-		same := func(o Mark) bool { return o.Kind == e.Kind && o.Node == e.Node && o.Time.Sub(e.Time).Abs() < near }
+		same := func(o Mark) bool {
+			return o.Kind == mark.Kind && o.Node == mark.Node && o.Time.Sub(mark.Time).Abs() < near
+		}
 		if !slices.ContainsFunc(observed, same) {
-			marks = append(marks, e)
+			marks = append(marks, mark)
 		}
 	}
 	return append(marks, observed...)
@@ -277,10 +283,11 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 // has found. The oldest comes first.
 func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf *config.Config) []Mark {
 	observed = withUnobserved(observed, past, conf)
-	marks := slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service != "" })
-	fenced := map[string]time.Time{} // when each node was last dealt with
+	// The marks about nodes come first, because the times of the decisions are adjusted to them.
+	marks := slices.DeleteFunc(slices.Clone(observed), func(mark Mark) bool { return mark.Service != "" })
+	fenced := map[string]time.Time{} // when each node's last successful fencing ended
 	for _, op := range history.Ops(past) {
-		if op.Reason != api.ReasonStartup {
+		if op.Reason != api.ReasonStartup { // A node that is fenced at startup was never there to be lost.
 			marks = withLoss(marks, op, fenced[op.Name], conf)
 		}
 		if op.OK {
@@ -290,7 +297,7 @@ func Timeline(observed []Mark, past []api.Event, decisions []api.Decision, conf 
 	}
 	marks = append(marks, decisionMarks(decisions, marks, observed)...)
 	marks = append(marks,
-		slices.DeleteFunc(slices.Clone(observed), func(e Mark) bool { return e.Service == "" })...)
+		slices.DeleteFunc(slices.Clone(observed), func(mark Mark) bool { return mark.Service == "" })...)
 	slices.SortStableFunc(marks, func(a, b Mark) int { return cmp.Compare(a.Time.UnixMilli(), b.Time.UnixMilli()) })
 	return Newest(withReasons(marks))
 }
@@ -335,20 +342,22 @@ func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Ma
 		if isStart(d) && stoppedToComeHere { // The second half of a move has the same reason as the first.
 			d.Cause, d.Why, d.Candidates = before.Cause, before.Why, nil
 		}
-		e := serviceMark(d)
+		mark := serviceMark(d)
 		// A person's request that changes no state is shown as that request. The mark's text then says what was
 		// decided, and its reason is the request alone.
-		if e.Kind == Waiting && d.Requested() {
-			e.Kind, e.Text, d.Why = Requested, e.Service+": "+d.Why, d.Cause
+		if mark.Kind == Waiting && d.Requested() {
+			mark.Kind, mark.Text, d.Why = Requested, mark.Service+": "+d.Why, d.Cause
 		}
 		movesAway := d.Node != "" && target != "" && target != d.Node
 		if movesAway {
-			e.Text += " to move to " + target
+			mark.Text += " to move to " + target
 		}
-		e.Why, e.Time = Reason(d), plausibleTime(e, d.Cause, last, nodes)
-		marks, last = append(marks, e), e.Time
-		if end := unobservedEnd(d, decisions[i+1:], observed); end != "" {
-			marks = append(marks, serviceMark(api.Decision{Time: e.Time, Service: d.Service, Node: d.Node, To: end}))
+		mark.Why, mark.Time = Reason(d), plausibleTime(mark, d.Cause, last, nodes)
+		marks, last = append(marks, mark), mark.Time
+		end := unobservedEnd(d, decisions[i+1:], observed)
+		if end != "" {
+			ending := api.Decision{Time: mark.Time, Service: d.Service, Node: d.Node, To: end}
+			marks = append(marks, serviceMark(ending))
 		}
 	}
 	return marks
@@ -357,6 +366,7 @@ func decisionMarks(decisions []api.Decision, nodes, observed []Mark) (marks []Ma
 // unobservedEnd returns the state in which a start or a stop has ended, if only the next decision tells that.
 // Otherwise it returns "". So a start does not look unfinished after a restart of ricci.
 func unobservedEnd(d api.Decision, later []api.Decision, observed []Mark) string {
+	// end is the state to which the decision leads, or 0 if it begins neither a start nor a stop.
 	end := map[string]api.ServiceState{
 		api.ServiceStarting.String(): api.ServiceStarted, api.ServiceStopping.String(): api.ServiceDisabled,
 	}[d.To]
@@ -393,16 +403,16 @@ func isTransient(d api.Decision, later []api.Decision) bool {
 	})
 }
 
-// plausibleTime returns the time to show for the mark e of a decision. It is not before last, the time of the previous
+// plausibleTime returns the time to show for the mark of a decision. It is not before last, the time of the previous
 // decision. Nor is it before the mark in nodes for the loss that the decision waits on, or for the join that caused
 // it: ricci notices losses and joins a little later than rgmanager does.
-func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time {
-	at := e.Time
+func plausibleTime(mark Mark, cause string, last time.Time, nodes []Mark) time.Time {
+	at := mark.Time
 	if at.Nanosecond() == 0 { // A decision from before this node joined has only whole seconds.
 		at = endOfSecond(at)
 	}
 	for _, n := range nodes {
-		awaited := e.Kind == Waiting && n.Kind == Lost && n.Node == e.Node
+		awaited := mark.Kind == Waiting && n.Kind == Lost && n.Node == mark.Node
 		namesJoin := cause == api.ValidatedCause(n.Node) || cause == "node "+n.Node+" joined"
 		caused := n.Kind == Joined && namesJoin
 		comesFirst := awaited || caused
@@ -423,36 +433,36 @@ func plausibleTime(e Mark, cause string, last time.Time, nodes []Mark) time.Time
 func withReasons(marks []Mark) []Mark {
 	last := map[string]*Mark{}
 	for i := range marks {
-		e := &marks[i]
-		before := cmp.Or(last[e.Service],
+		mark := &marks[i]
+		before := cmp.Or(last[mark.Service],
 			&Mark{Why: "the reason is no longer in rgmanager's history"})
-		if e.Service != "" && e.Why == "" {
-			sameNode := e.Node == before.Node || e.Node == ""
-			if sameNode && e.Kind == before.Kind {
-				e.Kind = ""
+		if mark.Service != "" && mark.Why == "" {
+			sameNode := mark.Node == before.Node || mark.Node == ""
+			if sameNode && mark.Kind == before.Kind {
+				mark.Kind = ""
 				continue
 			}
-			e.Why, e.Node = before.Why, cmp.Or(e.Node, before.Node)
-			if before.Kind == MarkKind(api.ServiceStarting.String()) && e.Time.Sub(before.Time) < lag {
+			mark.Why, mark.Node = before.Why, cmp.Or(mark.Node, before.Node)
+			if before.Kind == MarkKind(api.ServiceStarting.String()) && mark.Time.Sub(before.Time) < lag {
 				before.Kind = ""
 			}
 		}
-		if !slices.Contains([]MarkKind{Waiting, Requested, Unhealthy, Healthy}, e.Kind) {
-			last[e.Service] = e
+		if !slices.Contains([]MarkKind{Waiting, Requested, Unhealthy, Healthy}, mark.Kind) {
+			last[mark.Service] = mark
 		}
 	}
-	return slices.DeleteFunc(marks, func(e Mark) bool { return e.Kind == "" })
+	return slices.DeleteFunc(marks, func(mark Mark) bool { return mark.Kind == "" })
 }
 
 // withLoss makes sure that the loss of a failed node comes before its fencing. If ricci has noticed the loss later
 // than fenced, the mark is moved to the start of the fencing. If ricci was not running, a mark is added. A loss before
 // the time after belongs to an earlier fencing of the node.
 func withLoss(marks []Mark, op api.FenceOp, after time.Time, conf *config.Config) []Mark {
-	for i, e := range marks {
-		isLoss := e.Kind == Lost && e.Node == op.Name
-		inTime := e.Time.After(after) && e.Time.Before(op.End.Add(lag))
+	for i, mark := range marks {
+		isLoss := mark.Kind == Lost && mark.Node == op.Name
+		inTime := mark.Time.After(after) && mark.Time.Before(op.End.Add(lag))
 		if isLoss && inTime {
-			if e.Time.After(op.Start) {
+			if mark.Time.After(op.Start) {
 				marks[i].Time = op.Start
 			}
 			return marks
@@ -464,6 +474,8 @@ func withLoss(marks []Mark, op api.FenceOp, after time.Time, conf *config.Config
 	return append(marks, lossMark(op.Start, op.Name, conf))
 }
 
+// fenceMarks returns the mark for the end of a fencing. If it has failed, or an agent has done it, the mark for its
+// beginning comes first.
 func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
 	master := fmt.Sprint("node ", op.Master)
 	if n := conf.NodeByID(int(op.Master)); n != nil {
@@ -495,27 +507,28 @@ func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
 		Why:  op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
 }
 
+// serviceMark returns the mark for a decision, still without a reason.
 func serviceMark(d api.Decision) Mark {
 	name := Short(d.Service)
-	e := Mark{
+	mark := Mark{
 		Time: d.Time, Node: d.Node, Service: name, Kind: MarkKind(d.To), Level: api.LevelBusy, Text: name + " " + d.To,
 	}
 	switch d.To {
 	case d.From:
-		e.Kind, e.Text = Waiting, name+" stays where it is"
+		mark.Kind, mark.Text = Waiting, name+" stays where it is"
 		if d.Node == "" {
-			e.Text = name + " stays " + d.To
+			mark.Text = name + " stays " + d.To
 		}
-		return e
+		return mark
 	case api.ServiceStarted.String():
-		e.Level = api.LevelGood
+		mark.Level = api.LevelGood
 	case api.ServiceFailed.String(), api.ServiceRecoverable.String(), api.ServiceRecovering.String():
-		e.Level = api.LevelBad
+		mark.Level = api.LevelBad
 	}
 	if d.Node != "" {
-		e.Text += " on " + d.Node
+		mark.Text += " on " + d.Node
 	}
-	return e
+	return mark
 }
 
 // Reason returns a decision in one line: its cause, the rule, and the first candidates.

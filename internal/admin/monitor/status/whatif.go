@@ -13,16 +13,17 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// WhatIf answers an event of whatif.Cluster.Parse for the running cluster. It also returns the status that the answer
-// is based on.
+// WhatIf predicts what an event, such as "kill n1" or "standby site=A", would do to the running cluster. It also
+// returns the status that the answer is based on.
 func WhatIf(ctx context.Context, env platform.Env, event string) (whatif.Answer, *api.Status, error) {
-	f, err := Facts(ctx, env, pageLimit)
-	if err != nil || f.RGManager != nil {
-		return whatif.Answer{}, nil, fmt.Errorf("ask rgmanager: %w", cmp.Or(f.RGManager, err))
+	facts, err := Facts(ctx, env, pageLimit)
+	rgmanagerErr := facts.RGManager // Facts can succeed without rgmanager, but a prediction needs it.
+	if err != nil || rgmanagerErr != nil {
+		return whatif.Answer{}, nil, fmt.Errorf("ask rgmanager: %w", cmp.Or(rgmanagerErr, err))
 	}
-	e, err := f.Cluster().Parse(event)
+	parsed, err := facts.Cluster().Parse(event)
 	if err != nil {
 		return whatif.Answer{}, nil, fmt.Errorf("%q: %w", event, err)
 	}
-	return daemon.WhatIf(ctx, env, f, e), f.Status, nil
+	return daemon.WhatIf(ctx, env, facts, parsed), facts.Status, nil
 }

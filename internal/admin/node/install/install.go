@@ -25,7 +25,8 @@ type Target struct {
 	FS platform.FS
 	// Prefix is the absolute folder that has sbin, bin and share.
 	Prefix string
-	// Complete includes the system files. A link whose place is taken is then left out instead of being an error.
+	// Complete says that the system files, such as systemd units, are included. A link whose place is taken is then
+	// left out instead of being an error.
 	Complete bool
 	// DryRun says what would be done, and changes nothing.
 	DryRun bool
@@ -56,6 +57,7 @@ func (t *Target) Uninstall(links []string) error {
 		t.do("remove "+t.binary(), t.removeBinary))
 }
 
+// eachLink calls f with the absolute path of each link. It skips a link that would take the place of the binary.
 func (t *Target) eachLink(links []string, f func(name string) error) error {
 	var errs []error
 	for _, link := range links {
@@ -66,6 +68,7 @@ func (t *Target) eachLink(links []string, f func(name string) error) error {
 	return errors.Join(errs...)
 }
 
+// removeFile removes a system file, unless it is configuration. Its second parameter lets it serve as f of files.
 func (t *Target) removeFile(name string, _ []byte) error {
 	_, err := t.FS.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) || isConfiguration(name) {
@@ -83,7 +86,8 @@ func (t *Target) removeBinary() error {
 }
 
 // files calls f with the place and the text of each file that belongs to the
-// system: units and their like. Units have the paths of the prefix.
+// system: units and their like. The texts name programs in /usr/sbin, which it replaces with sbin below
+// the prefix.
 func (t *Target) files(f func(name string, text []byte) error) error {
 	if runtime.GOOS != "linux" {
 		return nil
@@ -151,7 +155,8 @@ func (t *Target) write(name string, text []byte) error {
 	})
 }
 
-// configurationFolder makes the folder of cluster.conf, which has passwords.
+// configurationFolder makes the folder of cluster.conf if it is missing. Others may not read it, because that file has
+// passwords.
 func (t *Target) configurationFolder() error {
 	const name = "/etc/cluster"
 	if _, err := t.FS.Stat(name); !errors.Is(err, fs.ErrNotExist) {

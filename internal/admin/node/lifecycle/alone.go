@@ -39,16 +39,17 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// signLimit bounds the question to a missing node whether it is running. Our choice: mostly it is off.
+// signLimit is how long a missing node gets to say that it is running. Our choice: it is short, because such a node is
+// usually off.
 const signLimit = 3 * time.Second
 
 // evidence says how a missing node is known to be off.
 type evidence int
 
 const (
-	foundOff evidence = iota
-	fenced
-	confirmed
+	foundOff evidence = iota // Its fence device said so.
+	fencedByUs
+	confirmedByAdmin
 )
 
 // StartAlone starts this node, makes sure that the missing nodes are off, and goes on without them.
@@ -75,14 +76,15 @@ func (h Handlers) StartAlone(ctx context.Context, in AloneRequest) (r Result, er
 	return r, err
 }
 
-// aloneSteps may fence only the nodes that the question has named as missing.
+// aloneSteps returns the steps of StartAlone. They fence only nodes in missing, which the administrator has agreed to.
 func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []longop.Step {
-	var engine cluster.Status
+	var engine cluster.Status // This is the cluster as the first step has left it.
 	off := map[string]evidence{}
-	return []longop.Step{{Name: "the start of this node", Do: func(ctx context.Context) (err error) {
-		engine, err = j.joinWhoever(ctx)
+	startHere := func(ctx context.Context) (err error) {
+		engine, err = j.startAndAwaitOthers(ctx)
 		return err
-	}}, {Name: "the fencing of the missing nodes", Do: func(ctx context.Context) (err error) {
+	}
+	fenceMissing := func(ctx context.Context) (err error) {
 		awaited := j.awaited(ctx, engine)
 		if slices.ContainsFunc(awaited, func(name string) bool { return !slices.Contains(missing, name) }) {
 			return errChanged
@@ -96,7 +98,8 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []longop.S
 			}
 		}
 		return nil
-	}}, {Name: "the change of the expected votes", Do: func(ctx context.Context) error {
+	}
+	lowerVotes := func(ctx context.Context) error {
 		// A node that was fenced may have booted meanwhile.
 		if err := status.RefuseDiskMaster(ctx, j.Env, j.awaited(ctx, engine)...); err != nil {
 			return fmt.Errorf("nothing was started: %w", err)
@@ -107,12 +110,17 @@ func (j job) aloneSteps(in AloneRequest, missing []string, r *Result) []longop.S
 				`that, repeat this command. "haobox node remove" removes a node permanently.`)
 		}
 		return err
-	}, Check: func(ctx context.Context) error {
+	}
+	awaitReady := func(ctx context.Context) error {
 		return j.await(ctx, j.limit, func() (string, error) { return j.reportOff(ctx, engine.Ring.Seq, off) })
-	}}, {
-		Name: "the start of the services",
-		Do:   func(ctx context.Context) error { return j.awaitServices(ctx, unlockIfLocked, r) },
-	}}
+	}
+	startServices := func(ctx context.Context) error { return j.awaitServices(ctx, unlockIfLocked, r) }
+	return []longop.Step{
+		{Name: "the start of this node", Do: startHere},
+		{Name: "the fencing of the missing nodes", Do: fenceMissing},
+		{Name: "the change of the expected votes", Do: lowerVotes, Check: awaitReady},
+		{Name: "the start of the services", Do: startServices},
+	}
 }
 
 var errChanged = errors.New(`the members have changed in the meantime: see "haobox status", and repeat this command`)
@@ -191,7 +199,7 @@ func refuseByPage(name string, page *statuspage.Page) error {
 // awaited returns the other nodes that must be known to be off. With quorum, these are the nodes that fenced has yet
 // to fence. Without quorum they are all missing nodes, because one that left cleanly may have started again since.
 func (j job) awaited(ctx context.Context, engine cluster.Status) (names []string) {
-	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, it is not established.
+	domain, _ := j.daemons().FenceDomain(ctx) // If fenced does not answer, no missing node is accounted for.
 	for _, n := range j.conf.Nodes {
 		id := cluster.NodeID(n.ID)
 		accountedFor := engine.Quorate && domain.Established && !slices.Contains(domain.Victims, id)
@@ -205,8 +213,9 @@ func (j job) awaited(ctx context.Context, engine cluster.Status) (names []string
 	return names
 }
 
-// joinWhoever starts the cluster on this node. A node that was stopped gives the others some time to join it.
-func (j job) joinWhoever(ctx context.Context) (engine cluster.Status, err error) {
+// startAndAwaitOthers starts the cluster on this node. If it was stopped, the others get some time to join. It is no
+// error if they do not (errLate).
+func (j job) startAndAwaitOthers(ctx context.Context) (engine cluster.Status, err error) {
 	_, member := membership(ctx, j.Env)
 	err = j.launch(ctx, here)
 	if err == nil && !member {
@@ -236,20 +245,21 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 	ask := ondemand.NodeRequest{Node: name, Mode: method.ModeStatus, Drivers: hypervisor.Drivers()}
 	answer, err := ondemand.RunNode(ctx, j.Env, ask)
 	if errors.As(err, new(*stayout.Reason)) {
-		return 0, err // No confirmation makes this machine the node.
+		return 0, err // This machine must stay out of the cluster, and no confirmation changes that.
 	}
 	reportedOff := err == nil && answer.Result.OK && answer.Off
 	if reportedOff {
 		if answer.PoweredOff() {
 			return j.believeOff(ctx, name, in)
 		}
+		// The node is only cut off from its disks, so a sign of life would not contradict the device.
 		rpc.Progress(ctx, name+" is off.")
 		return foundOff, nil
 	}
 	rpc.Progress(ctx, "Fencing "+name+".")
 	err = runFence(ctx, j.Env, name)
 	if err == nil || ctx.Err() != nil {
-		return fenced, err
+		return fencedByUs, err
 	}
 	rpc.Progress(ctx, "Warning: "+err.Error())
 	if err := j.refuteOff(ctx, name); err != nil {
@@ -259,7 +269,7 @@ func (j job) ensureOff(ctx context.Context, name string, in AloneRequest) (evide
 		return 0, err
 	}
 	j.Env.Log.Warn("an administrator confirms that " + name + " is off")
-	return confirmed, nil
+	return confirmedByAdmin, nil
 }
 
 // believeOff checks a fence device's report that a node is off against the node's signs of life. If the cluster is
@@ -279,11 +289,11 @@ func (j job) believeOff(ctx context.Context, name string, in AloneRequest) (evid
 			return 0, err
 		}
 		j.Env.Log.Warn("an administrator confirms that " + name + " is off, and that another machine has its address")
-		return confirmed, nil
+		return confirmedByAdmin, nil
 	}
 }
 
-// refuteOff fails if a node answers that is said to be off.
+// refuteOff fails if a node shows a sign of life. Nobody may then confirm that it is off.
 func (j job) refuteOff(ctx context.Context, name string) error {
 	sign := status.SignsOf(ctx, j.Env, name).Strongest(name)
 	if sign.Liveness >= statuspage.Answering && sign.Node != "" {
@@ -324,7 +334,7 @@ func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bo
 		return false, errChanged
 	}
 	votes := max(now.Total, 1)
-	err = e.(cluster.Admin).SetExpected(ctx, votes)
+	err = e.(cluster.Admin).SetExpected(ctx, votes) // Both corosync and the embedded engine implement Admin.
 	if err != nil {
 		return false, fmt.Errorf("set the expected votes to %d: %w", votes, err)
 	}
@@ -336,7 +346,7 @@ func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bo
 // That evidence holds only for the membership ring in which it was gathered. fenced needs no report about a node that
 // was found off, because it sees that itself. The result says what this node is still waiting for, or is "".
 func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
-	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, this node lacks something.
+	domain, _ := j.daemons().FenceDomain(ctx) // If fenced is down, whyNotReady reports that below.
 	engine, _ := membership(ctx, j.Env)
 	for name, how := range off {
 		// A node that has been a member since then may have started services.
@@ -345,9 +355,9 @@ func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence
 		}
 		what = "fenced waits for " + name
 		switch how { // If a call fails, the node stays a victim, and the caller's next poll repeats the call.
-		case fenced:
+		case fencedByUs:
 			_ = j.daemons().ReportFenced(ctx, api.ExternalFence{Node: j.idOf(name), Ring: ring})
-		case confirmed:
+		case confirmedByAdmin:
 			_ = j.daemons().AckFenced(ctx, name)
 		}
 	}

@@ -3,6 +3,9 @@
 // This file destroys a whole cluster. To "wipe" a node is to remove its configuration, key, secrets and history; the
 // data of the services stays. The order keeps services from failing over and nodes from being fenced: make a backup,
 // stop all services, stop the daemons everywhere, wipe the other nodes, and wipe this node last.
+//
+// job.leave stops the cluster on some nodes; the constant here stands for this node. With daemonsOnly, corosync
+// keeps running. With forGood, the node is also wiped.
 
 package lifecycle
 
@@ -25,7 +28,8 @@ import (
 // backupDir is where a backup of a destroyed cluster is kept. No wipe touches it, but a purge of the package does.
 const backupDir = "/var/backups/haobox"
 
-// Destroy makes a backup, stops all services, and has all members leave in order and wipe themselves.
+// Destroy makes a backup, stops all services, and has all members leave in order and wipe themselves. It fails if a
+// node was not wiped, and Retirement.Left then says what to do.
 func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, error) {
 	r := Retirement{Wiped: []string{}}
 	if !hasCluster(h.Node.Env) {
@@ -38,6 +42,7 @@ func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, erro
 	if err != nil {
 		return r, fmt.Errorf(`%w; "haobox cluster destroy --local" wipes only this machine`, err)
 	}
+	// lead takes the lock of the cluster and calls prepare before it asks for the steps, so others is set by then.
 	var others attendance
 	prepare := func(ctx context.Context) (err error) {
 		others, err = j.confirmDestroy(ctx)
@@ -57,7 +62,8 @@ func (h Handlers) Destroy(ctx context.Context, in Destruction) (Retirement, erro
 	return r, r.incomplete()
 }
 
-// confirmDestroy checks that the cluster can end, and asks.
+// confirmDestroy checks that the cluster can end, and asks the user. It returns which of the other nodes were reached,
+// and which are absent.
 func (j job) confirmDestroy(ctx context.Context) (attendance, error) {
 	others, err := j.rollCall(ctx, forGood, j.peers().Others(ctx)...)
 	if err != nil {
@@ -141,7 +147,9 @@ func (h Handlers) DestroyLocal(ctx context.Context, _ rpc.None) (Retirement, err
 		return r, err
 	}
 	err = r.saveBackup(ctx, env)
-	if err != nil { // A broken file is a reason for this command, and may be all that is left of somebody's work.
+	if err != nil {
+		// A broken cluster.conf is one reason to use this command, so go on without a backup. But keep a plain copy of
+		// the file, which may be all that is left of somebody's work.
 		r.Notes = append(r.Notes, fmt.Sprintf("There is no backup: %v.", err))
 		// A file that is missing or unreadable cannot be copied, and must not block the last resort.
 		if text, err := env.FS.ReadFile(config.Path); err == nil {

@@ -25,80 +25,85 @@ func (h Handlers) FenceNode(ctx context.Context, in NodeRequest) (r Result, err 
 	if err != nil {
 		return r, err
 	}
-	m, err := j.fence(ctx, in, &r)
+	planned, err := j.fence(ctx, in, &r)
 	if err != nil {
 		return r, err
 	}
 	r.Changed, r.Text = true, in.Node+" is fenced."
-	return r, j.awaitMoves(ctx, m)
+	return r, j.awaitMoves(ctx, planned)
 }
 
-// fence checks, asks and fences while it holds the cluster's lock. It returns the moves that follow.
-func (j job) fence(ctx context.Context, in NodeRequest, r *Result) (m moves, err error) {
+// fence checks the request, has the user confirm its consequences, and fences the node. It holds the cluster's lock
+// meanwhile, unless the request has Force. It puts what the user has confirmed into r, and returns the services that
+// are expected to move.
+func (j job) fence(ctx context.Context, in NodeRequest, r *Result) (planned moves, err error) {
 	if !in.Force {
 		_, release, err := longop.Lock(ctx, j.Env, "the fencing of "+in.Node)
 		if err != nil {
-			return m, fmt.Errorf("%w, or use --force", err)
+			return planned, fmt.Errorf("%w, or use --force", err)
 		}
 		defer release()
 	}
-	d, err := j.examineVictim(ctx, in.Node)
+	victim, err := j.examineVictim(ctx, in.Node)
 	if err != nil {
-		return m, err
+		return planned, err
 	}
-	m = j.planFence(ctx, d)
+	planned = j.planFence(ctx, victim)
 	err = r.confirm(ctx,
-		append(m.lines, in.Node+" is cut off immediately, and loses any unwritten data.")...)
+		append(planned.lines, in.Node+" is cut off immediately, and loses any unwritten data.")...)
 	if err != nil {
-		return m, err
+		return planned, err
 	}
 	sayf(ctx, "Fencing %s.", in.Node)
 	err = runFence(context.WithoutCancel(ctx), j.Env, in.Node) // A node must not be left half fenced.
 	if err != nil {
-		return m, fmt.Errorf(`%w; "haobox fence check %s" tests its devices`, err, in.Node)
+		return planned, fmt.Errorf(`%w; "haobox fence check %s" tests its devices`, err, in.Node)
 	}
-	return m, nil
+	return planned, nil
 }
 
-// examineVictim fails if this node must not fence another one now.
-func (j job) examineVictim(ctx context.Context, name string) (d departure, err error) {
+// examineVictim describes the node that is to be fenced, and the cluster as it is now. It fails if this node must not
+// fence that one.
+func (j job) examineVictim(ctx context.Context, name string) (victim departure, err error) {
 	node, err := clusterops.FindNode(j.conf, name)
 	if err != nil {
-		return d, err
+		return victim, err
 	}
 	engine, member := membership(ctx, j.Env)
 	switch {
 	case !member:
-		return d, errors.New("the cluster is not running on this node: run this on a member")
+		return victim, errors.New("the cluster is not running on this node: run this on a member")
 	case engine.Local == cluster.NodeID(node.ID):
-		return d, fmt.Errorf("%s is this machine: run the command on another node", name)
+		return victim, fmt.Errorf("%s is this machine: run the command on another node", name)
 	case !engine.Quorate:
-		return d, errors.New("this node has no quorum, so the services may be running on the missing nodes: " +
+		return victim, errors.New("this node has no quorum, so the services may be running on the missing nodes: " +
 			`"haobox status" shows whether it can continue without them`)
 	}
-	d.conf, d.engine = j.conf, engine
-	d.node.ID, d.node.Name = cluster.NodeID(node.ID), name
-	return d, nil
+	victim.conf, victim.engine = j.conf, engine
+	victim.node.ID, victim.node.Name = cluster.NodeID(node.ID), name
+	return victim, nil
 }
 
-// planFence says what follows from a fencing. Nothing stands in its way: the node may hang.
-func (j job) planFence(ctx context.Context, d departure) (m moves) {
-	loss := d.quorumLoss(ctx, j.Env)
-	if loss != "" && slices.Contains(d.engine.Members(), d.node.ID) {
+// planFence predicts the consequences of a fencing. It only warns and never fails, because fencing must remain
+// possible when the node hangs or the daemons do not answer.
+func (j job) planFence(ctx context.Context, victim departure) (planned moves) {
+	loss := victim.quorumLoss(ctx, j.Env)
+	if loss != "" && slices.Contains(victim.engine.Members(), victim.node.ID) {
 		return moves{lines: []string{"Warning: " + loss + "."}}
 	}
 	st, err := j.Status(ctx)
 	switch {
-	case err != nil:
-		return m
+	case err != nil: // Without rgmanager's status, no moves can be predicted or waited for.
+		return planned
 	case !st.MaintenanceUntil.IsZero():
 		return moves{lines: []string{"Warning: the cluster is in maintenance mode, so no service starts elsewhere."}}
 	}
-	m, err = j.predict(ctx, st, "kill", d.node.Name)
+	// "kill" is the event of "haobox plan" for a node that fails.
+	planned, err = j.predict(ctx, st, "kill", victim.node.Name)
 	if err != nil {
-		m.lines = []string{fmt.Sprintf("Warning: %v.", err)}
+		planned.lines = []string{fmt.Sprintf("Warning: %v.", err)}
 	}
-	return m
+	return planned
 }
 
 // runFence runs the fence methods of a node, and tells fenced. It returns nil only if a device has confirmed it.

@@ -19,16 +19,18 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// watchPause is the time between two questions to corosync while a machine leaves. Our choice: most are gone by then.
+// watchPause is the time between two questions to corosync while this machine leaves the cluster. Our choice: most
+// have left before the first one.
 const watchPause = 5 * time.Second
 
 // silence says how it is known that corosync hangs.
 var silence = "corosync has not answered for " + phrase.Duration(localnode.CallLimit)
 
-// stopHung kills a corosync that hangs, and stops this node. It takes no lock, because the lock needs corosync.
+// stopHung kills a corosync that hangs, and stops the cluster on this node, which node must name. how is untilBoot if
+// a reboot follows. It does not take the cluster's lock, because that needs corosync.
 //
-// j.hung is not stale after the question: the whole handler runs again with the user's answer, and tests corosync
-// again.
+// It cannot kill a corosync that has recovered while the user was deciding: confirm returns its question as an error,
+// and the whole handler, which tests corosync first, runs again with the answer.
 func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, err error) {
 	local := j.ownName(ctx)
 	notKillable := localnode.StackOf(j.Env).CheckKillable()
@@ -36,10 +38,10 @@ func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, e
 	case !j.isHere(ctx, node):
 		return r, fmt.Errorf(`%s on this node: run this on another member; "haobox node stop" stops %s itself`,
 			silence, local)
-	case notKillable != nil:
+	case notKillable != nil: // The engine is the embedded one, and not corosync.
 		return r, notKillable
 	case runningDaemon(j.Env) == "" && checkOwnCorosync(j.Env) != nil:
-		return j.stopOutsider(ctx)
+		return j.stopOutsider(ctx) // This corosync belongs to other software, so it must not be killed.
 	}
 	if err := (Handlers{j.Local}).CheckStop(ctx); err != nil {
 		return r, fmt.Errorf(`%s, and %w; that needs corosync, so run "haobox node fence %s" on another member `+
@@ -55,9 +57,11 @@ func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, e
 	}
 	r.Changed = true
 	sayf(ctx, "Stopping the cluster on %s (up to %v).", local, phrase.Duration(leaveLimit))
-	if err := j.leave(ctx, how, &r.Notes, here)[0]; err != nil || how == untilBoot { // A reboot ends all that is left.
+	err = j.leave(ctx, how, &r.Notes, here)[0] // leave returns one error for each node.
+	if err != nil || how == untilBoot {        // A reboot ends all that is left.
 		return r, err
 	}
+	// rgmanager keeps a file that lists the services that may be running here.
 	if daemon.AnyServiceSaved(j.Env.FS) {
 		return r, fmt.Errorf(`the cluster is stopped on %s, but services may still be running there: `+
 			`end them with "systemctl reboot"`, local)
@@ -71,7 +75,8 @@ func (j job) stopHung(ctx context.Context, node string, how extent) (r Result, e
 	return r, nil
 }
 
-// watchCorosync kills a corosync that begins to hang while this machine leaves. end returns a note if it has.
+// watchCorosync starts a goroutine that kills corosync if it begins to hang while this machine leaves. The caller must
+// call end, which stops the goroutine, and returns a note for the user if corosync was killed.
 func watchCorosync(ctx context.Context, env platform.Env) (end func() (notes []string)) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watch sync.WaitGroup

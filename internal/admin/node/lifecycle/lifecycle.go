@@ -2,7 +2,7 @@
 
 // This file has what all operations of the package share. Each call of a handler makes a job. Starts and stops run as
 // long operations (package longop): the node that got the request is the leader, holds the cluster's lock, and calls
-// the other nodes.
+// the other nodes. The engine is corosync, or its embedded stand-in. A console is a remote client, such as luci.
 
 package lifecycle
 
@@ -29,7 +29,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// These times are ours.
+// These times are our own choice.
 const (
 	// joinLimit is how long nodes that are running get to find each other. They need a second or two.
 	joinLimit = 15 * time.Second
@@ -87,11 +87,14 @@ var (
 	Destroying = sequenceKind("destroy", access.RemoveCluster)
 )
 
+// sequenceKind describes a long operation that no other node continues (Wait), that is repaired by running the command
+// again (Repeatable), and that needs no running cluster (Offline).
 func sequenceKind(name string, p access.Permission) longop.Kind[sequence] {
 	return longop.Kind[sequence]{
 		Policy: longop.Policy{Name: name, Permission: p, OnLoss: longop.Wait, Repeatable: true, Offline: true},
 		Plan: func(run *longop.Run, s *sequence) (plan longop.Plan) {
-			if s.steps == nil { // Somebody cancels it after the loss of its leader.
+			// Only the leader has the steps. They are nil if somebody cancels the operation after the leader's loss.
+			if s.steps == nil {
 				return plan
 			}
 			return longop.Plan{Steps: s.steps(run)}
@@ -118,7 +121,8 @@ func (j job) daemons() api.Client { return api.NewClient(j.Env.FS) }
 
 // note adds to the history of nodes who has started a sequence.
 func (j job) note(ctx context.Context, run *longop.Run, action api.NodeAction, nodes ...string) {
-	ctx = api.WithRequester(ctx, api.Requester(run.Operation().By)) // The title would only repeat the action.
+	// Only the user is named. The operation's title would repeat the action.
+	ctx = api.WithRequester(ctx, api.Requester(run.Operation().By))
 	for _, node := range nodes {
 		j.daemons().NoteRequest(ctx, api.RequestNote{Action: action, Node: node})
 	}
@@ -126,7 +130,8 @@ func (j job) note(ctx context.Context, run *longop.Run, action api.NodeAction, n
 
 func (j job) peers() peer.Client { return peer.Client{Env: j.Env, Conf: j.conf} }
 
-// machine returns the way to a node, or to this machine, which needs neither a name nor a key.
+// machine returns the endpoint for the operations of a node. For this machine, it calls the handlers directly, which
+// needs neither a name nor a key.
 func (j job) machine(ctx context.Context, name string) rpc.Endpoint {
 	if !j.isHere(ctx, name) {
 		return j.peers().Node(name)
@@ -137,7 +142,7 @@ func (j job) machine(ctx context.Context, name string) rpc.Endpoint {
 	}
 }
 
-// isHere reports whether a name means this node.
+// isHere reports whether a name means this node. The host name does too, unless a node of cluster.conf has that name.
 func (j job) isHere(ctx context.Context, name string) bool {
 	if name == here || name == j.ownName(ctx) {
 		return true
@@ -160,7 +165,7 @@ func (j job) resolve(ctx context.Context, name string) (string, error) {
 	return name, err
 }
 
-// idOf returns the id of a node of cluster.conf.
+// idOf returns the id of a node. The caller must have checked that j.conf has that node.
 func (j job) idOf(name string) cluster.NodeID { return cluster.NodeID(j.conf.Node(name).ID) }
 
 // membership returns the cluster as this node's engine sees it, and whether this node is a member.
@@ -210,7 +215,7 @@ func (r *Result) confirm(ctx context.Context, plan ...string) error {
 	return rpc.Confirm(ctx, rpc.Question{Plan: plan, Text: "Continue?"})
 }
 
-// incomplete returns ErrIncomplete with what is left to do, or nil.
+// incomplete returns ErrIncomplete with what the removal of a node or a cluster has left undone, or nil.
 func (r *Retirement) incomplete() error {
 	if len(r.Left) == 0 {
 		return nil

@@ -95,15 +95,16 @@ type Presence struct {
 // Launch has systemd start the cluster, now and at each boot. It does not wait for the other nodes.
 func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 	fenced := api.NewClient(h.Node.Env.FS)
-	domain, notRunning := fenced.FenceDomain(ctx)
+	domain, askErr := fenced.FenceDomain(ctx) // It is asked before the start, to learn whether it was running.
 	err := setup.Machine{Node: h.Node.Node}.Launch(ctx)
-	if errors.As(err, new(*stayout.Reason)) {
+	if errors.As(err, new(*stayout.Reason)) { // The node refuses to join, and the error has its own remedy.
 		return none, err
 	}
 	if err != nil {
 		return none, fmt.Errorf(`%w; "haobox doctor" and "journalctl -u haobox-config -u corosync" show why`, err)
 	}
-	if notRunning == nil && !domain.Joined { // fenced was running already, and may have been told to leave.
+	// A fenced that starts joins the fence domain by itself. One that was running may have been told to leave it.
+	if askErr == nil && !domain.Joined {
 		_ = fenced.JoinFenceDomain(ctx) // If it fails, the leader's wait for this node reports that.
 	}
 	return none, nil
@@ -144,8 +145,9 @@ func (h Handlers) Leave(ctx context.Context, in Departure) (r Result, err error)
 
 // Reboot returns when systemd has begun to reboot this machine.
 func (h Handlers) Reboot(ctx context.Context, none rpc.None) (rpc.None, error) {
-	// Units stop in reverse order, so this one gives the reply two seconds to get out. Without it, the client may
-	// only learn that the outcome is unknown.
+	// This starts a helper unit that is ordered after ricci and luci, and needs two seconds to stop. Units stop in
+	// reverse order, so that gives the reply time to get out. Its error is ignored: without the helper the reboot
+	// still happens, and the client may only miss the reply.
 	_, _ = h.Node.Env.Runner.Run(ctx, platform.Cmd{Path: "systemd-run", Limit: callLimit, Args: []string{
 		"systemd-run", "--collect", "--description=Reply to a request for a reboot (haobox)",
 		"--property=After=haobox-ricci-worker.service haobox-ricci.service haobox-luci.service",
@@ -228,10 +230,11 @@ func stopDaemons(ctx context.Context, env platform.Env) error {
 	return err
 }
 
-// stayOut keeps a boot from starting the cluster. ricci listens after a boot all the same, so that another node can
-// start this one. notes say what a person should know.
+// stayOut keeps a boot from starting the cluster. It makes ricci listen after a boot, so that another node can start
+// this one. If that is not possible, as without a secret cluster key, the result is a note and not an error.
 func stayOut(ctx context.Context, env platform.Env) (notes []string, err error) {
-	// The target starts all of these again. corosync alone would be a member for which the services wait.
+	// A later start of the target brings all of these back. corosync is disabled too, because it alone would make the
+	// node a member for which the services wait.
 	err = systemctl(ctx, env, callLimit, "disable", "haobox-cluster.target", "haobox-cman.service",
 		"haobox-rgmanager.service", "haobox-fenced.service", "haobox-qdiskd.service", "corosync.service")
 	if err != nil {
@@ -267,11 +270,12 @@ func stopCorosync(ctx context.Context, env platform.Env) error {
 
 // systemctl acts on those of the units that are installed. Without systemd there are none.
 func systemctl(ctx context.Context, env platform.Env, limit time.Duration, verb string, units ...string) error {
-	_, notBooted := env.FS.Stat("/run/systemd/system") // This is the test of sd_booted(3).
+	_, err := env.FS.Stat("/run/systemd/system") // This is the test of sd_booted(3).
+	hasSystemd := err == nil
 	units = slices.DeleteFunc(slices.Clone(units), func(name string) bool {
 		unit, _ := systemd.Ctl{Runner: env.Runner, Limit: callLimit}.Show(ctx, name, "LoadState")
-		if unit["LoadState"] == "" { // If systemd is running and does not answer, the unit counts as installed.
-			return notBooted != nil
+		if unit["LoadState"] == "" { // Show has failed. If there is a systemd, the unit counts as installed.
+			return !hasSystemd
 		}
 		return unit["LoadState"] == "not-found"
 	})

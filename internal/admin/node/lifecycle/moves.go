@@ -1,6 +1,9 @@
 //go:build linux
 
 // This file predicts what happens to the services when a node goes, and waits until it has happened.
+//
+// The prediction is a whatif.Answer. Its effects say where each service would go, and its gaps are the reasons why the
+// cluster would not survive the loss of the node. To drain a node is to put it in standby, which moves its services.
 
 package lifecycle
 
@@ -24,9 +27,10 @@ import (
 
 // moves are the services that must run again after a node has gone.
 type moves struct {
+	// From is the name of that node.
 	From     string
 	Services []string
-	// drains says that they move before the node goes.
+	// drains says that they move before the node goes. The caller of predict sets it.
 	drains bool
 	// before is the status from which they were predicted.
 	before *api.Status
@@ -34,12 +38,13 @@ type moves struct {
 	lines []string
 }
 
-// predict says what follows from an event of "haobox plan" on a node.
+// predict says what follows from an event of "haobox plan" on a node. Nothing moves if that node runs no rgmanager, or
+// if the cluster has no quorum.
 func (j job) predict(ctx context.Context, st *api.Status, event, node string) (m moves, err error) {
 	m.From = node
 	n := st.Node(node)
-	takesServices := n != nil && n.RGManager
-	if !takesServices || !st.Quorate {
+	runsRGManager := n != nil && n.RGManager
+	if !runsRGManager || !st.Quorate {
 		return m, nil
 	}
 	a, _, err := status.WhatIf(ctx, j.Env, event+" "+node)
@@ -58,7 +63,9 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 		before, name := st.Service(e.Service), status.Short(e.Service)
 		for _, gap := range a.Gaps {
 			if gap.Service == e.Service && e.To == "" {
-				e.To = gap.Suspect // The prediction does not rely on that node, but rgmanager will try it.
+				// The suspect is a node where the service has failed before, or "". The prediction does not rely on
+				// that node, but rgmanager will try it.
+				e.To = gap.Suspect
 			}
 		}
 		wasDown := before != nil && before.DownAfterFailure()
@@ -67,17 +74,19 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 		}
 		switch {
 		case e.Indirect || e.IsInstance:
-			continue // An instance stops with its node, and the warning has the services of other nodes.
+			continue // An instance stops with its node, and a.Warning names the affected services of other nodes.
 		case e.To != "":
 			moving = append(moving, name+" to "+e.To)
 		default:
 			stranded = append(stranded, name)
 		}
 	}
+	// The answer has no effects if the node is the last member. All its services stop then.
+	isLastMember := a.Gap(whatif.OfSpread) != nil
 	for _, g := range st.Services {
 		runsThere := g.Owner != 0 && g.OwnerName == node && g.InstanceOf == ""
-		if runsThere && a.Gap(whatif.OfSpread) != nil {
-			stranded = append(stranded, status.Short(g.Name)) // It is the last member, so the answer has no effects.
+		if runsThere && isLastMember {
+			stranded = append(stranded, status.Short(g.Name))
 		}
 	}
 	if moving != nil {
@@ -87,10 +96,12 @@ func movesOf(st *api.Status, a whatif.Answer, node string) moves {
 		m.lines = append(m.lines, "Warning: these services stop, and no other node can run them: "+
 			strings.Join(stranded, ", ")+".")
 	}
+	// The stranded services have their warning, so the remaining warnings leave them out.
 	a.Gaps = slices.DeleteFunc(slices.Clone(a.Gaps), func(g whatif.Gap) bool {
 		return slices.Contains(stranded, status.Short(g.Service))
 	})
-	if gap := a.Gap(whatif.OfState); gap != nil {
+	gap := a.Gap(whatif.OfState) // That is a state of the whole cluster, such as maintenance mode.
+	if gap != nil {
 		m.lines = append(m.lines, "Warning: the services may not start elsewhere: "+gap.Text+".")
 	}
 	if warning := a.Warning(); warning != "" {
@@ -151,7 +162,8 @@ func (j job) moveAway(ctx context.Context, m moves) (undo func(), err error) {
 		return undo, fmt.Errorf(
 			"%s stays in the cluster, because %w; fix that, stop the service first, or use --force", m.From, err)
 	case !n.Standby:
-		undo = func() { _, _ = d.SetStandby(lasting, n, api.Standby{}) } // Without rgmanager, it has ended already.
+		// The node was not in standby before. If the call fails because rgmanager is gone, the standby has ended too.
+		undo = func() { _, _ = d.SetStandby(lasting, n, api.Standby{}) }
 	}
 	return undo, j.mayStillLeave(ctx, m.From)
 }

@@ -63,7 +63,7 @@ var (
 	}
 )
 
-// ErrIncomplete comes with a Retirement that has something left to do.
+// ErrIncomplete is returned together with a Retirement whose Left is not empty.
 var ErrIncomplete = &rpc.Error{Code: "incomplete", Text: "some steps are incomplete"}
 
 // NodeStart is the input of StartNode.
@@ -72,9 +72,9 @@ type NodeStart struct {
 	Node string `json:"node"`
 	// NoWait does not wait until the node is a member with quorum. Use it if more nodes have to start for that.
 	NoWait bool `json:"no_wait,omitempty"`
-	// ConfigFrom names the node whose cluster.conf counts, for a node that stays out because of its own. Only that
-	// node takes it, and passes it on to all others that stay out. Its own name declares that the nodes with a newer
-	// file or key are gone for good.
+	// ConfigFrom is for a node that stays out of the cluster because of its cluster.conf. It names the node whose file
+	// counts instead. The request must be sent to Node itself, which passes the choice on to all others that stay out.
+	// If ConfigFrom is Node, it declares that the nodes with a newer file or key are gone for good.
 	ConfigFrom string `json:"config_from,omitempty"`
 	clusterops.Waiting
 }
@@ -86,8 +86,8 @@ func (in NodeStart) Target() string { return in.Node }
 type NodeRequest struct {
 	// Node is the name of the node. A node that stops itself may leave it empty.
 	Node string `json:"node"`
-	// Force lets a stop or a reboot cost the others their quorum, and go on although a service does not serve on its
-	// new node. It lets a fencing disturb another operation.
+	// Force lets a stop or a reboot go on even if the other nodes lose quorum, or a service does not work on its new
+	// node. It lets a fencing go on even if that disturbs another operation.
 	Force bool `json:"force,omitempty"`
 	clusterops.Waiting
 }
@@ -109,7 +109,7 @@ type RemovalRequest struct {
 // Target implements rpc.Targeted.
 func (in RemovalRequest) Target() string { return in.Node }
 
-// Permissions returns what a user of luci also needs.
+// Permissions returns what a user of luci, the web console, needs besides the permission of the operation.
 func (in RemovalRequest) Permissions() []access.Permission {
 	if in.Force {
 		return []access.Permission{access.Configure}
@@ -125,8 +125,8 @@ func (ClusterRequest) Target() string { return "the cluster" }
 
 // AloneRequest is the input of StartAlone.
 type AloneRequest struct {
-	// Off has the nodes that a person has seen to be off. That counts only where fencing fails, or where another
-	// machine answers at the address of a node that its fence device calls off.
+	// Off has the nodes that a person confirms to be off. The confirmation is used only if fencing a node fails, or if
+	// its fence device reports it as off while some machine still answers at its address.
 	Off []string `json:"off,omitempty"`
 	// AskOff asks for that confirmation if another node cannot be fenced. Otherwise the operation fails.
 	AskOff bool `json:"ask_off,omitempty"`
@@ -175,13 +175,13 @@ type Retirement struct {
 	Changed bool `json:"changed"`
 	// Wiped are the nodes that have removed the cluster's files.
 	Wiped []string `json:"wiped"`
-	// Done says how the trust has ended.
+	// Done lists the steps that were taken so that the old machine is no longer trusted.
 	Done []string `json:"done,omitempty"`
 	// Notes say what a person should know.
 	Notes []string `json:"notes,omitempty"`
 	// Left says what is not done, and how to do it. The operation has failed unless it is empty.
 	Left []string `json:"left,omitempty"`
-	// Passwords names those that the old machine has known, without their values.
+	// Passwords names the passwords that the old machine knew and that should be changed, without their values.
 	Passwords []string `json:"change_passwords,omitempty"`
 	// Backup is the file from which a destroyed cluster can be restored, on the node that got the request.
 	Backup string `json:"backup,omitempty"`

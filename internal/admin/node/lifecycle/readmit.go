@@ -66,13 +66,14 @@ func (h Handlers) Readmit(ctx context.Context, in Decision) (out Readmission, er
 	engine, member := membership(ctx, j.Env)
 	out.Quorate = member && engine.Quorate
 	name := j.ownName(ctx)
-	v := machineid.Check(j.Env.FS, j.conf, name)
-	moved := in.Moved && v.Moved // A machine with another guest name never is the node.
+	identity := machineid.Check(j.Env.FS, j.conf, name)
+	// identity.Moved says that only the location differs. Any other difference, such as the guest's name, remains.
+	moved := in.Moved && identity.Moved
 	if moved {
 		if err := machineid.ConfirmMove(j.Env.FS); err != nil {
 			return out, err
 		}
-		location := machineid.LocationOf(v.Machine)
+		location := machineid.LocationOf(identity.Machine)
 		j.Env.Log.Warn(fmt.Sprintf("%s confirms that %s has moved to %v", in.By, name, location))
 		out.Note = fmt.Sprintf("%s now belongs in %v.", name, location)
 	}
@@ -114,7 +115,7 @@ func (h Handlers) ConfirmMove(ctx context.Context, by string) (r Result, err err
 	return r, err
 }
 
-// startWithChoice is StartNode with NodeStart.ConfigFrom.
+// startWithChoice starts this node, and all others that stay out, with the configuration of the node in.ConfigFrom.
 func (j job) startWithChoice(ctx context.Context, in NodeStart) (r Result, err error) {
 	choice := configapply.Choice{From: in.ConfigFrom, Overrule: in.ConfigFrom == in.Node}
 	switch {
@@ -134,29 +135,24 @@ func (j job) startWithChoice(ctx context.Context, in NodeStart) (r Result, err e
 	return r, err
 }
 
-// readmitAll passes a decision to all nodes at once, because none may be fenced for starting late.
+// readmitAll passes a decision to all nodes at once, because none may be fenced for starting late. It holds the
+// cluster's lock meanwhile. Only a failure of this node is an error; those of the others become notes in r.
 func (j job) readmitAll(ctx context.Context, d Decision, wait bool, r *Result) error {
-	names := append([]string{here}, j.peers().Others(ctx)...)
-	answers := make([]Readmission, len(names))
+	names := append([]string{here}, j.peers().Others(ctx)...) // This node has the index 0.
+	var answers []Readmission
 	var errs []error
-	err := j.lead(ctx, Starting, "the start of the nodes that stay out", nil, func(*longop.Run) []longop.Step {
-		return []longop.Step{{Name: "the start of the nodes", Do: func(ctx context.Context) error {
-			rpc.Progress(ctx, "Starting all nodes that stay out.")
-			errs = parallel.Run(len(names), func(i int) (err error) {
-				own := d
-				// names[0] is this node. A choice of configuration comes with "haobox node start" for it.
-				own.Start = i == 0 && !d.Moved
-				answers[i], err = Readmit.Call(ctx, j.machine(ctx, names[i]), own)
-				return err
-			})
-			return errs[0]
-		}}}
-	})
+	start := longop.Step{Name: "the start of the nodes", Do: func(ctx context.Context) error {
+		rpc.Progress(ctx, "Starting all nodes that stay out.")
+		answers, errs = j.readmitEach(ctx, d, names)
+		return errs[0]
+	}}
+	steps := func(*longop.Run) []longop.Step { return []longop.Step{start} }
+	err := j.lead(ctx, Starting, "the start of the nodes that stay out", nil, steps) // There is nothing to prepare.
 	if err != nil {
 		return err
 	}
 	var started []string
-	wasDown := true
+	wasDown := true // No node had quorum.
 	for i, name := range names {
 		wasDown = wasDown && !answers[i].Quorate
 		if answers[i].Note != "" {
@@ -179,9 +175,24 @@ func (j job) readmitAll(ctx context.Context, d Decision, wait bool, r *Result) e
 	return j.awaitReadmitted(ctx, started, wasDown, r)
 }
 
+// readmitEach calls Readmit on some nodes in parallel, and returns an answer and an error for each. The first node
+// must be this one.
+func (j job) readmitEach(ctx context.Context, d Decision, names []string) (answers []Readmission, errs []error) {
+	answers = make([]Readmission, len(names))
+	errs = parallel.Run(len(names), func(i int) (err error) {
+		own := d
+		// A decision that is not about a move comes from "haobox node start" on this node, so this node must start.
+		own.Start = i == 0 && !d.Moved
+		answers[i], err = Readmit.Call(ctx, j.machine(ctx, names[i]), own)
+		return err
+	})
+	return answers, errs
+}
+
 // awaitReadmitted waits for the nodes, and also for the services if the whole cluster was down.
 func (j job) awaitReadmitted(ctx context.Context, names []string, wasDown bool, r *Result) error {
-	joined, left, err := j.awaitMembers(ctx, names, make([]error, len(names)))
+	startErrs := make([]error, len(names)) // All of these nodes were started without an error.
+	joined, notJoined, err := j.awaitMembers(ctx, names, startErrs)
 	if err == nil {
 		err = j.awaitNodes(ctx, j.localPage, joined...)
 	}
@@ -190,5 +201,5 @@ func (j job) awaitReadmitted(ctx context.Context, names []string, wasDown bool, 
 		r.Text = "The cluster and its services are running."
 		err = j.awaitServices(ctx, failIfLocked, r)
 	}
-	return errors.Join(append(left, err)...)
+	return errors.Join(append(notJoined, err)...)
 }

@@ -4,6 +4,9 @@
 // are: move its services away, have it leave and wipe itself (delete the cluster's files), take it out of
 // cluster.conf, and revoke its access, which includes a new cluster key. A replacement skips the change of
 // cluster.conf. They run as a long operation on a node that stays, which is called the leader.
+//
+// The operation is "committed" from the beginning of its NoReturn step; nothing is undone after that. j.Status asks
+// rgmanager. j.status does the same, but its error tells the user what to do.
 
 package lifecycle
 
@@ -129,7 +132,7 @@ func (s *removal) begin(ctx context.Context, h Handlers, in RemovalRequest) (job
 	return j, err
 }
 
-// planRemoval checks a removal, and returns the sentences for the question. It sets s.WasOnStandby, and adds to
+// planRemoval checks a removal, and returns the sentences that the user confirms. It sets s.WasOnStandby, and adds to
 // s.Trusted the machines that the previous removal took out of cluster.conf but could not revoke.
 func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 	var unfinished []string
@@ -144,8 +147,8 @@ func (s *removal) planRemoval(ctx context.Context, j job) ([]string, error) {
 			"and the key changes."}, nil
 	}
 	// After an error, a node that was removed earlier is not recognized, and examine refuses it as unknown.
-	ends, _ := (&truststore.Clients{FS: j.Env.FS}).Revocations(j.conf.Name)
-	revoked := slices.ContainsFunc(ends, func(e trust.Revocation) bool { return e.Node == s.Node })
+	revocations, _ := (&truststore.Clients{FS: j.Env.FS}).Revocations(j.conf.Name)
+	revoked := slices.ContainsFunc(revocations, func(e trust.Revocation) bool { return e.Node == s.Node })
 	if revoked && j.conf.Node(s.Node) == nil {
 		return nil, errRemoved
 	}
@@ -170,8 +173,9 @@ func (s *removal) steps(run *longop.Run) []longop.Step {
 			// If the leader is lost, the node that is being removed may take over. It cannot go on leading once it
 			// has left, so it passes the operation to a member that stays.
 			if run.Operation().Committed && j.isHere(ctx, s.Node) {
-				if others := j.answering(ctx); others != nil {
-					return longop.HandOver{To: others[0]}
+				others := j.answering(ctx)
+				if others != nil {
+					return longop.HandOver{To: others[0]} // Any of them will do.
 				}
 			}
 			if err := do(ctx, j); err != nil {
@@ -232,6 +236,7 @@ func (s *removal) depart(ctx context.Context, j job) error {
 			`run "haobox cluster destroy --local" there.`, s.Node))
 		return nil
 	}
+	// Record which client certificates the node holds while it can still be asked, so that endTrust can revoke them.
 	if err := (clustertrust.Cluster{Env: j.Env}).RecordClients(ctx); err != nil {
 		return fmt.Errorf("record the clients of %s: %w", s.Node, err)
 	}
@@ -252,7 +257,8 @@ func (s *removal) depart(ctx context.Context, j job) error {
 	return err
 }
 
-// awaitAbsence waits until rgmanager works without the node.
+// awaitAbsence waits until rgmanager works without the node. The function that it polls returns what is still missing,
+// or "".
 func (s *removal) awaitAbsence(ctx context.Context, j job) error {
 	return j.await(ctx, goneLimit, func() (string, error) {
 		st, err := j.Status(ctx)
@@ -307,7 +313,7 @@ func (s *removal) endTrust(ctx context.Context, node clusterops.Local) error {
 		}
 	}
 	if len(r.Left) == 0 {
-		s.Trusted = nil
+		s.Trusted = nil // Nothing is left for the next removal to finish.
 	}
 	return r.incomplete()
 }
@@ -340,7 +346,7 @@ type departure struct {
 	moves []string
 	// warning says what else happens to services, or is "".
 	warning string
-	// absent are the other nodes that are no members.
+	// absent are the other nodes that are not members.
 	absent []string
 }
 
@@ -375,6 +381,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 		return d, err
 	}
 	node := st.Node(name)
+	// st.Error says why rgmanager lists no services. A lack of quorum is one such reason, and has its own case below.
 	uninformed := st.Error != "" && st.Quorate
 	switch {
 	case len(conf.Nodes) == 1:
@@ -392,6 +399,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	}
 	d = departure{conf: conf, node: *node}
 	for _, n := range st.Nodes {
+		// The list also has the quorum disk or device (QDisk), and nodes that are not in cluster.conf (Estranged).
 		absent := !n.Online && !n.QDisk && !n.Estranged
 		if absent && n.Name != name {
 			d.absent = append(d.absent, n.Name)
@@ -415,7 +423,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 	if loss := d.quorumLoss(ctx, j.Env); loss != "" {
 		return d, fmt.Errorf("%s: %s", loss, d.quorumRemedy())
 	}
-	_, err = j.rollCall(ctx, forGood, name)
+	_, err = j.rollCall(ctx, forGood, name) // It asks the node whether it would leave and wipe itself.
 	return d, err
 }
 
@@ -477,6 +485,7 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 			continue
 		}
 		frozen := s.Flags&api.FlagFrozen != 0
+		// An instance of a clone does not move. The node's rgmanager stops it, unless it is frozen.
 		stopsWithNode := s.InstanceOf != "" && node.RGManager && !frozen
 		switch target := targetOf(drain, s.Name); {
 		case stopsWithNode:
@@ -509,7 +518,7 @@ func targetOf(drain whatif.Answer, service string) string {
 			continue
 		case e.To != e.From:
 			return e.To
-		case drain.Gap(whatif.OfService) != nil:
+		case drain.Gap(whatif.OfService) != nil: // The forecast has it end where it began, and warns of that.
 			return "another node"
 		}
 	}

@@ -2,7 +2,7 @@
 
 // This file follows each start of a node until the node has quorum. A node may "stay out": a check at its start
 // refuses to join, and records why. No daemon is running then, so this code repeats the start, and sends an alert if
-// the problem lasts.
+// the problem lasts. configUnit runs those checks before each start of corosync.
 
 package lifecycle
 
@@ -28,7 +28,8 @@ import (
 )
 
 const (
-	// retryPause is shorter than a node waits for answers at a boot, so two nodes that stay out hear each other.
+	// retryPause is the time between two attempts to start. It is shorter than the time for which a starting node
+	// waits for the answers of others, so two nodes that both stay out still hear each other.
 	retryPause = 8 * time.Second
 	// followPause is the time between two looks at a start. Our choice.
 	followPause = 2 * time.Second
@@ -61,7 +62,9 @@ func (f startFacts) problem() (kind api.ProblemKind, over bool) {
 	case !f.member && f.failed:
 		return statuspage.KindEngineDown, false
 	}
-	return "", !f.busy // fenced may still find out that this machine is not the node.
+	// Even with quorum, the start is not over while a unit is starting: fenced may still find out that this machine is
+	// not the node.
+	return "", !f.busy
 }
 
 // FollowStart returns when this node has quorum or was stopped, or when ctx ends. Until then, it repeats the checks
@@ -75,11 +78,12 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 	retries.Go(func() { retryStart(ctx, env, &attempts) })
 	alerts := daemon.NewNodeAlerts(ctx, env, warn)
 	defer alerts.Close()
+	// last is the problem that the previous look has found, and since is when it first appeared.
 	var last api.ProblemKind
 	var since time.Duration
 	for now := range platform.Poll(ctx, env.Clock, followPause, platform.NoLimit) {
 		conf := anyConfig(env)
-		if conf == nil { // It has no alerts either, but somebody may be repairing the file.
+		if conf == nil { // Nobody can be alerted without it. Keep waiting if there is a file to repair.
 			if !hasCluster(env) {
 				return
 			}
@@ -116,7 +120,7 @@ func anyConfig(env platform.Env) *config.Config {
 }
 
 func lookAtStart(ctx context.Context, env platform.Env, conf *config.Config, node string) (f startFacts) {
-	// The units come first: one that has finished has left its result for the other questions.
+	// Look at the units first. If one has finished, the questions below are then sure to see its result.
 	units, err := systemd.Manager{}.Describe(ctx, configUnit, "corosync.service", "haobox-fenced.service")
 	f.busy = err != nil || slices.ContainsFunc(units, func(u platform.Unit) bool {
 		return u.Job || u.Active == "activating"
@@ -132,7 +136,7 @@ func lookAtStart(ctx context.Context, env platform.Env, conf *config.Config, nod
 	return f
 }
 
-// cause identifies a problem. A refusal that needs another command is news.
+// cause identifies a problem, so that it is alerted only once. A refusal counts as new if its remedy has changed.
 func (f startFacts) cause(kind api.ProblemKind) string {
 	if f.refusal != nil {
 		return f.refusal.Remedy
@@ -140,7 +144,8 @@ func (f startFacts) cause(kind api.ProblemKind) string {
 	return string(kind)
 }
 
-// describe words a problem as "haobox status" does. It may ask the fence devices.
+// describe words a problem as "haobox status" does. It may ask the fence devices. It returns the zero value if status
+// no longer shows the problem.
 func (f startFacts) describe(ctx context.Context, env platform.Env, kind api.ProblemKind) api.Problem {
 	if f.refusal != nil {
 		return api.Problem{Kind: kind, Text: f.refusal.Problem(), Remedy: f.refusal.Remedy}

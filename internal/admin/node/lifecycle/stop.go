@@ -7,6 +7,9 @@
 //
 // Two locks occur here. The cluster's lock keeps other long operations out, and needs corosync. The lock on the
 // services keeps rgmanager from starting any.
+//
+// As the name of a node, the constant "here" stands for this one. j.lead takes the cluster's lock, calls its argument
+// prepare, and then runs the steps. j.note records in the history who has asked for the stop.
 
 package lifecycle
 
@@ -66,6 +69,7 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 		in.Node, err = j.resolve(ctx, in.Node)
 	}
 	if err == nil {
+		// During an unfinished change of corosync's key, the node could boot with a key that the others do not use.
 		err = api.CheckKeys(j.Env.FS, j.conf.Name)
 	}
 	if err != nil {
@@ -90,6 +94,7 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	case j.isHere(ctx, in.Node):
 		err = r.confirm(ctx, in.Node+" reboots. The cluster is not running there.")
 	default: // Only that node knows what is running there.
+		// This RebootNode is the operation of the node API, which runs this handler on that node.
 		r, err = RebootNode.Run(ctx, j.peers().Node(in.Node), in, rpc.Relay(ctx))
 		if errors.Is(err, rpc.ErrUnreachable) {
 			err = fmt.Errorf("%s is not a member, and cannot be reached: %w", in.Node, err)
@@ -137,6 +142,7 @@ func (j job) planMemberStop(ctx context.Context, in NodeRequest, how extent, sel
 	if p.moves, err = j.planStop(ctx, d, in.Force); err != nil {
 		return p, err
 	}
+	// A drain moves the services before the node leaves, so that one that fails elsewhere can come back.
 	p.moves.drains = p.moves.Services != nil && !in.Force
 	if !self {
 		_, err = j.rollCall(ctx, how, in.Node)
@@ -166,7 +172,7 @@ func (j job) stopMember(ctx context.Context, in NodeRequest, how extent, title, 
 	err = j.lead(ctx, Stopping, title, prepare, func(run *longop.Run) []longop.Step {
 		return []longop.Step{{Name: "the departure of " + in.Node, Do: func(ctx context.Context) (err error) {
 			j.note(ctx, run, how.action(), in.Node)
-			undo, err := j.moveAway(ctx, plan.moves)
+			undo, err := j.moveAway(ctx, plan.moves) // undo is never nil, and is needed after its error too.
 			defer func() {
 				if err != nil {
 					undo()
@@ -210,21 +216,26 @@ func (j job) leave(ctx context.Context, how extent, notes *[]string, nodes ...st
 	return errs
 }
 
+// leaveHere is leave for this node alone.
+func (j job) leaveHere(ctx context.Context, how extent, notes *[]string) error {
+	return j.leave(ctx, how, notes, here)[0]
+}
+
 // leaveSelf has the leader's own node leave. It keeps the cluster's lock until only corosync is left to stop.
 func (j job) leaveSelf(ctx context.Context, run *longop.Run, how extent, notes *[]string) error {
 	ctx = context.WithoutCancel(ctx)
-	if err := j.leave(ctx, daemonsOnly, notes, here)[0]; err != nil {
+	if err := j.leaveHere(ctx, daemonsOnly, notes); err != nil {
 		return err
 	}
-	run.LeaveCluster(ctx)
-	return j.leave(ctx, how, notes, here)[0]
+	run.LeaveCluster(ctx) // It gives up the cluster's lock.
+	return j.leaveHere(ctx, how, notes)
 }
 
 // stopOutsider stops what is left of the cluster on a node that is not a member.
 func (j job) stopOutsider(ctx context.Context) (r Result, err error) {
 	r = Result{Changed: runningDaemon(j.Env) != "", Text: "The cluster is stopped on this node."}
 	if r.Changed || checkOwnCorosync(j.Env) == nil { // Otherwise other software may use this corosync.
-		err = j.leave(ctx, untilStart, &r.Notes, here)[0]
+		err = j.leaveHere(ctx, untilStart, &r.Notes)
 	}
 	return r, err
 }
@@ -270,7 +281,8 @@ func (j job) planStop(ctx context.Context, d departure, force bool) (m moves, er
 }
 
 // CheckStop fails if this node would leave services running when its cluster stops. It is the part of StopNode that
-// protects data. The tools of RHEL 6 may cost quorum, because they stop a whole cluster node by node.
+// protects data. It does not check quorum, because the tools of RHEL 6 stop a whole cluster node by node, and so must
+// be allowed to lose it.
 func (h Handlers) CheckStop(ctx context.Context) error {
 	st, err := h.Node.Status(ctx)
 	if err != nil {
@@ -304,10 +316,11 @@ func (d departure) quorumLoss(ctx context.Context, env platform.Env) string {
 		c.States[n.Name] = whatif.State{Offline: !slices.Contains(d.engine.Members(), cluster.NodeID(n.ID))}
 	}
 	gap := whatif.Ask(c, whatif.Event{Kind: whatif.Leave, Nodes: []string{d.node.Name}}).Gap(whatif.OfQuorum)
-	if a, _, err := status.WhatIf(ctx, env, "leave "+d.node.Name); gap == nil && err == nil {
-		gap = a.Gap(whatif.OfQuorum)
+	fromDaemons, _, err := status.WhatIf(ctx, env, "leave "+d.node.Name)
+	if gap == nil && err == nil {
+		gap = fromDaemons.Gap(whatif.OfQuorum)
 	}
-	if gap == nil || !d.engine.Quorate {
+	if gap == nil || !d.engine.Quorate { // gap is nil if quorum stays. Without quorum, there is none to lose.
 		return ""
 	}
 	return fmt.Sprintf("without %s %s, and all services would stop", d.node.Name, gap.Text)
@@ -332,7 +345,7 @@ func (j job) leaveAndAwait(ctx context.Context, how extent, notes *[]string, nod
 	})
 }
 
-// answering returns the other members that this node can call.
+// answering returns the other members that this node can call. CheckLeave without an extent serves as a ping.
 func (j job) answering(ctx context.Context) (nodes []string) {
 	for _, r := range peer.CallMembers(ctx, j.peers(), j.peers().Others(ctx), CheckLeave, Departure{}) {
 		if r.Err == nil {
@@ -405,7 +418,7 @@ func (h Handlers) Stop(ctx context.Context, in ClusterRequest) (r Result, err er
 				if err := cmp.Or(j.leave(ctx, daemonsOnly, &r.Notes, others.reached...)...); err != nil {
 					return err
 				}
-				return j.leave(ctx, daemonsOnly, &r.Notes, here)[0]
+				return j.leaveHere(ctx, daemonsOnly, &r.Notes)
 			}},
 			{Name: "the stop of corosync", Do: func(ctx context.Context) error {
 				othersErr := j.leaveAndAwait(ctx, untilStart, &r.Notes, others.reached...)

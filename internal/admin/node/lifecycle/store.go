@@ -33,6 +33,7 @@ func (h Handlers) ApplyStopped(ctx context.Context, in StoppedChange) (change ap
 	if err != nil {
 		return change, err
 	}
+	// A file from "haobox config show" has its secrets masked, and must not replace the real ones.
 	if where := config.Hidden(doc, conf.Doc); where != "" {
 		return change, fmt.Errorf(`%s has "***" in place of a secret: start from "haobox config show --secrets"`,
 			where)
@@ -49,7 +50,7 @@ func (h Handlers) ApplyStopped(ctx context.Context, in StoppedChange) (change ap
 	switch {
 	case fault != nil:
 		return change, errors.New(config.RedactorOf(doc).Text(fault.String()))
-	case in.Check:
+	case in.Check: // a dry run
 		return change, nil
 	}
 	return change, j.storeOnAll(ctx, others, doc)
@@ -58,12 +59,13 @@ func (h Handlers) ApplyStopped(ctx context.Context, in StoppedChange) (change ap
 // checkStopped returns the other nodes, if the cluster is known to be stopped on all.
 func (j job) checkStopped(ctx context.Context) (others []string, err error) {
 	for _, n := range j.conf.Nodes {
-		_, runs := membership(ctx, j.Env)
+		_, runs := membership(ctx, j.Env) // This is the answer for this node. Another node is asked for its own below.
 		if !j.isHere(ctx, n.Name) {
 			page, err := j.pageOf(ctx, n.Name)
 			if err != nil {
 				return nil, fmt.Errorf(`ask %s whether it is stopped: %w; run "haobox node stop" there`, n.Name, err)
 			}
+			// In a node's status page, here selects the row of that node itself.
 			runs = rowOf(page, here).State == "online"
 			others = append(others, n.Name)
 		}
@@ -74,7 +76,8 @@ func (j job) checkStopped(ctx context.Context) (others []string, err error) {
 	return others, nil
 }
 
-// storeOnAll writes the file of this node last, so that a repeated command finds the same work.
+// storeOnAll stores doc on all nodes. This node comes last: if its file were already new, a command that is repeated
+// after a failure would find no change to make.
 func (j job) storeOnAll(ctx context.Context, others []string, doc *xmldoc.Document) error {
 	in := clusterops.StoreRequest{XML: clusterops.XMLOf(doc)}
 	for _, name := range others {
@@ -83,6 +86,7 @@ func (j job) storeOnAll(ctx context.Context, others []string, doc *xmldoc.Docume
 			return fmt.Errorf("store the file on %s: %w; repeat this before you start the cluster", name, err)
 		}
 	}
+	// This node must still have the version that the change is based on. The others may already have the new one.
 	in.Replaces = j.conf.Version
 	_, err := clusterops.Handlers{Node: j.Local}.StoreConfig(ctx, in)
 	return err

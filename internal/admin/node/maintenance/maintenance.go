@@ -41,12 +41,13 @@ func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
 	return st, nil
 }
 
-// Drainer returns the drain of this node's rgmanager, which reports its progress to the call of ctx.
+// Drainer returns a drain.Drainer, which moves the services off a node by asking the local rgmanager. It reports its
+// progress to the RPC call that ctx belongs to, one line at a time.
 func Drainer(ctx context.Context, env platform.Env, limit time.Duration) drain.Drainer {
-	var one sync.Mutex
+	var mu sync.Mutex
 	return drain.Drainer{Daemons: api.NewClient(env.FS), Clock: env.Clock, Limit: limit, Progress: func(line string) {
-		one.Lock()
-		defer one.Unlock()
+		mu.Lock()
+		defer mu.Unlock()
 		rpc.Progress(ctx, line)
 	}}
 }
@@ -63,7 +64,7 @@ func SetStandby(
 	}
 	d := Drainer(ctx, env, limit)
 	if !on {
-		return d.SetStandby(ctx, n, api.Standby{})
+		return d.SetStandby(ctx, n, api.Standby{On: false})
 	}
 	const temporary = false // The standby lasts until somebody ends it.
 	r, err := d.Drain(ctx, n, temporary)
@@ -72,13 +73,13 @@ func SetStandby(
 
 // EndStandby lets a node run services again. It ignores that rgmanager may have failed to save the decision.
 func EndStandby(ctx context.Context, env platform.Env, name string) error {
-	const on = false
-	_, err := SetStandby(ctx, env, name, on, 0)
+	const on, limit = false, 0 // Nothing is drained, so there is nothing to wait for.
+	_, err := SetStandby(ctx, env, name, on, limit)
 	return err
 }
 
-// standbyError says in what state a drain has left its node. It is nil if that is empty, and all services came
-// through.
+// standbyError adds to the error of a drain in what state the node was left. It returns nil if the drain has
+// succeeded, and no service remains on the node.
 func standbyError(n *api.Node, r drain.Result, err error) error {
 	if r.Canceled {
 		return fmt.Errorf("the standby of %s is canceled, because %w; fix that, or stop the service first",

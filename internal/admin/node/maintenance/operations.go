@@ -52,7 +52,8 @@ func (h Handlers) operator(ctx context.Context, w clusterops.Waiting) service.Op
 	return o
 }
 
-// withUnsaved adds to err that a daemon has taken a decision, but could not save it.
+// withUnsaved adds to err, which may be nil, the reports of daemons that have taken a decision but could not save it
+// to disk. A report is "" if the daemon has saved it.
 func withUnsaved(err error, unsaved ...string) error {
 	for _, text := range unsaved {
 		if text != "" {
@@ -105,8 +106,10 @@ func (h Handlers) Standby(ctx context.Context, in StandbyRequest) (out StandbyRe
 	return out, withUnsaved(err, unsaved)
 }
 
-// confirmDrain asks the person if the standby of a node does harm, or if the cluster cannot tell.
+// confirmDrain asks the person for a confirmation if the standby of a node would do harm, or if the cluster cannot
+// tell.
 func (h Handlers) confirmDrain(ctx context.Context, o service.Operator, node string) error {
+	// After an error, drain is zero.
 	drain, _, err := status.WhatIf(ctx, h.Node.Env, "standby "+node)
 	if drain.Caution != "" { // The standby itself is safe, so this is no reason to ask.
 		rpc.Progress(ctx, "warning: "+drain.Caution)

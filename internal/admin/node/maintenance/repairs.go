@@ -1,4 +1,5 @@
-// This file has the operations that end a problem of one node (docs/reference/problems.md).
+// This file has the operations of the node API that repair a problem of one node, such as a daemon that is down.
+// docs/reference/problems.md lists the problems.
 
 package maintenance
 
@@ -51,10 +52,10 @@ type Repair struct {
 	Node string `json:"node"`
 }
 
-// Target implements rpc.Targeted.
+// Target implements rpc.Targeted. It names the node for the audit log.
 func (in Repair) Target() string { return in.Node }
 
-// Recipient tells luci which node must get the request.
+// Recipient makes luci, the web console, send the request to that node and not to any member.
 func (in Repair) Recipient() string { return in.Node }
 
 // checkLocal refuses a request that is meant for another node.
@@ -78,7 +79,7 @@ func (h Handlers) systemctl(ctx context.Context, node string, args ...string) er
 	return systemd.Ctl{Runner: h.Node.Env.Runner}.Run(ctx, append([]string{"--no-ask-password"}, args...)...)
 }
 
-// JoinFenceDomain does nothing if fenced has joined already.
+// JoinFenceDomain starts fenced and has it join the fence domain. It does nothing if fenced has joined already.
 func (h Handlers) JoinFenceDomain(ctx context.Context, in Repair) (none rpc.None, err error) {
 	if err := h.systemctl(ctx, in.Node, "start", "haobox-fenced.service"); err != nil {
 		return none, err
@@ -86,12 +87,13 @@ func (h Handlers) JoinFenceDomain(ctx context.Context, in Repair) (none rpc.None
 	return none, h.daemons().WithLimit(JoinFenceDomain.Limit).JoinFenceDomain(ctx)
 }
 
-// RestartDaemons does not wait, because the unit also restarts this process.
+// RestartDaemons starts the unit that restarts the daemons. It does not wait, because that also restarts this process.
 func (h Handlers) RestartDaemons(ctx context.Context, in Repair) (rpc.None, error) {
 	return rpc.None{}, h.systemctl(ctx, in.Node, "start", "--no-block", "haobox-restart.service")
 }
 
-// Daemon returns the handler that has systemd start or restart a daemon, and waits for that.
+// Daemon returns the handler of StartRGManager, RestartFenced or RestartQdiskd. It runs "systemctl verb" for the
+// daemon of that name, and waits for the result.
 func (h Handlers) Daemon(verb, name string) func(context.Context, Repair) (rpc.None, error) {
 	return func(ctx context.Context, in Repair) (rpc.None, error) {
 		rpc.Progress(ctx, "Waiting for "+name+" to "+verb+".")
@@ -99,7 +101,9 @@ func (h Handlers) Daemon(verb, name string) func(context.Context, Repair) (rpc.N
 	}
 }
 
-// RestoreFile asks first, and keeps the old file.
+// RestoreFile replaces cluster.conf with the active configuration once the user has confirmed that. It keeps the old
+// file. The lock is not held while the user decides: rpc.Confirm returns the question as an error, and the handler
+// runs again with the answer.
 func (h Handlers) RestoreFile(ctx context.Context, in Repair) (none rpc.None, err error) {
 	if err := h.checkLocal(ctx, in.Node); err != nil {
 		return none, err

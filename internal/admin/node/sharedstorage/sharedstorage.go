@@ -28,7 +28,7 @@ const (
 	DLMConf = "/etc/dlm/dlm.conf"
 	// LVMConf overrides lvm.conf(5).
 	LVMConf = "/etc/lvm/lvmlocal.conf"
-	// domainEvery is how often fenced is asked whether it is done. Our choice.
+	// domainEvery is how often WaitForDomain asks fenced. Our choice.
 	domainEvery = 500 * time.Millisecond
 	// activateLimit bounds the activation of all shared volumes. Our choice.
 	activateLimit = 10 * time.Minute
@@ -50,21 +50,22 @@ func rewrite(env platform.Env, file string, change func(old string) (string, err
 	return env.FS.WriteFile(file, []byte(text), 0o644)
 }
 
-// WriteDLMConf makes dlm_controld leave fencing to fenced. It fails if a file of the administrator, or a
-// dlm_controld that runs already, does otherwise.
+// WriteDLMConf configures dlm_controld to leave fencing to fenced. It never overwrites a file that the administrator
+// has written. It fails if that file, or a dlm_controld that is already running, does not use fenced.
 func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) error {
-	agent := FenceDomain()
+	agent := FenceDomain() // the path of the fence agent through which dlm_controld asks fenced
 	return rewrite(env, DLMConf, func(old string) (string, error) {
-		foreign := !strings.HasPrefix(old, pacemaker.DLMHeader) &&
+		// The file is the administrator's if it lacks our header, and has a line that is not a comment.
+		handWritten := !strings.HasPrefix(old, pacemaker.DLMHeader) &&
 			regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
-		uses := pacemaker.DLMUsesFenced(old)
+		usesFenced := pacemaker.DLMUsesFenced(old)
 		switch {
-		case foreign && uses:
+		case handWritten && usesFenced:
 			return old, nil
-		case foreign:
+		case handWritten:
 			return "", fmt.Errorf("%s does not leave fencing to fenced: "+
 				"remove the file, or add 'enable_startup_fencing=0' and 'fence_all %s'", DLMConf, agent)
-		case ondemand.DLMProcess(env.FS) != 0 && !uses: // Debian starts it when it is installed
+		case ondemand.DLMProcess(env.FS) != 0 && !usesFenced: // Debian starts it when it is installed.
 			return "", errors.New("dlm_controld is already running, and does not use fenced: " +
 				"run 'systemctl stop dlm', then try again")
 		}
@@ -77,11 +78,11 @@ func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) erro
 // has heard from may still be writing. Only a stop of the unit limits the wait.
 func WaitForDomain(ctx context.Context, env platform.Env, _ *config.Config) error {
 	for announced := false; ; announced = true {
-		in, err := api.NewClient(env.FS).FenceDomain(ctx)
+		domain, err := api.NewClient(env.FS).FenceDomain(ctx)
 		if err != nil {
 			return err
 		}
-		if in.Established && len(in.Victims) == 0 {
+		if domain.Established && len(domain.Victims) == 0 {
 			return nil
 		}
 		if !announced {
@@ -109,19 +110,19 @@ func WriteLVMConf(_ context.Context, env platform.Env, _ *config.Config) error {
 // It leaves out the volumes of lvm resources: a shared lock on this node would
 // keep their service from getting its exclusive one elsewhere.
 func ActivateShared(ctx context.Context, env platform.Env, conf *config.Config) error {
-	which := "vg_lock_type=dlm"
+	selection := "vg_lock_type=dlm"
 	for _, r := range conf.Set(localnode.Rules(ctx, env, conf.Doc, nil)).Resources {
 		if r.Rule.Type != "lvm" {
 			continue
 		}
 		if r.Value("lv_name") == "" {
-			which += fmt.Sprintf(" && vg_name!=%q", r.Value("vg_name"))
+			selection += fmt.Sprintf(" && vg_name!=%q", r.Value("vg_name"))
 		} else {
-			which += fmt.Sprintf(" && lv_full_name!=%q", r.Value("vg_name")+"/"+r.Value("lv_name"))
+			selection += fmt.Sprintf(" && lv_full_name!=%q", r.Value("vg_name")+"/"+r.Value("lv_name"))
 		}
 	}
 	// "sy" activates a volume with a shared lock, so that other nodes can activate it too.
-	args := []string{"lvchange", "--config", storage.NoLVMHints, "--activate", "sy", "--select", which}
+	args := []string{"lvchange", "--config", storage.NoLVMHints, "--activate", "sy", "--select", selection}
 	res, err := env.Runner.Run(ctx,
 		platform.Cmd{Path: "lvchange", Args: args, Stdout: env.Stdout, Stderr: env.Stderr, Limit: activateLimit})
 	if err == nil && !res.OK() {

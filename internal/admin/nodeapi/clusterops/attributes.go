@@ -84,10 +84,12 @@ func (h Handlers) ListAttributes(ctx context.Context, _ rpc.None) (AttributeList
 		return AttributeList{}, err
 	}
 	waiting, err := h.Node.daemons().Dampenings(ctx)
-	return AttributeList{append([]api.Attribute{}, all...), waiting}, err
+	// The copy is never nil, so that an empty list is [] in JSON.
+	return AttributeList{Attributes: append([]api.Attribute{}, all...), Dampenings: waiting}, err
 }
 
-// namedAttribute checks a name, and returns it with its node.
+// namedAttribute validates the input, and returns an attribute that has only Name and Node. Node is "" for an
+// attribute of the whole cluster.
 func (l Local) namedAttribute(ctx context.Context, in AttributeName) (api.Attribute, error) {
 	a := api.Attribute{Name: in.Name}
 	switch {
@@ -107,7 +109,7 @@ func (l Local) namedAttribute(ctx context.Context, in AttributeName) (api.Attrib
 		return a, err
 	}
 	a.Node = cmp.Or(in.Node, s.NodeName(s.Local))
-	if n := s.Node(a.Node); n == nil || n.QDisk {
+	if n := s.Node(a.Node); n == nil || n.QDisk { // The status lists the quorum disk among the nodes.
 		return a, fmt.Errorf("the cluster has no node %s; 'haobox status' lists the nodes", a.Node)
 	}
 	return a, nil
@@ -168,7 +170,8 @@ func (h Handlers) SetAttribute(ctx context.Context, in AttributeValue) (out Attr
 	return out, nil
 }
 
-// DeleteAttribute removes the values of both lifetimes.
+// DeleteAttribute removes the values that were set at run time, until the reboot or forever. A value in cluster.conf
+// stays, and it is an error if that is the only one.
 func (h Handlers) DeleteAttribute(ctx context.Context, in AttributeName) (out AttributeChange, err error) {
 	a, err := h.Node.namedAttribute(ctx, in)
 	if err != nil {
@@ -179,7 +182,8 @@ func (h Handlers) DeleteAttribute(ctx context.Context, in AttributeName) (out At
 		return out, err
 	}
 	deleted, text := []api.Attribute{}, fmt.Sprintf("%s no longer has the attribute %s.", ownerOf(a), a.Name)
-	for _, x := range slices.Backward(own) { // so that no hidden value shows for a moment
+	// Delete the hidden values first. Otherwise one of them would take effect for a moment.
+	for _, x := range slices.Backward(own) {
 		switch {
 		case x.Lifetime == api.Configured && len(own) == 1:
 			return out, fmt.Errorf("%s of %s is in cluster.conf; remove it there", a.Name, a.Node)

@@ -18,8 +18,8 @@ type ServiceRequest struct {
 	Node string
 }
 
-// Resolve completes the names of the request, and returns what to send to rgmanager. It has completed them as far
-// as it could if it returns an error.
+// Resolve completes the names of the request, and returns what to send to rgmanager. It changes r even if it fails:
+// the names are then complete as far as it got. The errors have the wording of clusvcadm in RHEL 6.
 func (r *ServiceRequest) Resolve(status *api.Status) (api.Request, error) {
 	r.Service = status.FullName(r.Service)
 	request := api.Request{Service: r.Service, Action: r.Action}

@@ -150,7 +150,8 @@ type Application struct {
 // Target implements rpc.Targeted.
 func (Application) Target() string { return "cluster.conf" }
 
-// ApplyConfig also returns the change with a refusal. Without Force, it fails if a new service does not start.
+// ApplyConfig activates a file. Even if it refuses the file, it returns the change, which shows what the file would
+// do. Without Force, it fails if a new service does not start.
 func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.Change, err error) {
 	doc, err := config.Parse(cmp.Or(in.File, "cluster.conf"), []byte(in.XML))
 	if err != nil {
@@ -158,8 +159,9 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 	}
 	o := in.Options(ctx)
 	o.Data.From = in.DataFrom
-	if in.WaitSeconds != nil { // The transaction has a default of its own.
-		o.Wait = in.Limit(ctx, h.Node, 0)
+	if in.WaitSeconds != nil { // Otherwise o.Wait stays 0, and the transaction uses its own default.
+		const noPreset = 0 // Limit needs a preset only without WaitSeconds.
+		o.Wait = in.Limit(ctx, h.Node, noPreset)
 	}
 	if in.Base != 0 {
 		o.Base = in.Base
@@ -180,9 +182,10 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 
 // applyFile makes a whole file the configuration. The file's config_version says which version it was made from. If
 // somebody else has changed the configuration since, the error wraps ErrOutdated, and the Change has what the file
-// would do. That check is skipped with force, and for a file without a version.
+// would do. That check is skipped with overwrite, and for a file without a version. If another change gets in
+// between the check and Apply, it checks again.
 func applyFile(
-	ctx context.Context, c Local, file *xmldoc.Document, o api.ApplyOptions, force bool,
+	ctx context.Context, c Local, file *xmldoc.Document, o api.ApplyOptions, overwrite bool,
 ) (api.Change, error) {
 	from := config.VersionOf(file)
 	for attempt := 1; ; attempt++ {
@@ -192,7 +195,7 @@ func applyFile(
 		}
 		o.Base = config.VersionOf(now)
 		outdated := from > 0 && from < o.Base && confchange.Differs(now, file)
-		if outdated && !force {
+		if outdated && !overwrite {
 			last, err := lastChange(ctx, c, o.Base)
 			if err != nil {
 				return api.Change{}, err
@@ -201,7 +204,9 @@ func applyFile(
 			// o.Reason names the file as HOST:/PATH, so without ":/" the text has no name and cannot be recognized.
 			sameFile := last.From == from && last.By == o.By && last.Command == o.Reason &&
 				strings.Contains(o.Reason, ":/")
-			if !sameFile && last.Version != from {
+			// Nothing is lost either if all changes since the file's version were rolled back.
+			onlyRollbacks := last.Version == from
+			if !sameFile && !onlyRollbacks {
 				return api.Change{Version: o.Base, Diff: Diff(now, file)}, fmt.Errorf(
 					"%w: the file is based on version %d, but version %d%s is active", ErrOutdated, from, o.Base,
 					madeBy(last))
@@ -250,15 +255,19 @@ func previous(ctx context.Context, c Local, inForce int) (int, error) {
 	if len(all) < 2 || all[0].Version != inForce {
 		return 0, fmt.Errorf("this node has no configuration from before version %d", inForce)
 	}
-	if all[0].Replaces != all[1].Version && all[1].Version != inForce-1 {
+	// The history has only what this node has seen. Its second entry is the predecessor if the node saw it being
+	// replaced, or if no version fits between the two.
+	adjacent := all[0].Replaces == all[1].Version || all[1].Version == inForce-1
+	if !adjacent {
 		return 0, fmt.Errorf("this node may have missed changes between versions %d and %d: "+
 			"use another node, or name the version", all[1].Version, inForce)
 	}
 	return all[1].Version, nil
 }
 
-// withoutRollbacks drops the newest changes that were rolled back from a history, with their rollbacks. It also
-// returns the version that then stands for the one in force.
+// withoutRollbacks drops the newest changes that were rolled back from a history, with their rollbacks. The
+// history has the newest revision first, and a rollback is a version of its own, so they go in pairs. It also returns
+// the version whose content the rollbacks have restored, or else inForce.
 func withoutRollbacks(all []api.Revision, inForce int) ([]api.Revision, int) {
 	for beginsWithRollback(all, inForce) {
 		all, inForce = all[2:], all[2].Version

@@ -56,12 +56,13 @@ func (h Handlers) GetProofs(ctx context.Context, _ rpc.None) ([]api.ProofStatus,
 
 // GetFences joins the configuration with the proofs.
 func (h Handlers) GetFences(ctx context.Context, _ rpc.None) (FenceList, error) {
-	conf, err := h.Node.ConfigWith(ctx, "")
+	const allNodes = ""
+	conf, err := h.Node.ConfigWith(ctx, allNodes)
 	if err != nil {
 		return FenceList{}, err
 	}
 	proofs, err := askProofs(ctx, h.Node.Env)
-	return FenceList{FenceRows(conf, proofs, "")}, err
+	return FenceList{FenceRows(conf, proofs, allNodes)}, err
 }
 
 // FenceCheck is the input of CheckFencing.
@@ -90,10 +91,12 @@ type Confirmation struct {
 	Node    string `json:"node"`
 }
 
-// ConfirmOff asks, and waits until the fence domain has taken the confirmation.
+// ConfirmOff lets an administrator declare that a node is off, so that the cluster stops waiting for its fencing. It
+// refuses if the node shows a sign of life. Otherwise it asks the user, and waits until fenced has accepted the
+// answer.
 func (h Handlers) ConfirmOff(ctx context.Context, in NodeName) (Confirmation, error) {
 	out := Confirmation{Node: in.Node}
-	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil {
+	if _, err := h.Node.ConfigWith(ctx, in.Node); err != nil { // It fails if cluster.conf has no such node.
 		return out, err
 	}
 	page, err := h.GetHealth(ctx, HealthQuery{Quick: true})
@@ -114,7 +117,8 @@ func (h Handlers) ConfirmOff(ctx context.Context, in NodeName) (Confirmation, er
 		return out, errors.New("a confirmation needs quorum: start the other nodes, " +
 			`or see "haobox status" for how to continue without them`)
 	}
-	if sign := status.SignsOf(ctx, h.Node.Env, in.Node).Strongest(in.Node); sign.Liveness >= statuspage.Answering {
+	sign := status.SignsOf(ctx, h.Node.Env, in.Node).Strongest(in.Node)
+	if sign.Liveness >= statuspage.Answering {
 		return out, fmt.Errorf("%s is not off: %s", in.Node, sign.Advice(in.Node))
 	}
 	err = rpc.Confirm(ctx, rpc.Question{

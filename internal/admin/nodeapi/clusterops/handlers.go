@@ -46,7 +46,8 @@ type Waiting struct {
 // Limit returns the time that the input names, or else preset plus the grace periods of the health checks.
 func (w Waiting) Limit(ctx context.Context, node Local, preset time.Duration) time.Duration {
 	if w.WaitSeconds != nil {
-		return time.Duration(min(max(*w.WaitSeconds, 0), rpc.WaitLimit.Seconds()) * float64(time.Second))
+		seconds := min(max(*w.WaitSeconds, 0), rpc.WaitLimit.Seconds())
+		return time.Duration(seconds * float64(time.Second))
 	}
 	if doc, err := node.Config(ctx); err == nil { // The handler itself reports a machine without a cluster.
 		preset += config.Decode(doc).Outline().GraceAllowance()
@@ -54,7 +55,7 @@ func (w Waiting) Limit(ctx context.Context, node Local, preset time.Duration) ti
 	return preset
 }
 
-// Requester names the person who asks, for the daemons' logs.
+// Requester names the person who asks, for the daemons' logs. luci is the web console.
 func Requester(ctx context.Context) string {
 	from := rpc.OriginOf(ctx)
 	if from.Console != "" {
@@ -63,7 +64,7 @@ func Requester(ctx context.Context) string {
 	return from.User
 }
 
-// ConfigWith returns the active configuration. It fails unless that has the node, or the name is "".
+// ConfigWith returns the active configuration, and fails if that lacks the named node. With "", no node is required.
 func (l Local) ConfigWith(ctx context.Context, node string) (*config.Config, error) {
 	doc, err := l.Config(ctx)
 	if err != nil {

@@ -25,7 +25,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Local is the cluster of which this machine is a member.
+// Local is the cluster of which this machine is a member. It reads and changes the configuration through the embedded
+// Node, and asks the daemons of this machine: rgmanager runs the services, and fenced fences.
 type Local struct {
 	*configapply.Node
 }
@@ -35,7 +36,8 @@ func (l Local) daemons() api.Client { return api.NewClient(l.Env.FS) }
 // Status returns the nodes and services as rgmanager knows them.
 func (l Local) Status(ctx context.Context) (*api.Status, error) { return l.daemons().Status(ctx) }
 
-// Request has rgmanager act on a service, and waits for its answer. A start succeeds only if the service serves.
+// Request has rgmanager act on a service, and waits for its answer. A start succeeds only if the service then also
+// passes its health check, where that can be known.
 func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
 	st, err := l.Status(ctx)
 	if err != nil {
@@ -61,14 +63,15 @@ func (l Local) Config(context.Context) (*xmldoc.Document, error) {
 const maxReason = 200
 
 // Apply gives doc the next version, and brings it into force on all members. It returns ErrOutdated if the
-// version in force is not o.Base.
-// With a refusal, the Change still says what was asked for.
+// version in force is not o.Base. If the change is refused, the result still describes what was asked for. Unless
+// o.SkipNew is set, Apply then waits for the services that the change adds.
 func (l Local) Apply(ctx context.Context, doc *xmldoc.Document, o api.ApplyOptions) (api.Change, error) {
-	now, err := l.Config(ctx)
+	active, err := l.Config(ctx)
 	if err != nil {
 		return api.Change{}, err
 	}
-	if where := config.Hidden(doc, now); where != "" {
+	// A file that was printed with its secrets masked must not overwrite the real ones.
+	if where := config.Hidden(doc, active); where != "" {
 		return api.Change{}, fmt.Errorf(`%s has "***" in place of a secret: write the secret there, `+
 			`or start from "haobox config show --secrets"`, where)
 	}
@@ -137,11 +140,12 @@ func (l Local) awaitNew(ctx context.Context, added []string, o api.ApplyOptions,
 	limit := cmp.Or(o.Wait, configapply.DefaultWait)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for told := ""; len(added) > 0; {
+	told := "" // It is the last line of progress.
+	for len(added) > 0 {
 		st, err := l.Status(ctx)
 		lacksQuorum := err == nil && !st.Quorate
 		if api.IsNotRunning(err) || lacksQuorum {
-			return nil // The preflight has warned of that.
+			return nil // No service can start now, and the checks before the change have warned of that.
 		}
 		waits := "rgmanager does not answer"
 		if err == nil {
@@ -186,8 +190,8 @@ func Diff(old, next *xmldoc.Document) (lines []string) {
 	old, next = old.Clone(), next.Clone()
 	old.Root.RemoveAttr("config_version")
 	next.Root.RemoveAttr("config_version")
-	for _, l := range confchange.Diff(old, next) {
-		lines = append(lines, cmp.Or(l.Mark, " ")+l.Text)
+	for _, line := range confchange.Diff(old, next) {
+		lines = append(lines, cmp.Or(line.Mark, " ")+line.Text)
 	}
 	return lines
 }
@@ -224,14 +228,14 @@ func (l Local) Revision(_ context.Context, version int) (*xmldoc.Document, error
 // ErrOutdated means that somebody else has changed the configuration since it was read.
 var ErrOutdated = configapply.ErrOutdated
 
-// changeAttempts is how often Change edits again because somebody else was faster. Each time somebody wins, so
-// this many people can change things at once. Our choice: one on each node of the largest cluster.
+// changeAttempts is how often Change tries if somebody else was faster. Each conflict has one winner, so this many
+// people can make changes at once. Our choice: one on each node of the largest cluster.
 const changeAttempts = 32
 
 // Change edits the configuration that is in force, and applies the result. If somebody else was faster, it calls
-// edit again on their configuration, so that neither change is lost. It sets o.Base itself.
+// modify again on their configuration, so that neither change is lost. It sets o.Base itself.
 func Change(
-	ctx context.Context, c Local, o api.ApplyOptions, edit func(*xmldoc.Document) error,
+	ctx context.Context, c Local, o api.ApplyOptions, modify func(*xmldoc.Document) error,
 ) (api.Change, error) {
 	for attempt := 1; ; attempt++ {
 		doc, err := c.Config(ctx)
@@ -239,7 +243,7 @@ func Change(
 			return api.Change{}, err
 		}
 		o.Base = config.VersionOf(doc)
-		err = edit(doc)
+		err = modify(doc)
 		if err != nil {
 			return api.Change{}, err
 		}

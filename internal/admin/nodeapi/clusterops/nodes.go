@@ -1,4 +1,6 @@
-// This file is what an administrator asks about single nodes and their fencing.
+// This file has the operations on single nodes: listing them, changing the name or addresses of one, and confirming
+// that one is off. The fence domain is the group of the nodes' fence daemons, and a victim is a node that it must
+// fence.
 
 package clusterops
 
@@ -41,8 +43,8 @@ var (
 	}
 )
 
-// NodeChange is the input of ChangeNode. What is empty stays as it is. If all is, the members look the node's names
-// up again.
+// NodeChange is the input of ChangeNode. An empty field keeps its value. If all are empty, the members only resolve
+// the node's names again.
 type NodeChange struct {
 	Node string `json:"node"`
 	// Name is its new host name.
@@ -92,7 +94,7 @@ func (h Handlers) GetNodes(ctx context.Context, _ rpc.None) (NodeList, error) {
 	if err != nil {
 		return NodeList{}, err
 	}
-	st, noStatus := h.Node.Status(ctx)
+	st, statusErr := h.Node.Status(ctx) // Without a status, the rows lack Services and Standby.
 	rows := []NodeRow{}
 	for _, n := range config.Decode(doc).Nodes {
 		row := NodeRow{Name: n.Name, ID: n.ID, Votes: n.Votes, State: "unknown", Fencing: "unknown"}
@@ -101,7 +103,7 @@ func (h Handlers) GetNodes(ctx context.Context, _ rpc.None) (NodeList, error) {
 			judged := page.Nodes[i]
 			row.State, row.Fencing, row.FencingProven = judged.State, judged.Fencing, judged.Proven
 		}
-		knownToRGManager := noStatus == nil && st.Error == "" && st.Node(n.Name) != nil
+		knownToRGManager := statusErr == nil && st.Error == "" && st.Node(n.Name) != nil
 		if knownToRGManager {
 			row.Standby, row.Services = st.Node(n.Name).Standby, []string{}
 			for _, s := range st.Services {
@@ -133,10 +135,11 @@ type NodeRow struct {
 	Name  string `json:"name"`
 	ID    int    `json:"id"`
 	Votes int    `json:"votes"`
-	// State is "online" or "offline".
+	// State is "online", "offline" or "unknown".
 	State   string `json:"state"`
 	Standby bool   `json:"standby"`
-	// Fencing is the fence domain's word on the node, or "unknown".
+	// Fencing is the node's state in the fence domain, or "unknown". FencingProven says that a test has shown that the
+	// node can be fenced.
 	Fencing       string `json:"fencing"`
 	FencingProven bool   `json:"fencing_proven"`
 	// Services are those that the node owns. It is nil if rgmanager does not say.
@@ -151,8 +154,10 @@ func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error)
 	return proofs, nil
 }
 
-// ConfirmOff gives a person's word that a node is off whose fencing the cluster waits for.
+// ConfirmOff tells the cluster that a person has seen a victim to be off, so that its services can move without
+// fencing. It waits until the fence domain has accepted that.
 func (l Local) ConfirmOff(ctx context.Context, node string) error {
+	// A node that still writes to the quorum disk as its master is evidently not off.
 	if err := status.RefuseDiskMaster(ctx, l.Env, node); err != nil {
 		return err
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// GetPlan answers an event about nodes as status does, and adds rgmanager's decisions. Any other event only concerns
-// rgmanager.
+// GetPlan predicts an event. For the loss, shutdown or standby of nodes, it combines the promise with rgmanager's
+// decisions. Any other event, such as the move of a service, concerns only rgmanager.
 func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, error) {
 	if in.Event == "" {
 		return api.Plan{}, rpc.Errorf(rpc.Invalid, "specify an event, such as 'kill CNODE1'")
@@ -29,18 +29,19 @@ func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, er
 	if !whatif.IsEvent(in.Event) {
 		return h.decisions(ctx, in.Event)
 	}
-	a, st, err := status.WhatIf(ctx, h.Node.Env, in.Event)
+	answer, st, err := status.WhatIf(ctx, h.Node.Env, in.Event)
 	if err != nil {
 		return api.Plan{}, err
 	}
 	plan := allStop(st)
-	if a.Survivors != nil {
-		plan, err = h.decisions(ctx, departure(a, st))
+	if answer.Survivors != nil { // Some members keep quorum, so rgmanager decides where the services go.
+		plan, err = h.decisions(ctx, departure(answer, st))
 	}
-	plan.Event, plan.Promise, plan.Assumed = eventText(a), &a, assumption(a, plan.Assumed)
+	plan.Event, plan.Promise, plan.Assumed = eventText(answer), &answer, assumption(answer, plan.Assumed)
 	return plan, err
 }
 
+// decisions asks rgmanager what it would do after an event.
 func (h Handlers) decisions(ctx context.Context, event string) (api.Plan, error) {
 	plan, err := h.Node.daemons().Plan(ctx, event)
 	if err != nil {
@@ -61,27 +62,28 @@ func allStop(st *api.Status) api.Plan {
 	return plan
 }
 
-// departure returns the event of an answer as rgmanager sees it. After a cut, the side without quorum has failed.
-func departure(a whatif.Answer, st *api.Status) string {
+// departure words the event of an answer for rgmanager, which knows only "kill", "leave" and "standby", followed by
+// nodes. If the cluster splits, the nodes on the side without quorum count as killed.
+func departure(answer whatif.Answer, st *api.Status) string {
 	words := []string{"kill"}
-	if a.Event.Kind == whatif.Leave || a.Event.Kind == whatif.Standby {
-		words[0] = string(a.Event.Kind)
+	if answer.Event.Kind == whatif.Leave || answer.Event.Kind == whatif.Standby {
+		words[0] = string(answer.Event.Kind)
 	}
 	for _, n := range st.Nodes {
-		drained := a.Event.Kind == whatif.Standby && slices.Contains(a.Event.Nodes, n.Name)
-		goes := drained || !slices.Contains(a.Survivors, n.Name)
+		drained := answer.Event.Kind == whatif.Standby && slices.Contains(answer.Event.Nodes, n.Name)
+		goes := drained || !slices.Contains(answer.Survivors, n.Name)
 		member := n.Online && !n.QDisk
 		if member && goes {
 			words = append(words, n.Name)
 		}
 	}
-	if len(words) == 1 { // rgmanager says that they are not running.
-		words = append(words, a.Event.Nodes...)
+	if len(words) == 1 { // No member goes. The nodes are named anyway, so that rgmanager reports them as not running.
+		words = append(words, answer.Event.Nodes...)
 	}
 	return strings.Join(words, " ")
 }
 
-// eventText completes "If".
+// eventText describes the event as a clause that can follow "If", such as "n1 fails".
 func eventText(a whatif.Answer) string {
 	verb, pluralVerb := " fails", " fails"
 	switch a.Event.Kind { //nolint:exhaustive // Any other event is about one site, link or device.
@@ -98,15 +100,16 @@ func eventText(a whatif.Answer) string {
 	return a.Subject + verb
 }
 
-// assumption corrects what rgmanager has assumed, which takes fencing for granted.
-func assumption(a whatif.Answer, assumed string) string {
+// assumption adds to what rgmanager has assumed. rgmanager takes it for granted that fencing works, and that the
+// survivors win a split, but the answer may show that neither is certain.
+func assumption(answer whatif.Answer, assumed string) string {
 	switch {
-	case a.Survivors == nil:
+	case answer.Survivors == nil:
 		return assumed
-	case a.Gap(whatif.OfFencing) != nil:
+	case answer.Gap(whatif.OfFencing) != nil:
 		return "fencing works after all or an administrator confirms it, " + assumed
-	case a.EitherSide:
-		return "the side of " + a.Survivors[0] + " wins, " + assumed
+	case answer.EitherSide:
+		return "the side of " + answer.Survivors[0] + " wins, " + assumed
 	}
 	return assumed
 }

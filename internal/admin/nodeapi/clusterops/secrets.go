@@ -12,7 +12,8 @@ import (
 // devices, and for a silent member.
 const secretLimit = 10 * time.Minute
 
-// These are the operations on named secrets. None returns a value.
+// These are the operations on named secrets, such as the passwords of fence devices. No result contains the value of a
+// secret.
 var (
 	ListSecrets = rpc.Operation[rpc.None, Secrets]{
 		Name: "secret.list", Summary: "List which nodes have which named secret.",
@@ -42,7 +43,7 @@ type SecretValue struct {
 	SecretName
 	// Value is the secret itself.
 	Value string `json:"value"`
-	// Force keeps a value that a fence device refuses.
+	// Force keeps the new value even if a fence device refuses it.
 	Force bool `json:"force,omitempty"`
 }
 

@@ -1,3 +1,5 @@
+// This file lists and changes the named secrets, such as passwords, of which every member keeps a copy.
+
 package clusterops
 
 import (
@@ -11,17 +13,17 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// ListSecrets is the handler of ListSecrets.
+// ListSecrets reports which member has which secrets.
 func (h Handlers) ListSecrets(ctx context.Context, _ rpc.None) (Secrets, error) {
 	return h.exchangeSecrets(ctx, secrets.Change{})
 }
 
-// SetSecret is the handler of SetSecret.
+// SetSecret stores a secret on all members.
 func (h Handlers) SetSecret(ctx context.Context, in SecretValue) (Secrets, error) {
 	return h.changeSecret(ctx, secrets.Change{Name: in.Name, Value: in.Value, Force: in.Force})
 }
 
-// RemoveSecret is the handler of RemoveSecret.
+// RemoveSecret removes a secret from all members.
 func (h Handlers) RemoveSecret(ctx context.Context, in SecretName) (Secrets, error) {
 	return h.changeSecret(ctx, secrets.Change{Name: in.Name, Remove: true})
 }
@@ -34,6 +36,9 @@ func (h Handlers) changeSecret(ctx context.Context, c secrets.Change) (Secrets, 
 	return h.exchangeSecrets(ctx, c)
 }
 
+// exchangeSecrets makes a change on all members, and returns which of them has which secrets afterwards. The zero
+// Change changes nothing, and only collects that list. If this node is not a member, only it takes part, and Alone is
+// set. If some members do not answer, the list is returned together with the error.
 func (h Handlers) exchangeSecrets(ctx context.Context, c secrets.Change) (s Secrets, err error) {
 	s.Inventory, s.Alone, err = daemon.ChangeSecret(ctx, h.Node.Node, c)
 	if err != nil {
@@ -52,7 +57,7 @@ type MemberSecrets struct {
 	MayBeAlone bool
 }
 
-// Value implements SecretStore.
+// Value implements SecretStore. It returns "" for a secret that is missing or cannot be read.
 func (s MemberSecrets) Value(name string) string {
 	value, _ := secrets.Read(s.Node.Env.FS, name) // Change fails too if the folder cannot be read.
 	return value

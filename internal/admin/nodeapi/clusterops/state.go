@@ -72,8 +72,9 @@ func (h Handlers) GetWhy(ctx context.Context, in WhyQuery) (e why.Explanation, e
 	env := h.Node.Env
 	var hint strings.Builder
 	asker := why.Asker{Env: env, Conf: sync.OnceValue(func() *config.Config { return status.Conf(env) })}
-	asker.Env.Stderr = &hint
+	asker.Env.Stderr = &hint // Explain says there if the name is that of both a service and a node.
 	answer, err := asker.Explain(ctx, in.Subject)
+	// The answer has one of these two types, and the other field stays nil.
 	e.Service, _ = answer.(*api.Why)
 	e.Node, _ = answer.(*history.Story)
 	e.Hint = strings.TrimSpace(hint.String())

@@ -3,7 +3,11 @@
 // One process, the leader, runs the steps of an operation while it holds the cluster's lock. Every member keeps a copy
 // of the record, which has the latest operation of each kind, so that another node can take over from a lost leader.
 // Three counters say which copy is newer: Generation grows with each operation, Term with each leader, and Serial with
-// each change. An "interrupted" operation waits until an administrator resumes or cancels it.
+// each change. An "interrupted" operation waits until an administrator resumes or cancels it, which begins a
+// new Attempt.
+//
+// An operation is Unlocked if its leader works without the lock, because the cluster is not running on its node. It is
+// Offered if its leader has handed it over, and the node that is now named as Leader has not begun yet.
 
 package longop
 
@@ -108,12 +112,15 @@ func (r record) of(kind string) api.Operation {
 
 // current returns the newest operation that is running, or else interrupted, or else the newest or the zero value.
 func (r record) current() api.Operation {
-	for _, state := range []api.OperationState{api.OperationRunning, api.OperationInterrupted, ""} {
+	for _, state := range []api.OperationState{api.OperationRunning, api.OperationInterrupted} {
 		for _, o := range r {
-			if o.State == state || state == "" {
+			if o.State == state {
 				return o
 			}
 		}
+	}
+	if len(r) > 0 {
+		return r[0]
 	}
 	return api.Operation{}
 }
@@ -124,7 +131,7 @@ func (r record) merge(offered ...api.Operation) (merged record, changed bool) {
 	for _, o := range offered {
 		own := merged.of(o.Kind)
 		newer := slices.MaxFunc([]api.Operation{own, o}, compare)
-		if own.ID == o.ID && own.Attempt == o.Attempt {
+		if own.ID == o.ID && own.Attempt == o.Attempt { // A request to halt applies only to its own attempt.
 			newer.Halt = max(own.Halt, o.Halt)
 		}
 		if compare(newer, own) != 0 || newer.Halt != own.Halt {
@@ -177,11 +184,13 @@ func nextTerm(o api.Operation, leader string) api.Operation {
 
 // absence is what a node knows about a leader that does not confirm that it is at work.
 type absence struct {
+	// local is the name of this node, and quorate says that it has quorum.
 	local   string
 	quorate bool
 	// member says that the leader's node is a member, and unfenced that it may be waiting to be fenced.
 	member, unfenced bool
-	lasted           time.Duration
+	// lasted is for how long the leader has been silent.
+	lasted time.Duration
 }
 
 // mayTakeOver reports whether this node should try to get the lock for a running operation.

@@ -77,21 +77,21 @@ var errNoQuorum = errors.New(`the cluster has no quorum or is not running on thi
 // and refuses only for a running one that is about to get a new leader.
 var leastDemanding = Policy{Repeatable: true}
 
-// lockKey has the *lock in the context of its holder.
+// lockKey is the context key under which the holder of the lock passes its *lock on to nested operations.
 type lockKey struct{}
 
 // Lock takes the lock for work that has no steps, such as fencing a node. title completes "... is in progress on n1".
 // Operations that are started with the returned context, or with that of a step, share the lock.
 func Lock(ctx context.Context, env platform.Env, title string) (locked context.Context, release func(), err error) {
-	t, err := lockAndRefresh(ctx, env, title)
+	view, err := lockAndRefresh(ctx, env, title)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := t.admit(leastDemanding); err != nil {
-		t.release()
+	if err := view.admit(leastDemanding); err != nil {
+		view.release()
 		return nil, nil, err
 	}
-	return context.WithValue(ctx, lockKey{}, t.lock), t.release, nil
+	return context.WithValue(ctx, lockKey{}, view.lock), view.release, nil
 }
 
 // lockedView is the lock, together with the record as the members had it when it was taken.
@@ -99,42 +99,45 @@ type lockedView struct {
 	nodeView
 	lock  *lock
 	known record
-	// nested says that the lock belongs to the caller.
+	// nested says that the lock was found in the context. It belongs to an enclosing operation, which releases it.
 	nested bool
 }
 
 // lockAndRefresh takes the lock, unless ctx shares it already, and asks the members for their record.
-func lockAndRefresh(ctx context.Context, env platform.Env, title string) (t lockedView, err error) {
-	t.lock, t.nested = ctx.Value(lockKey{}).(*lock)
-	if t.nested {
-		t.nodeView = locate(ctx, env)
-	} else if t.lock, t.nodeView, err = acquire(ctx, env, title); err != nil {
-		return t, err
+func lockAndRefresh(ctx context.Context, env platform.Env, title string) (view lockedView, err error) {
+	view.lock, view.nested = ctx.Value(lockKey{}).(*lock)
+	if view.nested {
+		view.nodeView = locate(ctx, env)
+	} else if view.lock, view.nodeView, err = acquire(ctx, env, title); err != nil {
+		return view, err
 	}
-	if t.known, err = t.refresh(ctx); err != nil {
-		t.release()
+	if view.known, err = view.refresh(ctx); err != nil {
+		view.release()
 	}
-	return t, err
+	return view, err
 }
 
-func (t lockedView) release() {
-	if !t.nested {
-		t.lock.release()
+func (view lockedView) release() {
+	if !view.nested {
+		view.lock.release()
 	}
 }
 
-func (t lockedView) admit(p Policy) error {
-	if t.nested {
+// admit returns why the known operations forbid new work with this policy, or nil. Nested work is always admitted,
+// because it is a part of the work that holds the lock.
+func (view lockedView) admit(p Policy) error {
+	if view.nested {
 		return nil
 	}
-	return t.known.admit(p, t.quorate)
+	return view.known.admit(p, view.quorate)
 }
 
-// attempt returns the term that the person behind ctx begins.
-func (t lockedView) attempt(ctx context.Context, o api.Operation) api.Operation {
+// attempt returns o as a new attempt by the caller in ctx: led by this node, running, and without the faults of the
+// last one.
+func (view lockedView) attempt(ctx context.Context, o api.Operation) api.Operation {
 	origin := rpc.OriginOf(ctx)
-	o = nextTerm(o, t.local)
-	o.By = api.CallerOf(origin).On(cmp.Or(t.local, "this machine"))
+	o = nextTerm(o, view.local)
+	o.By = api.CallerOf(origin).On(cmp.Or(view.local, "this machine"))
 	if origin.Guest.IsValid() { // A machine that joins has no known user.
 		o.By = "the machine at " + origin.Guest.Addr().Unmap().String()
 	}
@@ -151,32 +154,33 @@ func (k Kind[S]) Start(
 	ctx context.Context, node clusterops.Local, title string, prepare func(ctx context.Context, state *S) error,
 ) (*S, error) {
 	state := new(S)
-	t, err := lockAndRefresh(ctx, node.Env, title)
+	view, err := lockAndRefresh(ctx, node.Env, title)
 	if err != nil {
 		return state, err
 	}
-	defer t.release()
+	defer view.release()
 	// We hold the lock, so an earlier operation of this kind has no leader, and no node would take it over. Count it
 	// as failed in our copy of the record, so that it does not block its own repetition.
 	if k.Repeatable && k.OnLoss == Wait {
-		for i := range t.known {
-			if t.known[i].Kind == k.Name {
-				t.known[i].State = api.OperationFailed
+		for i := range view.known {
+			if view.known[i].Kind == k.Name {
+				view.known[i].State = api.OperationFailed
 			}
 		}
 	}
-	if err := t.admit(k.Policy); err != nil {
+	if err := view.admit(k.Policy); err != nil {
 		return state, err
 	}
-	if err := prepare(context.WithValue(ctx, lockKey{}, t.lock), state); err != nil {
+	if err := prepare(context.WithValue(ctx, lockKey{}, view.lock), state); err != nil {
 		return state, err
 	}
 	now := node.Env.Clock.Now()
-	_, err = k.begin(ctx, node, t, state, api.Operation{
+	_, err = k.begin(ctx, node, view, state, api.Operation{
 		OperationSummary: api.OperationSummary{
 			ID: strings.ToLower(rand.Text()[:8]), Kind: k.Name, Title: title, Began: now,
 		},
-		Version: k.Version, Cluster: t.cluster(), Permission: k.Permission, Generation: t.known.nextGeneration(now),
+		Version: k.Version, Cluster: view.cluster(), Permission: k.Permission,
+		Generation: view.known.nextGeneration(now),
 	})
 	return state, err
 }
@@ -189,15 +193,17 @@ func (k Kind[S]) Resume(
 	if err != nil {
 		return o, err
 	}
-	t, err := lockAndRefresh(ctx, node.Env, o.Title)
+	view, err := lockAndRefresh(ctx, node.Env, o.Title)
 	if err != nil {
 		return o, err
 	}
-	defer t.release()
-	if o, err = t.reclaim(ctx, k.Policy, o); err != nil {
+	defer view.release()
+	if o, err = view.reclaim(ctx, k.Policy, o); err != nil {
 		return o, err
 	}
-	if k.Repeatable { // Its leader is lost, and no member has noticed that yet.
+	// A repeatable operation is started again instead of resumed. It is unfinished here only because its leader is
+	// lost, and no member has noticed that yet.
+	if k.Repeatable {
 		return o, fmt.Errorf("%s cannot be resumed; cancel it, and repeat its command", o.Title)
 	}
 	state := new(S)
@@ -211,42 +217,43 @@ func (k Kind[S]) Resume(
 	if err != nil {
 		return o, err
 	}
-	return k.begin(ctx, node, t, state, o)
+	return k.begin(ctx, node, view, state, o)
 }
 
 // reclaim returns the latest version of an operation, if a person may resume or cancel it now.
-func (t lockedView) reclaim(ctx context.Context, p Policy, wanted api.Operation) (api.Operation, error) {
-	o := t.known.of(wanted.Kind)
-	leftRunningElsewhere := o.State == api.OperationRunning && o.Leader != t.local
+func (view lockedView) reclaim(ctx context.Context, p Policy, wanted api.Operation) (api.Operation, error) {
+	o := view.known.of(wanted.Kind)
+	leftRunningElsewhere := o.State == api.OperationRunning && o.Leader != view.local
 	switch {
 	case o.ID != wanted.ID || !o.Unfinished():
 		return o, errEnded(wanted)
-	case !t.quorate && !p.Offline:
+	case !view.quorate && !p.Offline:
 		return o, errNoQuorum
-	case leftRunningElsewhere && unfenced(ctx, t.nodeView, o.Leader):
+	case leftRunningElsewhere && unfenced(ctx, view.nodeView, o.Leader):
 		return o, fmt.Errorf(`%s, which was running %s, has not been fenced yet; see "haobox status"`,
 			o.Leader, o.Title)
 	}
 	// An operation that has begun since o, and is still running, comes first.
-	newer := slices.DeleteFunc(slices.Clone(t.known), func(x api.Operation) bool { return compare(x, o) <= 0 })
-	return o, newer.admit(leastDemanding, t.quorate)
+	newer := slices.DeleteFunc(slices.Clone(view.known), func(x api.Operation) bool { return compare(x, o) <= 0 })
+	return o, newer.admit(leastDemanding, view.quorate)
 }
 
 func errEnded(o api.Operation) error {
 	return fmt.Errorf(`%s has already ended; see "haobox cluster operation list"`, o.Title)
 }
 
-// begin leads a new attempt. After a HandOver it follows the next leader for as long as the client is there.
+// begin leads a new attempt. If a step hands the operation over to another node, it follows the next leader for as
+// long as the client is there.
 func (k Kind[S]) begin(
-	ctx context.Context, node clusterops.Local, t lockedView, state *S, o api.Operation,
+	ctx context.Context, node clusterops.Local, view lockedView, state *S, o api.Operation,
 ) (api.Operation, error) {
-	if !t.quorate && !k.Offline {
+	if !view.quorate && !k.Offline {
 		return o, errNoQuorum
 	}
 	if ctx.Err() != nil {
 		return o, ctx.Err()
 	}
-	r := newRun(node, t, k.Policy, t.attempt(ctx, o))
+	r := newRun(node, view, k.Policy, view.attempt(ctx, o))
 	r.state, r.plan = state, k.Plan(r, state)
 	o, err := r.lead(ctx)
 	if o.State != api.OperationRunning {

@@ -55,17 +55,19 @@ type Run struct {
 	// Node is the node on which the steps run.
 	Node clusterops.Local
 
+	// held has the lock, and reads this node's copy of the record.
 	held   lockedView
 	policy Policy
-	state  any
-	plan   Plan
+	// state is the data that the steps keep. It goes into the record as JSON, from which a later leader continues.
+	state any
+	plan  Plan
 	// progress passes a line to the client, if there is one.
 	progress func(line string)
-	// depose ends all that this leader does, and cancel only what goes forward.
+	// depose ends the context "leading", and cancel ends "forward".
 	depose, cancel context.CancelCauseFunc
 
 	mu sync.Mutex
-	// op is copied freely, so its slices are never changed in place.
+	// op is copied freely, so its slices are never changed in place. Its Serial counts the changes.
 	op api.Operation
 	// replicas are the other nodes that have stored some version of this term.
 	replicas map[string]Holding
@@ -156,7 +158,7 @@ func (r *Run) publish(ctx context.Context) error {
 	r.mu.Unlock()
 	needsReplica := !r.policy.Pinned && len(answers) == 0
 	switch {
-	case !r.heed(known):
+	case !r.obeyRecord(known):
 		return errDeposed
 	case r.policy.Offline:
 		return nil
@@ -176,11 +178,13 @@ func (r *Run) replicaNames() []string {
 	return slices.Sorted(maps.Keys(r.replicas))
 }
 
-// heed acts on what other nodes have written into the record: it cancels the steps after a request to halt, and
+// obeyRecord acts on what other nodes have written into the record: it cancels the steps after a request to halt, and
 // deposes this process if there is a later term or the lock is lost. It reports whether this process still leads.
-func (r *Run) heed(known record) (leading bool) {
+func (r *Run) obeyRecord(known record) (leading bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// merge keeps the newer version of the operation, and the stronger request to halt. compare orders versions by
+	// age, and ignores that request.
 	known, _ = known.merge(r.op)
 	latest := known.of(r.op.Kind)
 	if compare(latest, r.op) == 0 {
@@ -199,16 +203,16 @@ func (r *Run) heed(known record) (leading bool) {
 
 // replicate passes on what changes during a step, wakes the workers of nodes that join, and notices a cancel.
 func (r *Run) replicate(ctx context.Context) {
-	var shared time.Duration
+	var sharedAt time.Duration
 	serial := r.Operation().Serial
-	for now := range platform.Poll(ctx, r.Node.Env.Clock, readEvery, platform.NoLimit) {
+	for elapsed := range platform.Poll(ctx, r.Node.Env.Clock, readEvery, platform.NoLimit) {
 		known, _ := r.held.read() // Save reports what is wrong.
-		r.heed(known)
+		r.obeyRecord(known)
 		o := r.Operation()
 		// In the first round, the Save before the first step is about to publish any change.
-		changed := now > 0 && o.Serial != serial
-		if changed || now-shared >= shareEvery {
-			serial, shared = o.Serial, now
+		changed := elapsed > 0 && o.Serial != serial
+		if changed || elapsed-sharedAt >= shareEvery {
+			serial, sharedAt = o.Serial, elapsed
 			_ = r.publish(ctx) // The next round tries again, and Save reports an error before the next step.
 		}
 	}
@@ -226,11 +230,13 @@ func (r *Run) lead(caller context.Context) (api.Operation, error) {
 	defer cancel(nil)
 	r.depose, r.cancel = depose, cancel
 	if r.held.nested { // The caller holds the lock and runs this operation as a part of its own work, so both end.
-		defer context.AfterFunc(caller, func() { r.change(func(o *api.Operation) { o.Halt = api.HaltCancel }) })()
+		requestCancel := func(o *api.Operation) { o.Halt = api.HaltCancel }
+		stopWatching := context.AfterFunc(caller, func() { r.change(requestCancel) })
+		defer stopWatching()
 	}
 	r.change(func(o *api.Operation) { o.Audit = r.plan.Audit })
 	r.Update()
-	r.heed(nil) // The term may begin with a request to halt, or with a lock that is already lost.
+	r.obeyRecord(nil) // The term may begin with a request to halt, or with a lock that is already lost.
 
 	var background sync.WaitGroup
 	replicating, stop := context.WithCancel(leading)
@@ -266,7 +272,7 @@ func (r *Run) work(leading, forward context.Context) (api.OperationState, error)
 	if r.plan.Suspend != nil && forward.Err() == nil {
 		r.plan.Suspend(forward, fault)
 	}
-	cancelled := forward.Err() != nil
+	cancelled := forward.Err() != nil // It is read again, because a cancel may have come during Suspend.
 	suspended := r.plan.Suspend != nil && !cancelled
 	if r.Operation().Committed || suspended {
 		return r.policy.stuck(), fault
@@ -293,14 +299,15 @@ func (r *Run) advance(ctx context.Context) error {
 			continue
 		}
 		known, _ := r.held.read() // Save reports what is wrong.
-		r.heed(known)
+		r.obeyRecord(known)
 		r.change(func(o *api.Operation) {
-			if ctx.Err() == nil { // heed cancels under the same mutex, so it cannot come after the point of no return.
+			// obeyRecord cancels under the same mutex, so a cancel cannot come after the point of no return.
+			if ctx.Err() == nil {
 				o.Step = step.Name
 				o.Committed = o.Committed || step.NoReturn
 			}
 		})
-		if err := each(ctx, r.Save, step.Do, step.Check); err != nil {
+		if err := runInOrder(ctx, r.Save, step.Do, step.Check); err != nil {
 			return err
 		}
 		r.Update()
@@ -326,7 +333,7 @@ func (r *Run) undo(ctx context.Context) error {
 		if step.Undo == nil {
 			continue
 		}
-		if err := each(ctx, r.Save, step.Undo); err != nil {
+		if err := runInOrder(ctx, r.Save, step.Undo); err != nil {
 			return err
 		}
 	}
@@ -334,8 +341,8 @@ func (r *Run) undo(ctx context.Context) error {
 	return nil
 }
 
-// each calls the functions that are not nil, until one fails.
-func each(ctx context.Context, functions ...func(context.Context) error) error {
+// runInOrder calls the functions that are not nil, until one fails.
+func runInOrder(ctx context.Context, functions ...func(context.Context) error) error {
 	for _, f := range functions {
 		if f == nil {
 			continue
@@ -347,8 +354,9 @@ func each(ctx context.Context, functions ...func(context.Context) error) error {
 	return nil
 }
 
-// end records how the term has ended. It releases the lock before it tells the members, so that whoever sees the end
-// can start the next operation at once. A member that has not been told asks.
+// end records how the term has ended. After a HandOver, that is the next term, offered to the other member. It
+// releases the lock before it tells the members, so that whoever sees the end can start the next operation at once. A
+// member that has not been told asks.
 func (r *Run) end(ctx context.Context, state api.OperationState, fault error) (api.Operation, error) {
 	r.change(func(o *api.Operation) {
 		o.State = state

@@ -3,7 +3,8 @@
 //  2. A corosync process group keeps out the other nodes. A process joins it, and has the lock once all earlier
 //     members have left. The holder sends its title to each newcomer, which then gives up.
 //
-// A view is corosync's list of the group's members. A ring is one membership of nodes.
+// A view is corosync's list of the group's members. A transitional view is followed by another at once. A ring is one
+// membership of nodes. The title of an operation is the text that describes it to people.
 
 package longop
 
@@ -46,6 +47,7 @@ const (
 
 // lock is the hold of this process on the lock. Both parts end with the process, so it is never left behind.
 type lock struct {
+	// These undo the file lock, the membership in the group, and the hold that keeps an idle process from exiting.
 	unlockNode, leaveGroup, allowExit func()
 	// clustered says that it holds the group, too.
 	clustered atomic.Bool
@@ -57,7 +59,9 @@ func (l *lock) release() {
 	l.allowExit()
 }
 
-// acquire takes the lock without waiting for its holder. title is for those who are refused.
+// acquire takes the lock without waiting for its holder. title is for those who are refused. If the cluster is not
+// running on this node, the file lock is enough. acquire also returns what it has found out about the node and its
+// cluster, even with an error.
 func acquire(ctx context.Context, env platform.Env, title string) (*lock, nodeView, error) {
 	here := locate(ctx, env)
 	f, unlock, err := lockPath(env, lockFile, unix.F_OFD_SETLK)
@@ -68,7 +72,7 @@ func acquire(ctx context.Context, env platform.Env, title string) (*lock, nodeVi
 	if err != nil {
 		return nil, here, err
 	}
-	if here.unknown != nil {
+	if here.unknown != nil { // corosync has not answered, although it may be running.
 		unlock()
 		return nil, here, fmt.Errorf(`take the cluster's lock: %w; run this on another node, `+
 			`or see "systemctl status corosync"`, here.unknown)
@@ -86,6 +90,7 @@ func acquire(ctx context.Context, env platform.Env, title string) (*lock, nodeVi
 }
 
 // lockPath takes an open file description lock, which also keeps out the other goroutines of this process.
+// command is F_OFD_SETLK, which fails with EAGAIN if the lock is taken, or F_OFD_SETLKW, which waits.
 func lockPath(env platform.Env, name string, command int) (f *os.File, unlock func(), err error) {
 	_ = env.FS.MkdirAll(path.Dir(name), 0o755) // The next call says what is wrong.
 	f, err = os.OpenFile(env.FS.Path(name), os.O_CREATE|os.O_RDWR|unix.O_NOFOLLOW, 0o600)
@@ -116,40 +121,42 @@ func lockedHere(env platform.Env) bool {
 
 // enter joins the group, and returns nil once this process holds it. The caller calls leaveGroup in any case.
 func (l *lock) enter(ctx context.Context, here nodeView, title string) error {
-	e, err := localnode.OpenEngine(context.WithoutCancel(ctx), here.env, here.conf, corosync.Config{})
+	engine, err := localnode.OpenEngine(context.WithoutCancel(ctx), here.env, here.conf, corosync.Config{})
 	if err != nil {
 		return err
 	}
-	events, ended := make(chan cluster.Event, 64), make(chan struct{})
-	open, stop := context.WithCancel(context.WithoutCancel(ctx))
-	g, err := e.Join(lockGroup, func(ev cluster.Event) {
+	events, holdEnded := make(chan cluster.Event, 64), make(chan struct{})
+	// The membership outlasts ctx. Only leaveGroup ends it.
+	inGroup, stop := context.WithCancel(context.WithoutCancel(ctx))
+	g, err := engine.Join(lockGroup, func(ev cluster.Event) {
 		select {
 		case events <- ev:
-		case <-open.Done():
+		case <-inGroup.Done():
 		}
 	})
 	if err != nil {
 		stop()
-		return errors.Join(err, e.Close())
+		return errors.Join(err, engine.Close())
 	}
 	l.leaveGroup = sync.OnceFunc(func() {
 		l.clustered.Store(false)
-		late, cancel := here.env.Clock.After(leaveLimit)
+		timeout, cancel := here.env.Clock.After(leaveLimit)
 		defer cancel()
 		if g.Leave() == nil {
 			select {
-			case <-ended: // Only now can this process join again.
-			case <-late:
+			case <-holdEnded: // Only now can this process join again.
+			case <-timeout:
 			}
 		}
 		stop()
-		e.Close()
+		engine.Close()
 	})
 	err = awaitTurn(ctx, here, g.Self(), events)
 	l.clustered.Store(err == nil)
+	// hold also runs after a refusal, because leaveGroup waits for it to see that this process has left.
 	go func() {
-		defer close(ended)
-		l.hold(open, g, events, title)
+		defer close(holdEnded)
+		l.hold(inGroup, g, events, title)
 	}()
 	return err
 }
@@ -169,7 +176,7 @@ func (l *lock) hold(ctx context.Context, g cluster.Group, events <-chan cluster.
 				return
 			}
 			if len(view.Joined) > 0 && l.clustered.Load() {
-				_ = g.Send([]byte(title)) // The other one is refused without it, too.
+				_ = g.Send([]byte(title)) // If this fails, the newcomer is refused after holderLimit.
 			}
 		}
 	}
@@ -178,14 +185,14 @@ func (l *lock) hold(ctx context.Context, g cluster.Group, events <-chan cluster.
 // awaitTurn returns nil once all who were in the group before this process have left. Those who have joined later wait
 // for this one, so one of several that come at once gets the lock.
 func awaitTurn(ctx context.Context, here nodeView, self cluster.Member, events <-chan cluster.Event) error {
-	late, stop := here.env.Clock.After(entryLimit)
-	defer func() { stop() }()
+	timeout, stop := here.env.Clock.After(entryLimit)
+	defer func() { stop() }() // Each view replaces the timer, and stop with it.
 	var q queue
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-late:
+		case <-timeout:
 			if len(q.ahead) > 0 {
 				return busy("", here.name(q.ahead[0].Node))
 			}
@@ -195,14 +202,14 @@ func awaitTurn(ctx context.Context, here nodeView, self cluster.Member, events <
 			switch ev := ev.(type) {
 			case cluster.Lost:
 				return ev.Err
-			case cluster.Message:
+			case cluster.Message: // Only the holder sends, and the message is its title.
 				return busy(string(ev.Payload), here.name(ev.From.Node))
 			case cluster.View:
 				if q.advance(self, ev) {
 					return nil
 				}
 				stop()
-				late, stop = here.env.Clock.After(holderLimit)
+				timeout, stop = here.env.Clock.After(holderLimit)
 			}
 		}
 	}
@@ -228,6 +235,7 @@ func (q *queue) advance(self cluster.Member, v cluster.View) bool {
 	return len(q.ahead) == 0
 }
 
+// busy returns the error for a lock that is taken. The title comes from another process, so it is cleaned and cut.
 func busy(title, node string) error {
 	title = strings.Join(strings.FieldsFunc(title, unicode.IsControl), " ")
 	return fmt.Errorf("%.200s is in progress on %s: %w", cmp.Or(title, "another operation"), node, ErrBusy)

@@ -1,4 +1,9 @@
-// This file has the handlers that work for operations of all kinds: list, follow, resume, cancel and interrupt.
+// This file has the handlers that work for long operations of all kinds: list, follow, resume, cancel and interrupt.
+//
+// One node, the leader, runs the steps of an operation while it holds the cluster's lock. Every member keeps a copy of
+// the record, which has the latest operation of each kind. open returns access to this node's copy; locate also finds
+// the members, so that refresh can fetch their news and announce can send them a change. A console is a client that is
+// not root on a node, such as luci.
 
 package longop
 
@@ -25,11 +30,13 @@ type Member struct {
 	Kinds []AnyKind
 }
 
-// Exchange is the handler of the operation Exchange.
+// Exchange merges the operations that another member offers into this node's record, and returns those of which this
+// node knows more.
 func (m Member) Exchange(_ context.Context, in Offer) (Holding, error) {
 	return open(m.Node.Env).answer(in)
 }
 
+// kind returns the code for the steps of an operation. It fails for a kind that this release does not have.
 func (m Member) kind(o api.Operation) (AnyKind, error) {
 	for _, k := range m.Kinds {
 		if k.policy().Name == o.Kind {
@@ -103,14 +110,16 @@ func (m Member) Follow(ctx context.Context, in Selection) (api.OperationSummary,
 // Await calls each with the lines of progress that come after those of o, until the operation is no longer running.
 // It returns the last version that it has seen. It reads this node's record, so it outlasts a restart of the worker.
 func Await(ctx context.Context, env platform.Env, o api.Operation, each func(line string)) (api.Operation, error) {
-	file, said := reader{env: env}, o.Dropped+len(o.Log)
+	file := reader{env: env}
+	// said counts lines from the start of the operation. Log has only the last ones, and Dropped counts the rest.
+	said := o.Dropped + len(o.Log)
 	for range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, err := file.read()
 		if err != nil {
 			return o, err
 		}
 		if known.of(o.Kind).ID != o.ID {
-			return o, errEnded(o)
+			return o, errEnded(o) // A newer operation of the kind has replaced it.
 		}
 		o = known.of(o.Kind)
 		for said = max(said, o.Dropped); said < o.Dropped+len(o.Log); said++ {
@@ -120,16 +129,18 @@ func Await(ctx context.Context, env platform.Env, o api.Operation, each func(lin
 			return o, nil
 		}
 	}
-	return o, Outcome(o.OperationSummary)
+	return o, Outcome(o.OperationSummary) // ctx has ended. The error says how to go on following the operation.
 }
 
+// rootOnly reports whether only root may start the operation, which is so if it names no permission.
 func rootOnly(o api.Operation) bool { return cmp.Or(o.Permission, access.Root) == access.Root }
 
 // choose returns an unfinished operation that the client may resume or cancel. If only its last leader can run its
 // steps, and that is another node, owner is the endpoint of that node.
 func (m Member) choose(ctx context.Context, in Selection) (o api.Operation, owner rpc.Endpoint, err error) {
 	o, err = Find(ctx, m.Node.Env, in)
-	switch here := locate(ctx, m.Node.Env); {
+	here := locate(ctx, m.Node.Env)
+	switch {
 	case err != nil:
 		return o, nil, err
 	case !o.Unfinished():
@@ -138,7 +149,7 @@ func (m Member) choose(ctx context.Context, in Selection) (o api.Operation, owne
 		return o, nil, rpc.Errorf(rpc.Forbidden, "only root on a node may resume or cancel %s", o.Title)
 	case o.Leader == here.local:
 		return o, nil, nil
-	case m.policy(o).Pinned || o.Unlocked:
+	case m.policy(o).Pinned || o.Unlocked: // Its kind is tied to that node, or it began there outside the cluster.
 		return o, here.peers().Node(o.Leader), nil
 	}
 	return o, nil, nil
@@ -182,7 +193,7 @@ func (m Member) Cancel(ctx context.Context, in CancelRequest) (api.OperationSumm
 	switch {
 	case err != nil:
 		return o.OperationSummary, err
-	case in.Force:
+	case in.Force: // Abandoning runs no steps, so any node may do it, even past the point of no return.
 		q = rpc.Question{ID: "abandon-" + o.ID, Text: "Abandon " + o.Title + ", and leave everything as it is now?"}
 	case o.Committed:
 		return o.OperationSummary, errCommitted(o)
@@ -209,7 +220,7 @@ func errCommitted(o api.Operation) error {
 //
 // With force, the operation is recorded as cancelled and nothing is undone. That fails while the lock is held.
 func (m Member) Abort(ctx context.Context, o api.Operation, force bool) (api.Operation, error) {
-	t, err := lockAndRefresh(ctx, m.Node.Env, o.Title)
+	locked, err := lockAndRefresh(ctx, m.Node.Env, o.Title)
 	leaderAtWork := errors.Is(err, ErrBusy) && o.State == api.OperationRunning
 	if leaderAtWork && !force {
 		return m.stopLeader(ctx, o)
@@ -217,20 +228,21 @@ func (m Member) Abort(ctx context.Context, o api.Operation, force bool) (api.Ope
 	if err != nil {
 		return o, err
 	}
-	defer t.release()
-	if o, err = t.reclaim(ctx, m.policy(o), o); err != nil {
+	defer locked.release()
+	// reclaim returns the latest version of o, and fails if it may not be taken over now.
+	if o, err = locked.reclaim(ctx, m.policy(o), o); err != nil {
 		return o, err
 	}
-	next := t.attempt(ctx, o)
+	next := locked.attempt(ctx, o)
 	next.Halt, next.Fault = api.HaltCancel, ErrCancelled.Error()
 	if force {
 		next.State = api.OperationCancelled
-		return m.lead(ctx, t, next)
+		return m.lead(ctx, locked, next) // For an operation that is not running, lead only records the state.
 	}
 	if o.Committed {
 		return o, errCommitted(o)
 	}
-	o, err = m.lead(ctx, t, next)
+	o, err = m.lead(ctx, locked, next)
 	if o.State != api.OperationCancelled {
 		return o, err
 	}
@@ -254,7 +266,8 @@ func (m Member) stopLeader(ctx context.Context, o api.Operation) (api.Operation,
 	return o, fmt.Errorf("%s finished before it could be cancelled", o.Title)
 }
 
-// Interrupt is the handler of the operation Interrupt.
+// Interrupt passes on the Ctrl-C of a client. It asks each running operation that the client's call has started to
+// stop, and does not wait for that.
 func (m Member) Interrupt(ctx context.Context, in InterruptRequest) (out Interruption, err error) {
 	here := locate(ctx, m.Node.Env)
 	known, err := here.read()

@@ -1,3 +1,9 @@
+// This file declares the calls of the node API behind "haobox cluster operation", and the one between members.
+//
+// A long operation has steps, and its leader holds the cluster's one lock while they run. Its kind says what it does,
+// such as a roll or the removal of a node. Each member keeps a record with the latest operation of each kind, so that
+// it can take over if the leader is lost.
+
 package longop
 
 import (
@@ -11,7 +17,7 @@ import (
 // exchangeLimit is how long a node gets to store the record. Our choice: its worker may have to start first.
 const exchangeLimit = 10 * time.Second
 
-// These are the operations of the node API that work for all kinds.
+// These are the operations of the node API that work for all kinds of long operations.
 var (
 	List = rpc.Operation[rpc.None, Listing]{
 		Name: "operation.list", Summary: "List the latest long operation of each kind.",
@@ -78,6 +84,7 @@ type Interruption struct {
 
 // Offer is the input of Exchange.
 type Offer struct {
+	// Operations are what the caller knows. The node merges them into its record.
 	Operations record `json:"operations,omitempty"`
 	// Kind limits the answer to one kind.
 	Kind string `json:"kind,omitempty"`
@@ -86,10 +93,10 @@ type Offer struct {
 // Target implements rpc.Targeted.
 func (o Offer) Target() string { return o.Kind }
 
-// Holding is the output of Exchange.
+// Holding is the output of Exchange: what the node holds that the caller may not know of.
 type Holding struct {
 	// Operations are those that would change the record that was offered.
 	Operations record `json:"operations,omitempty"`
-	// Busy says that a process on the node holds the lock.
+	// Busy says that a process on the node holds the lock for long operations.
 	Busy bool `json:"busy,omitempty"`
 }

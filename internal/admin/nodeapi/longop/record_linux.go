@@ -49,7 +49,7 @@ func open(env platform.Env) nodeView {
 	return nodeView{env: env, conf: conf}
 }
 
-// locate also asks the engine.
+// locate returns a full nodeView. It asks the engine, such as corosync, for the members and the quorum.
 func locate(ctx context.Context, env platform.Env) nodeView {
 	s := open(env)
 	if s.conf == nil {
@@ -62,7 +62,7 @@ func locate(ctx context.Context, env platform.Env) nodeView {
 	member := err == nil && slices.Contains(engine.Members(), engine.Local)
 	otherCluster := engine.Cluster != "" && engine.Cluster != s.conf.Name
 	if !member || otherCluster {
-		s.local, _ = localnode.LocalName(ctx, env, s.conf) // A machine that is no node has no name.
+		s.local, _ = localnode.LocalName(ctx, env, s.conf) // It is "" on a machine that is not a node.
 		return s
 	}
 	s.local, s.quorate = s.name(engine.Local), engine.Quorate
@@ -97,7 +97,8 @@ func (s nodeView) others() []string {
 // read returns this node's record.
 func (s nodeView) read() (record, error) { return api.ReadOperations(s.env.FS, s.cluster()) }
 
-// store merges operations into this node's record. It returns the result even if it could not write it.
+// store merges operations into this node's record. It ignores those of other clusters. It returns the result even if
+// it could not write it. If it could not read the record, the result has only the offered operations.
 func (s nodeView) store(offered ...api.Operation) (record, error) {
 	offered = slices.DeleteFunc(slices.Clone(offered), func(o api.Operation) bool { return o.Cluster != s.cluster() })
 	if s.conf == nil {
@@ -121,8 +122,9 @@ func (s nodeView) store(offered ...api.Operation) (record, error) {
 	return merged, s.env.FS.WriteFile(api.OperationsFile, text, 0o600)
 }
 
-// share makes an offer to some nodes, and stores it together with what they know better. It returns this node's record
-// and the answers that have come. The error is that of store.
+// share stores some operations, offers them to other nodes, and stores the newer versions that those answer with. It
+// returns this node's record and the answers by node; a node that fails to answer is left out. The error is that of
+// the last call of store, which also makes up for an earlier one that has failed.
 func (s nodeView) share(ctx context.Context, nodes []string, in Offer) (record, map[string]Holding, error) {
 	known, err := s.store(in.Operations...)
 	if len(nodes) == 0 {
@@ -147,17 +149,20 @@ func (s nodeView) refresh(ctx context.Context) (record, error) {
 	if err != nil {
 		return nil, err
 	}
-	known, _, _ := s.share(ctx, s.others(), Offer{Operations: own}) // Whoever needs the disk finds out when writing.
+	// The result is good even if it could not be saved. A caller that depends on the disk gets the error when it
+	// writes.
+	known, _, _ := s.share(ctx, s.others(), Offer{Operations: own})
 	return known, nil
 }
 
 // announce gives one operation to all members.
 func (s nodeView) announce(ctx context.Context, o api.Operation) error {
-	_, _, err := s.share(ctx, s.others(), Offer{record{o}, o.Kind})
+	_, _, err := s.share(ctx, s.others(), Offer{Operations: record{o}, Kind: o.Kind})
 	return err
 }
 
-// answer is the other side of share.
+// answer is the other side of share. It stores an offer, and returns the operations of which this node knows more. It
+// also says whether a process here holds the lock that a leader keeps while it runs the steps.
 func (s nodeView) answer(in Offer) (Holding, error) {
 	// Test the lock before reading the record. A leader writes its result and then unlocks. In the other order we
 	// could report an operation as running without a lock, and the caller would take its leader for lost.
@@ -165,8 +170,8 @@ func (s nodeView) answer(in Offer) (Holding, error) {
 	own, err := s.store(in.Operations...)
 	for _, o := range own {
 		asked := in.Kind == "" || in.Kind == o.Kind
-		_, news := in.Operations.merge(o)
-		if asked && news {
+		_, newToCaller := in.Operations.merge(o) // merge works on a copy.
+		if asked && newToCaller {
 			out.Operations = append(out.Operations, o)
 		}
 	}
@@ -174,6 +179,7 @@ func (s nodeView) answer(in Offer) (Holding, error) {
 }
 
 // Token is a fencing token. A leader sends it with an order that must not be carried out once it has been replaced.
+// Generation grows with each new operation of a kind, and Term with each new leader of that operation.
 type Token struct {
 	Kind       string `json:"kind"`
 	Generation int64  `json:"generation"`
@@ -196,7 +202,8 @@ func (t Token) Outdated(env platform.Env) bool {
 	return o.Term > t.Term
 }
 
-// reader is for those who read the record several times a second. It parses the files only when the record is new.
+// reader is for those who read the record several times a second. It parses cluster.conf and the record only when
+// the record's file has changed. An empty result is not kept, because a failure to read either file leaves that too.
 type reader struct {
 	env   platform.Env
 	file  fs.FileInfo

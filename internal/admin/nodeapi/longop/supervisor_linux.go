@@ -2,6 +2,10 @@
 // supervisor on each node reads its own copy of the record. While an operation is running, it asks the leader's node
 // whether a process there still holds the lock. If none does, the supervisor tries to get the lock and lead the next
 // term.
+//
+// The "record" has the latest operation of each kind, and a "term" is the time of one leader. compare returns 0 for
+// two copies of the same version of an operation. An operation is Unlocked if its leader works without the lock,
+// because the cluster is not running on its node. It is Offered while the chosen leader has yet to begin.
 
 package longop
 
@@ -29,7 +33,8 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 	var logger sync.WaitGroup
 	defer logger.Wait()
 	logger.Go(func() { audit(ctx, env, log) })
-	// due is when to ask other nodes next, and confirmed is when the leader was last known to be alive.
+	// due is when to ask other nodes next, and confirmed is when the leader was last known to be alive. Like now, they
+	// count from the start of the polling. watched is the operation as it was when it last changed.
 	var due, confirmed time.Duration
 	var watched api.Operation
 	allowExit := func() {} // It ends the hold of the last round. A second call has no effect.
@@ -47,9 +52,9 @@ func (m Member) Supervise(ctx context.Context, log func(line string)) {
 			due = min(due, now+shareEvery)
 		}
 		switch {
-		case !o.Unfinished() || lockedHere(env):
+		case !o.Unfinished() || lockedHere(env): // There is nothing to watch, or this node holds the lock.
 			confirmed = now
-		case o.State == api.OperationInterrupted && now >= due:
+		case o.State == api.OperationInterrupted && now >= due: // It waits for a person, so only spread the record.
 			due = now + remindEvery
 			_, _ = locate(ctx, env).refresh(ctx) // The next reminder tries again.
 		case now >= due || o.Offered: // After a handover, the chosen node must not wait for its next turn to ask.
@@ -69,6 +74,7 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 	if o.Leader != here.local && mayAnswer {
 		// The error only says that this node could not store the record. The answers are valid all the same.
 		known, answers, _ := here.share(ctx, []string{o.Leader}, Offer{record{o}, o.Kind})
+		// The leader is alive if its node holds the lock, or if the operation has moved on.
 		if answers[o.Leader].Busy || compare(known.of(o.Kind), o) != 0 {
 			return true
 		}
@@ -92,19 +98,19 @@ func (m Member) watch(ctx context.Context, o api.Operation, absent time.Duration
 	if !a.mayTakeOver(o) {
 		return false
 	}
-	t, err := lockAndRefresh(ctx, here.env, o.Title)
+	locked, err := lockAndRefresh(ctx, here.env, o.Title)
 	if err != nil {
 		return false // A leader that hangs keeps the lock until systemd's watchdog ends it.
 	}
-	latest := t.known.of(o.Kind)
-	lacksQuorum := !t.quorate && !o.Unlocked
+	latest := locked.known.of(o.Kind)
+	lacksQuorum := !locked.quorate && !o.Unlocked
 	if compare(latest, o) != 0 || lacksQuorum { // Either may have changed before the lock was taken.
-		t.release()
+		locked.release()
 		return false
 	}
 	go func() {
-		defer t.release()
-		_, _ = m.lead(ctx, t, takeOver(latest, m.policy(o), t.local)) // The outcome is in the record.
+		defer locked.release()
+		_, _ = m.lead(ctx, locked, takeOver(latest, m.policy(o), locked.local)) // The outcome is in the record.
 	}()
 	return true
 }
@@ -145,9 +151,10 @@ func unfenced(ctx context.Context, here nodeView, node string) bool {
 // audit logs the changes of this node's record. Viewers of luci read the log, so it has only what they may see.
 func audit(ctx context.Context, env platform.Env, log func(string)) {
 	file := reader{env: env}
-	// After an error, earlier operations are merely logged once more.
+	// What is finished at the start is not logged again, unless this read fails. What is unfinished is logged, because
+	// it may be the reason why this process was started.
 	before, _ := file.read()
-	before = slices.DeleteFunc(slices.Clone(before), api.Operation.Unfinished) // One may have woken this process.
+	before = slices.DeleteFunc(slices.Clone(before), api.Operation.Unfinished)
 	for range platform.Poll(ctx, env.Clock, readEvery, platform.NoLimit) {
 		known, _ := file.read() // The next round tries again.
 		for _, o := range known {

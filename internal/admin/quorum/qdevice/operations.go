@@ -7,7 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// These are operations of the node API. Add is none, because it has the certificate signed at the terminal.
+// These are operations of the node API. Adding a device is not among them: it needs the administrator's terminal, to
+// have a certificate signed on the machine of corosync-qnetd.
 var (
 	GetStatus = rpc.Operation[rpc.None, Status]{
 		Name: "qdevice.status", Permission: access.View, ReadOnly: true, Limit: clusterops.ReadLimit,

@@ -1,3 +1,7 @@
+// This file adds, removes and inspects the quorum device: corosync-qnetd on a machine outside the cluster, whose votes
+// break a tie. The nodes log in there with a certificate, which is signed on that machine and then kept in the
+// cluster's secrets.
+
 package qdevice
 
 import (
@@ -35,9 +39,9 @@ func Add(ctx context.Context, c clusterops.Local, s Settings, sign Signer, o api
 		return api.Change{}, err
 	}
 	old, next := config.Decode(doc), doc.Clone()
-	name := qnetd.CertificateOf(old)
-	s.write(next, name)
-	// Nobody is asked for a password for a change that the file alone rules out.
+	certName := qnetd.CertificateOf(old)
+	// Try the change on a copy first. sign may ask for a password, which would be wasted on an invalid change.
+	s.write(next, certName)
 	err = c.CheckVoter("a quorum device", doc, next)
 	if err == nil && s.Site != "" {
 		err = old.CheckSiteName(s.Site)
@@ -45,17 +49,17 @@ func Add(ctx context.Context, c clusterops.Local, s Settings, sign Signer, o api
 	if err != nil {
 		return api.Change{}, err
 	}
-	if s.needsCertificate(ctx, c, name, next) {
-		name, err = newCertificate(ctx, c, old, sign, o.By)
-		if name != "" {
-			defer dropUnused(ctx, c, name, o.By)
+	if s.needsCertificate(ctx, c, certName, next) {
+		certName, err = newCertificate(ctx, c, old, sign, o.By)
+		if certName != "" { // Some members may have its secrets, even after an error.
+			defer dropUnused(ctx, c, certName, o.By)
 		}
 		if err != nil {
 			return api.Change{}, err
 		}
 	}
 	return clusterops.Change(ctx, c, o, func(doc *xmldoc.Document) error {
-		s.write(doc, name)
+		s.write(doc, certName)
 		return nil
 	})
 }
@@ -68,6 +72,7 @@ func (s Settings) needsCertificate(ctx context.Context, c clusterops.Local, name
 	if s.Renew || name == "" {
 		return true
 	}
+	// Any failure to connect with the present certificate counts, for example because the host is a new one.
 	return qnetd.Check(ctx, c.Env, config.Decode(next)) != nil
 }
 
@@ -79,12 +84,12 @@ func (s Settings) write(doc *xmldoc.Document, certificate string) {
 		e.RemoveAttr("votes") // The number of votes depends on the algorithm.
 		refitVotes = true
 	}
-	for _, a := range [][2]string{
+	for _, attr := range []struct{ name, value string }{
 		{"host", s.Host}, {"port", s.Port}, {"algorithm", s.Algorithm}, {"tie_breaker", s.TieBreaker},
 		{"site", s.Site}, {"tls", config.QdeviceTLSRequired}, {"certificate", certificate},
 	} {
-		if a[1] != "" {
-			e.SetAttr(a[0], a[1])
+		if attr.value != "" {
+			e.SetAttr(attr.name, attr.value)
 		}
 	}
 	if s.NoTLS {
@@ -96,7 +101,8 @@ func (s Settings) write(doc *xmldoc.Document, certificate string) {
 	}
 }
 
-// newCertificate has a certificate signed, and gives it to all members. It returns the name if any may have it.
+// newCertificate has a certificate signed, and gives its secrets to all members. Once the certificate exists, its name
+// is returned even with an error, so that the caller can remove what was distributed.
 func newCertificate(
 	ctx context.Context, c clusterops.Local, conf *config.Config, sign Signer, by string,
 ) (string, error) {
@@ -145,8 +151,8 @@ func dropUnused(ctx context.Context, c clusterops.Local, name, by string) {
 // Handlers carries out the operations of this package on a node.
 type Handlers struct{ Node clusterops.Local }
 
-// Remove removes the quorum device, and gives two nodes two_node. The certificate's secrets stay, so that the change
-// can be undone.
+// Remove removes the quorum device and adjusts the votes, so a cluster of two nodes gets two_node again. The
+// certificate's secrets stay, so that the change can be undone.
 func (h Handlers) Remove(ctx context.Context, in clusterops.ChangeOptions) (api.Change, error) {
 	return clusterops.Change(ctx, h.Node, in.Options(ctx), func(doc *xmldoc.Document) error {
 		if doc.Root.Child("qdevice") != nil {
@@ -178,7 +184,7 @@ func (h Handlers) GetStatus(ctx context.Context, _ rpc.None) (s Status, err erro
 	for _, n := range api.FromCluster(members, conf).Nodes {
 		if n.DeviceVote {
 			s.Voting = append(s.Voting, n.Name)
-		} else if n.Online && !n.QDisk {
+		} else if n.Online && !n.QDisk { // The list has an entry for a quorum disk, which is not a node.
 			s.NotVoting = append(s.NotVoting, n.Name)
 		}
 	}

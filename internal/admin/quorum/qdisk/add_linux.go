@@ -29,7 +29,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// addition is the recorded state of Adding.
+// addition is the state of the long operation Adding. Its exported fields are recorded, so that another node can roll
+// the operation back if the leading node is lost.
 type addition struct {
 	Settings
 	By string `json:"by"`
@@ -41,7 +42,8 @@ type addition struct {
 	h Handlers
 	// replaces is the label of an earlier quorum disk of this cluster that Device has, or "".
 	replaces string
-	change   api.Change
+	// change is the result for the caller: what preflight predicts, and later what activate has done.
+	change api.Change
 }
 
 // isNewDisk reports whether Device has to be formatted. Otherwise only the settings of the quorum disk change.
@@ -132,7 +134,7 @@ func (a *addition) preflight(ctx context.Context) (plan []string, err error) {
 		return nil, err
 	}
 	a.change.Version = conf.Version
-	if confchange.SaysMore(conf.Doc, doc) {
+	if confchange.SaysMore(conf.Doc, doc) { // The two differ in more than comments, layout and version.
 		plan = append(a.describe(next), warnings...)
 		a.change = api.Change{
 			Changed: true, Version: conf.Version + 1, Diff: clusterops.Diff(conf.Doc, doc), Notes: plan,
@@ -158,7 +160,8 @@ func (a *addition) describe(next *config.Config) (plan []string) {
 	return plan
 }
 
-// checkDevice checks the disk on this node.
+// checkDevice checks the disk on this node. If the cluster has a quorum disk, Device must be that disk. Otherwise it
+// must hold nothing that anybody may need, and an iSCSI disk must not be known to be missing after a boot.
 func (a *addition) checkDevice(ctx context.Context, conf *config.Config) (err error) {
 	d := disk{a.h.Node.Env, a.Device}
 	if conf.Quorumd != nil {
@@ -171,10 +174,12 @@ func (a *addition) checkDevice(ctx context.Context, conf *config.Config) (err er
 	return d.checkLogin(ctx)
 }
 
-// hasMade reports whether this cluster has written a label, and no other cluster can have the same.
+// hasMade reports whether a label is known to be this cluster's, so that its disk may be formatted again. That is so
+// for the label of the last addition, and for one from newLabel that an earlier cluster.conf has had. Any other label
+// may be in use by another cluster too.
 func (h Handlers) hasMade(ctx context.Context, label string) bool {
 	if _, last, err := Adding.Last(h.Node.Env); err == nil && last.Label == label {
-		return label != ""
+		return label != "" // An addition that has only changed settings has no label.
 	}
 	history, _ := h.Node.History(ctx) // Without it, the disk counts as another cluster's.
 	return uniqueLabel().MatchString(label) && slices.ContainsFunc(history, func(r api.Revision) bool {
@@ -200,7 +205,7 @@ func (h Handlers) inspectAll(ctx context.Context, in Inspection) (warnings []str
 	return warnings, err
 }
 
-// edit puts the disk, its votes and its fence method into doc.
+// edit puts the disk, its votes and its fence method into doc. It returns what revert needs to undo that.
 func (a *addition) edit(doc *xmldoc.Document) (was before, err error) {
 	conf := config.Decode(doc)
 	switch {
@@ -248,6 +253,7 @@ func setAttr(e *xmldoc.Element, name, value string) {
 	}
 }
 
+// format checks the disk again, because time has passed since preflight, and then writes the label.
 func (a *addition) format(ctx context.Context) error {
 	d := disk{a.h.Node.Env, a.Device}
 	_, err := d.checkVacant(ctx, func(label string) bool { return label != "" && label == a.replaces })
@@ -258,6 +264,7 @@ func (a *addition) format(ctx context.Context) error {
 	return d.format(a.Label)
 }
 
+// checkShared has every node look for the new label.
 func (a *addition) checkShared(ctx context.Context) error {
 	warnings, err := a.h.inspectAll(ctx, Inspection{Label: a.Label})
 	for _, line := range warnings {
@@ -266,7 +273,8 @@ func (a *addition) checkShared(ctx context.Context) error {
 	return err
 }
 
-// erase goes by the label, so it touches nothing but what format has written, on whichever node it runs.
+// erase undoes format. It finds the disk by its label, so it touches nothing but what format has written, on whichever
+// node it runs. The label is unique, so several matches are paths to the same disk, and the first will do.
 func (a *addition) erase(ctx context.Context) error {
 	env := a.h.Node.Env
 	conf, err := localnode.RunningConfig(env)
@@ -284,7 +292,8 @@ func (a *addition) erase(ctx context.Context) error {
 	return found[0].erase(ctx)
 }
 
-// apply is never cut off, so that a rollback knows what it has to undo.
+// apply changes cluster.conf with amend, and appends note to the reason in the history. It ignores the cancellation of
+// ctx, so that a rollback knows what it has to undo.
 func (a *addition) apply(ctx context.Context, note string, amend func(*xmldoc.Document) error) (api.Change, error) {
 	o := clusterops.ChangeOptions{Reason: "haobox quorum disk add " + a.Device + note}.Options(ctx)
 	o.By = a.By

@@ -43,7 +43,8 @@ func labelled(env platform.Env, label string) (disks []disk, err error) {
 	return disks, err
 }
 
-// Inspect reads the label around all caches, and changes nothing.
+// Inspect checks that this node has a suitable watchdog, and can use the disk that has just been given in.Label. It
+// bypasses all caches to read the label, and changes nothing. Without a label, it checks only the watchdog.
 func (h Handlers) Inspect(ctx context.Context, in Inspection) (warnings []string, err error) {
 	env := h.Node.Env
 	if in.Watchdog != "" && diag288IsTemporary(env.FS) {
@@ -73,7 +74,8 @@ func (h Handlers) Inspect(ctx context.Context, in Inspection) (warnings []string
 
 var diag288Line = lazyregexp.New(`(?m)^\s*diag288[-_]wdt\b`)
 
-// diag288IsTemporary reports whether that module is loaded, and modules-load.d(5) does not list it.
+// diag288IsTemporary reports whether the watchdog driver of IBM Z, diag288_wdt, is loaded, but modules-load.d(5) does
+// not list it.
 func diag288IsTemporary(files platform.FS) bool {
 	for _, dir := range []string{"/etc/modules-load.d/", "/usr/lib/modules-load.d/"} {
 		entries, _ := files.ReadDir(dir) // What cannot be read loads nothing.
@@ -87,7 +89,8 @@ func diag288IsTemporary(files platform.FS) bool {
 	return err == nil
 }
 
-// bounded returns the result of a call that a hung disk may never let end. The call must not write.
+// bounded runs a call that may block on a hung disk, and gives up after device.ProbeLimit. The call then goes on in
+// its goroutine, and its result is dropped. So it must not write to the disk.
 func bounded[T any](d disk, call func() (T, error)) (none T, err error) {
 	var result T
 	done := make(chan error, 1)
@@ -122,7 +125,8 @@ func (d disk) with(use func(open quorumdisk.Disk, size int64) error) error {
 
 // checkUsable refuses a disk that is read-only, too small, a mirror, or in use on this machine.
 func (d disk) checkUsable() error {
-	if number, _ := blockdev.NumberOf(d.path); number.Major == drbdMajor { // Opening it reports a wrong path.
+	number, _ := blockdev.NumberOf(d.path) // If the path is wrong, d.with reports that below.
+	if number.Major == drbdMajor {
 		return fmt.Errorf("%s is a mirror, whose halves could each give one side quorum; use a single disk", d.path)
 	}
 	return d.with(func(quorumdisk.Disk, int64) error {
@@ -239,10 +243,12 @@ func (d disk) checkLogin(ctx context.Context) error {
 
 // iscsiTarget returns the name of the target behind a block device's folder in sysfs, or "".
 func iscsiTarget(files platform.FS, dir string) string {
-	if paths, _ := files.ReadDir(dir + "/slaves"); len(paths) > 0 {
+	// A stacked device, such as a multipath map, lists the devices below it. The first one stands for all of them.
+	paths, _ := files.ReadDir(dir + "/slaves")
+	if len(paths) > 0 {
 		return iscsiTarget(files, "/sys/class/block/"+paths[0].Name())
 	}
-	place, _ := filepath.EvalSymlinks(files.Path(dir))
+	place, _ := filepath.EvalSymlinks(files.Path(dir)) // After an error it is "", which has no session.
 	session := iscsiSession().FindStringSubmatch(place)
 	if session == nil {
 		return ""

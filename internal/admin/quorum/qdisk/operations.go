@@ -91,8 +91,9 @@ func (s Status) Err() error {
 		if n.Fault != "" {
 			return fmt.Errorf("on %s, %s", n.Name, n.Fault)
 		}
-		follows := s.MasterWins && hasMaster && n.NextInLine
-		if !n.Voting && !follows {
+		// With MasterWins, the other nodes rightly lack the votes, as long as they would get them without the master.
+		standsBy := s.MasterWins && hasMaster && n.NextInLine
+		if !n.Voting && !standsBy {
 			return fmt.Errorf(`the quorum disk does not vote on %s; see "journalctl -u haobox-qdiskd" there`, n.Name)
 		}
 	}

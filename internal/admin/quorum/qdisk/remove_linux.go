@@ -13,7 +13,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Remove works without the disk, too. The label stays on it, so that the change can be undone.
+// Remove takes the quorum disk out of cluster.conf. It does not touch the disk, so it works even if that is gone, and
+// the label stays on it so that the change can be undone.
 func (h Handlers) Remove(ctx context.Context, in clusterops.ChangeOptions) (api.Change, error) {
 	remove := func(doc *xmldoc.Document) error {
 		conf := config.Decode(doc)
@@ -28,11 +29,12 @@ func (h Handlers) Remove(ctx context.Context, in clusterops.ChangeOptions) (api.
 					`run "haobox fence add" first, or use --force`, n.Name)
 			}
 		}
-		return h.checkAllMembers(ctx, conf)
+		return h.checkAllMembers(ctx, conf) // A node that is away could not be told of the new votes.
 	}
-	check := in.Options(ctx)
-	check.Check = true
-	change, err := clusterops.Change(ctx, h.Node, check, remove)
+	// A dry run comes first, so that nobody has to confirm a change that would be refused or would do nothing.
+	dryRun := in.Options(ctx)
+	dryRun.Check = true
+	change, err := clusterops.Change(ctx, h.Node, dryRun, remove)
 	if err != nil {
 		return change, err
 	}

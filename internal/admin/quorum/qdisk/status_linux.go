@@ -1,4 +1,5 @@
-// This file asks the nodes what the quorum disk does for them.
+// This file asks the nodes whether the quorum disk works for them. It does if it gives them its votes and, with
+// fence_qdisk, if each has seen the "guarantee" of the others: their promise that a watchdog will reset them.
 
 package qdisk
 
@@ -23,7 +24,8 @@ import (
 )
 
 const (
-	// workLimit bounds the wait for votes and guarantees, beyond two token timeouts for an election. Our choice.
+	// workLimit bounds the wait for votes and guarantees. Two token timeouts are added to it, for the election of the
+	// disk's master. Our choice.
 	workLimit = 30 * time.Second
 	// workPoll is how often the nodes are asked meanwhile.
 	workPoll = 500 * time.Millisecond
@@ -34,14 +36,22 @@ var errNoDisk = errors.New(`the cluster has no quorum disk; "haobox quorum disk 
 // Handlers carries out the operations of this package on a node.
 type Handlers struct{ Node clusterops.Local }
 
+// activeConfig returns the active configuration.
+func (h Handlers) activeConfig(ctx context.Context) (*config.Config, error) {
+	const noRequiredNode = ""
+	return h.Node.ConfigWith(ctx, noRequiredNode)
+}
+
+// peers returns a client for all nodes, which answers the calls to this node in this process.
 func (h Handlers) peers(conf *config.Config) peer.Client {
 	local := rpc.Table{Inspect.Handle(h.Inspect), GetNode.Handle(h.GetNode)}
 	return peer.Client{Env: h.Node.Env, Conf: conf, Local: local}
 }
 
-// GetStatus asks all members. It needs no quorum.
+// GetStatus asks all members for their view of the disk. A node that does not answer gets a Fault, and does not fail
+// the call. It needs no quorum.
 func (h Handlers) GetStatus(ctx context.Context, none rpc.None) (Status, error) {
-	conf, err := h.Node.ConfigWith(ctx, "")
+	conf, err := h.activeConfig(ctx)
 	if err != nil {
 		return Status{}, err
 	}
@@ -60,9 +70,10 @@ func (h Handlers) GetStatus(ctx context.Context, none rpc.None) (Status, error) 
 	return s, nil
 }
 
-// GetNode asks qdiskd and corosync.
+// GetNode returns this node's view of the disk, from qdiskd and corosync. Outdated says that qdiskd has settings that
+// take effect only when it restarts.
 func (h Handlers) GetNode(ctx context.Context, _ rpc.None) (Node, error) {
-	conf, err := h.Node.ConfigWith(ctx, "")
+	conf, err := h.activeConfig(ctx)
 	if err != nil {
 		return Node{}, err
 	}
@@ -74,7 +85,7 @@ func (h Handlers) GetNode(ctx context.Context, _ rpc.None) (Node, error) {
 	if err != nil {
 		return Node{}, err
 	}
-	local, _ := members.Node(members.Local)
+	local, _ := members.Node(members.Local) // If it is missing, it has no vote.
 	return Node{
 		Device: disk.Device, State: disk.State, Voting: local.DeviceVote, NextInLine: disk.NextInLine,
 		WatchdogSeconds: disk.Watchdog, Outdated: len(disk.Pending) > 0,
@@ -84,7 +95,7 @@ func (h Handlers) GetNode(ctx context.Context, _ rpc.None) (Node, error) {
 
 // awaitWorking waits until the disk votes, and each node could fence each other one if it has that method.
 func (h Handlers) awaitWorking(ctx context.Context) (s Status, err error) {
-	conf, err := h.Node.ConfigWith(ctx, "")
+	conf, err := h.activeConfig(ctx)
 	if err != nil {
 		return s, err
 	}
@@ -118,7 +129,7 @@ func (h Handlers) checkAllMembers(ctx context.Context, conf *config.Config) erro
 // RestartOutdated restarts each qdiskd that runs with old settings, one at a time. It is for the end of a join, when
 // the nodes have quorum without the disk again.
 func (h Handlers) RestartOutdated(ctx context.Context) error {
-	conf, err := h.Node.ConfigWith(ctx, "")
+	conf, err := h.activeConfig(ctx)
 	if err != nil {
 		return err
 	}
@@ -133,16 +144,22 @@ func (h Handlers) RestartOutdated(ctx context.Context) error {
 		return err
 	}
 	s, err := h.awaitWorking(ctx)
+	if err != nil {
+		return err
+	}
 	for _, n := range s.Nodes {
-		if err != nil || !n.Outdated {
+		if !n.Outdated {
 			continue
 		}
 		rpc.Progress(ctx, "Restarting qdiskd on "+n.Name+", for the new timeout of its watchdog.")
 		to := peer.Client{Env: h.Node.Env, Conf: conf}.Node(n.Name)
 		_, err = maintenance.RestartQdiskd.Call(ctx, to, maintenance.Repair{Node: n.Name})
-		if err == nil {
-			_, err = h.awaitWorking(ctx)
+		if err != nil {
+			return err
+		}
+		if _, err := h.awaitWorking(ctx); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

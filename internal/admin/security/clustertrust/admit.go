@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file lets a luci in on all members, without their passwords.
+// This file makes all members trust a web console (luci), so that nobody has to enter the password of each node. A
+// console manages a node through the daemon ricci, and identifies itself there with a certificate.
 
 package clustertrust
 
@@ -29,7 +30,7 @@ type Admission struct {
 	config.Node
 	// Local marks this node.
 	Local bool
-	// Fingerprint is that of the node's ricci. It is set unless Err is.
+	// Fingerprint is that of the certificate of the node's ricci, for the console to pin. It is set unless Err is.
 	Fingerprint string
 	Err         error
 }
@@ -44,7 +45,7 @@ func (c Cluster) Name() (string, error) {
 }
 
 // Admit has all members start ricci, now and at each boot, and trust a client's certificate. It returns an answer for
-// each node of cluster.conf.
+// each node of cluster.conf. The answers may come with an error, if the new trust could not be recorded.
 func (c Cluster) Admit(ctx context.Context, certificate []byte) ([]Admission, error) {
 	conf, err := c.runningConfig()
 	if err != nil {
@@ -54,6 +55,8 @@ func (c Cluster) Admit(ctx context.Context, certificate []byte) ([]Admission, er
 	if err != nil {
 		return nil, err
 	}
+	// The operation Grant runs the method Grant on each node, and without the network on this one. The results are in
+	// the order of conf.Nodes.
 	members := peer.Client{Env: c.Env, Conf: conf, Local: rpc.Table{Grant.Handle(c.Grant)}}
 	var all []Admission
 	for i, r := range peer.CallMembers(ctx, members, configapply.NodeNames(conf), Grant, Console{certificate}) {
@@ -80,7 +83,7 @@ func (c Cluster) Grant(ctx context.Context, in Console) (fingerprint string, err
 	return fingerprint, nil
 }
 
-// Systemctl enables or disables a unit of the console.
+// Systemctl runs "systemctl --quiet" with args, for at most unitLimit. It is for the units of the console.
 func Systemctl(ctx context.Context, env platform.Env, args ...string) error {
 	return systemd.Ctl{Runner: env.Runner, Limit: unitLimit}.Run(ctx, append([]string{"--quiet"}, args...)...)
 }

@@ -30,26 +30,28 @@ type Cluster struct {
 
 // List returns what the nodes trust, and which of them did not answer.
 func (c Cluster) List(ctx context.Context, _ rpc.None) (trust.Report, error) {
-	s, err := c.inventory(ctx)
+	known, err := c.inventory(ctx)
 	if err != nil {
 		return trust.Report{}, err
 	}
-	return trust.Report{Records: trust.Records{Trusts: s.Trusts}, Missed: s.Missed}, nil
+	return trust.Report{Records: trust.Records{Trusts: known.Trusts}, Missed: known.Missed}, nil
 }
 
-// Sync exchanges revocations with the other members, and records which clients they hold.
+// Sync exchanges revocations with the other members. It also records which node holds the private key of which client,
+// so that removing a node can revoke its clients.
 func (c Cluster) Sync(ctx context.Context, _ rpc.None) (trust.Report, error) {
-	s, err := c.inventory(ctx)
+	known, err := c.inventory(ctx)
 	if err != nil {
 		return trust.Report{}, err
 	}
-	missed, err := c.revoke(ctx, s, nil, nil)
+	// Without new revocations, this only exchanges the stored ones.
+	missed, err := c.revoke(ctx, known, nil, nil)
 	recordErr := c.RecordClients(ctx) // The holders are recorded even if the revocations could not be exchanged.
 	return trust.Report{Missed: missed}, cmp.Or(err, recordErr)
 }
 
 // Revoke ends trusts on all members. The report says what is left for a person to do. An error means that the
-// trust has not ended.
+// trust has not ended. what names either removed nodes, or trusts by the beginnings of their IDs.
 func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r trust.Report, err error) {
 	switch {
 	case len(what.Nodes) == 0 && len(what.IDs) == 0:
@@ -61,18 +63,21 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 	case len(what.Nodes) > 0:
 		return c.revokeNodes(ctx, what)
 	}
-	s, err := c.inventory(ctx)
+	known, err := c.inventory(ctx)
 	if err != nil {
 		return r, err
 	}
 	var ends []trust.Revocation
 	var newKey bool
 	for _, prefix := range what.IDs {
-		id, err := s.find(prefix)
-		isKey := slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind == trust.Key })
-		switch {
-		case err != nil:
+		id, err := known.find(prefix)
+		if err != nil {
 			return r, err
+		}
+		isKey := slices.ContainsFunc(known.Trusts, func(x trust.Trust) bool {
+			return x.ID == id && x.Kind == trust.Key
+		})
+		switch {
 		case !isKey:
 			ends = append(ends, trust.Revocation{ID: id})
 		case what.After > 0:
@@ -82,12 +87,12 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 		}
 	}
 	if len(ends) > 0 {
-		if r, err = c.end(ctx, s, ends, what); err != nil {
+		if r, err = c.end(ctx, known, ends, what); err != nil {
 			return r, err
 		}
 	}
 	if newKey {
-		c.changeKey(ctx, &r)
+		c.changeKey(ctx, &r) // If the key cannot be changed, that is listed in r.Left for a person.
 	}
 	return r, nil
 }
@@ -95,27 +100,27 @@ func (c Cluster) Revoke(ctx context.Context, what trust.RevocationRequest) (r tr
 // end carries out the revocations in ends on all members, at once or after what.After. The report lists the trusts
 // that they concern.
 func (c Cluster) end(
-	ctx context.Context, s *inventory, ends []trust.Revocation, what trust.RevocationRequest,
+	ctx context.Context, known *inventory, ends []trust.Revocation, what trust.RevocationRequest,
 ) (r trust.Report, err error) {
 	now := c.Env.Clock.Now()
 	for _, e := range ends {
 		// The clocks of the nodes may differ, so the revocation is dated no earlier than all that is known.
-		e.At = trust.After(now, s.Trusts, s.Revocations)
+		e.At = trust.After(now, known.Trusts, known.Revocations)
 		if what.After > 0 {
 			e.Until = now.Add(what.After)
 		}
-		if s.conf != nil {
-			e.Cluster = s.conf.Name
+		if known.conf != nil { // Without a cluster.conf, the revocation stays on this node.
+			e.Cluster = known.conf.Name
 		}
 		r.Revocations = append(r.Revocations, e)
 	}
-	for _, x := range s.Trusts {
+	for _, x := range known.Trusts {
 		if i := slices.IndexFunc(r.Revocations, func(e trust.Revocation) bool { return e.Concerns(x) }); i >= 0 {
 			x.Until, x.Renews = r.Revocations[i].Until, false
 			r.Trusts = append(r.Trusts, x)
 		}
 	}
-	r.Missed, err = c.revoke(ctx, s, r.Revocations, what.Nodes)
+	r.Missed, err = c.revoke(ctx, known, r.Revocations, what.Nodes)
 	return r, err
 }
 

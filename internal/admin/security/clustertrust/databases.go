@@ -17,16 +17,20 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// ReleaseDatabases lets the administrator start the PostgreSQL servers of a machine that is about to be wiped, and
-// returns a note about each. The cluster may continue elsewhere, and this machine may have missed a failover. So the
-// last primary takes writes only if its synchronous standby was disabled with it, as "haobox cluster destroy" does.
+// ReleaseDatabases removes the guards from the PostgreSQL servers of a machine that is about to leave its cluster for
+// good, and returns a note about each server. A guard keeps anybody but the cluster from starting a server.
+//
+// The cluster may continue elsewhere, and this machine may have missed a failover. So a server is left as a standby,
+// unless it was the last primary and its synchronous standby was disabled with it, as "haobox cluster destroy" does.
 func ReleaseDatabases(env platform.Env) (notes []string) {
 	var saved state.SavedSettings
+	// If the settings cannot be read, no instance counts as disabled, and all servers are safely left as standbys.
 	text, _ := env.FS.ReadFile(api.SettingsFile)
-	_ = json.Unmarshal(text, &saved) // Without that file, all servers are standbys.
+	_ = json.Unmarshal(text, &saved)
 	machine := agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	for _, x := range postgres.ListGuarded(env.FS) {
-		line, err := x.Release(env, machine, endedAsPrimary(saved.Settings, x))
+	for _, server := range postgres.ListGuarded(env.FS) {
+		line, err := server.Release(env, machine, endedAsPrimary(saved.Settings, server))
+		// Data that are gone, or whose disk is not mounted here, need no note.
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			line = err.Error()
 		}
@@ -39,11 +43,12 @@ func ReleaseDatabases(env platform.Env) (notes []string) {
 
 // endedAsPrimary reports whether a server may take writes after its release. It must have all commits, and both its
 // instance and its synchronous standby must be disabled, so that no failover can have happened since.
-func endedAsPrimary(settings state.Settings, x postgres.Guarded) bool {
-	pair := settings.Pair("service:" + x.Service)
+func endedAsPrimary(settings state.Settings, server postgres.Guarded) bool {
+	// The pair names the nodes of the last primary and of its synchronous standby.
+	pair := settings.Pair("service:" + server.Service)
 	disabled := func(node string) bool {
 		return settings.Get(state.SettingDisabled, resource.InstanceName(pair.Service, node)).On
 	}
 	standbyDisabled := pair.SyncStandby == "" || disabled(pair.SyncStandby)
-	return x.HasAllCommits(pair.Primary) && disabled(x.Node) && standbyDisabled
+	return server.HasAllCommits(pair.Primary) && disabled(server.Node) && standbyDisabled
 }

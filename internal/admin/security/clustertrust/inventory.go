@@ -26,11 +26,13 @@ import (
 
 // inventory is what this node and the members that answer know.
 type inventory struct {
+	// Report has the trusts and revocations of all that have answered, and in Missed the members that have not.
 	trust.Report
 	clients *truststore.Clients
 	// conf is this node's cluster.conf. It is nil on a machine without one.
 	conf *config.Config
-	// holdings are those of the record, and unrecorded those that only their nodes know.
+	// holdings says which node holds which client, according to the record. unrecorded are the holdings that members
+	// have reported, but that the record lacks.
 	holdings, unrecorded []truststore.Holding
 	// behind are the members that still have a trust that this node has revoked.
 	behind []trust.Missed
@@ -95,7 +97,8 @@ func lacksOneOf(theirs trust.Records, revocations []trust.Revocation) bool {
 	})
 }
 
-// noteHolders sets HeldBy of the trusts, from the record and from the certificates that the members have.
+// noteHolders sets HeldBy of each trust, and fills s.unrecorded. held has, by node, the IDs of the certificates that
+// the node has reported.
 func (s *inventory) noteHolders(held map[string][]string, now time.Time) {
 	for i := range s.Trusts {
 		t := &s.Trusts[i]
@@ -126,9 +129,9 @@ func (s *inventory) heldBy(nodes []string) (ids []string) {
 	return ids
 }
 
-// find returns the full ID that begins with start. If some nodes have not answered, it accepts any full ID, because
+// find returns the full ID that begins with prefix. If some nodes have not answered, it accepts any full ID, because
 // only those nodes may know it.
-func (s *inventory) find(start string) (string, error) {
+func (s *inventory) find(prefix string) (string, error) {
 	var all []string
 	for _, x := range s.Trusts {
 		all = append(all, x.ID)
@@ -139,13 +142,13 @@ func (s *inventory) find(start string) (string, error) {
 			all = append(all, e.ID)
 		}
 	}
-	if trust.IsID(start) && len(s.Missed) > 0 {
-		all = append(all, start)
+	if trust.IsID(prefix) && len(s.Missed) > 0 {
+		all = append(all, prefix)
 	}
-	id, err := truststore.Select(all, start)
+	id, err := truststore.Select(all, prefix)
 	if err == nil && id == "" {
 		err = fmt.Errorf(`no reachable node has a trust entry with the ID %s: "haobox security trust list" shows them`,
-			start)
+			prefix)
 	}
 	return id, err
 }

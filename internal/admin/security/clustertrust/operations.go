@@ -1,6 +1,7 @@
 // Package clustertrust lists and revokes trusted clients on all nodes of a cluster, and locks removed nodes out. It
 // implements "haobox security trust" and luci's page Trust. Each node keeps its own clients (package truststore).
-// Their holders and the revocations are in the record of keys and secrets. docs/rules/security.md has the rules.
+// The revocations are in the cluster's record of keys and secrets, which also says on which nodes each client runs.
+// To "wipe" a removed node is to delete the cluster's secrets on it. docs/rules/security.md has the rules.
 package clustertrust
 
 import (
@@ -14,7 +15,7 @@ import (
 
 // These limits are our choice.
 const (
-	// listLimit leaves a member that does not answer the time to run into its own limit.
+	// listLimit is longer than the call to a single member, so that there is a report even if that call times out.
 	listLimit = 2 * rpc.DefaultLimit
 	// wipeLimit bounds the wipe of a node whose daemons have already ended.
 	wipeLimit = 2 * time.Minute
@@ -22,8 +23,8 @@ const (
 	revokeLimit = 15 * time.Minute
 )
 
-// These are the operations. Cluster has their handlers. luci's page Trust lets more users revoke than Revoke does,
-// because it protects luci's own certificate.
+// These are the operations, whose handlers are methods of the type Cluster. Revoke needs the permission Administer.
+// luci's page Trust asks only for ChangeNodes, because that page refuses to revoke luci's own certificate.
 var (
 	List = rpc.Operation[rpc.None, trust.Report]{
 		Name: "trust.list", Summary: "List the clients and keys that the members trust.",

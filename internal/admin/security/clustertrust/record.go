@@ -2,7 +2,8 @@
 
 // This file writes to the cluster's record of keys and secrets, and reads from it what a node has had. The record is
 // shared by all members. It has the revocations, and the holder of each client: the node on which that client's
-// certificate is kept. When a node is removed, its clients are revoked with it.
+// certificate is kept. When a node is removed, its clients are revoked with it. A client is a console, such as luci or
+// ccs, whose certificate the nodes trust. A holding is the entry that ties a client to its holder.
 
 package clustertrust
 
@@ -23,7 +24,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// record runs the transaction for a change of trust. change gets the running configuration.
+// record changes the record on all members in one transaction. change gets the record, the running configuration, and
+// who makes the change.
 func (c Cluster) record(
 	ctx context.Context, change func(*secrets.Record, *config.Config, secrets.Origin) error,
 ) error {
@@ -41,26 +43,28 @@ func (c Cluster) record(
 // RecordClients asks the members which clients they trust and which they hold, and records that. Call it when a client
 // has become trusted: a node may be off by the time that it is removed.
 func (c Cluster) RecordClients(ctx context.Context) error {
-	s, err := c.inventory(ctx)
-	if err != nil || s.conf == nil {
+	survey, err := c.inventory(ctx)
+	if err != nil || survey.conf == nil { // A machine without a cluster has no record.
 		return err
 	}
 	// Try the change on a copy first, to avoid a transaction that changes nothing. If the record is unreadable, the
 	// copy lacks entries, so the transaction runs, reads the record again, and reports the error.
 	trial, _ := secrets.Load(c.Env.FS)
-	if !truststore.RecordClients(&trial, s.conf, s.Report, secrets.Origin{}) && len(s.unrecorded) == 0 {
+	clientsDiffer := truststore.RecordClients(&trial, survey.conf, survey.Report, secrets.Origin{})
+	if !clientsDiffer && len(survey.unrecorded) == 0 {
 		return nil
 	}
 	return c.record(ctx, func(r *secrets.Record, conf *config.Config, by secrets.Origin) error {
-		truststore.RecordClients(r, conf, s.Report, by)
-		for _, h := range s.unrecorded {
+		truststore.RecordClients(r, conf, survey.Report, by)
+		for _, h := range survey.unrecorded {
 			h.Record(r, by)
 		}
 		return nil
 	})
 }
 
-// Deliver is the handler of truststore.Exchange.
+// Deliver is the handler of truststore.Exchange. It carries out the revocations that a console has sent, first on this
+// node and then, through the record, on all members. It returns this node's trusts and revocations.
 func (c Cluster) Deliver(ctx context.Context, in truststore.Delivery) (trust.Records, error) {
 	own, err := truststore.Host{Env: c.Env}.Exchange(ctx, in)
 	if err != nil || len(in.Revocations) == 0 {
@@ -72,10 +76,11 @@ func (c Cluster) Deliver(ctx context.Context, in truststore.Delivery) (trust.Rec
 // revoke carries out revocations on all members, and returns the nodes that lack one afterwards. gone names removed
 // nodes: the record stops listing them as the holders of clients.
 func (c Cluster) revoke(
-	ctx context.Context, s *inventory, ends []trust.Revocation, gone []string,
+	ctx context.Context, survey *inventory, revocations []trust.Revocation, gone []string,
 ) ([]trust.Missed, error) {
-	lockOut := func() error { return s.clients.Revoke(s.conf, c.Env.Clock.Now(), ends...) }
-	if s.conf == nil {
+	// lockOut revokes the clients on this node alone. It may safely be repeated.
+	lockOut := func() error { return survey.clients.Revoke(survey.conf, c.Env.Clock.Now(), revocations...) }
+	if survey.conf == nil {
 		return nil, lockOut()
 	}
 	err := c.record(ctx, func(r *secrets.Record, conf *config.Config, by secrets.Origin) error {
@@ -85,18 +90,19 @@ func (c Cluster) revoke(
 			}
 		}
 		lockErr := lockOut()
-		syncErr := s.clients.Sync(r, conf, by)
+		syncErr := survey.clients.Sync(r, conf, by)
 		return cmp.Or(lockErr, syncErr)
 	})
 	if err != nil { // A record that cannot be written must not keep a client trusted here.
 		lockErr := lockOut()
 		return nil, cmp.Or(lockErr, err)
 	}
-	s, err = c.inventory(ctx)
+	// Ask the members again. Missed are those that do not answer, and behind those that still trust a revoked client.
+	survey, err = c.inventory(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return append(s.Missed, s.behind...), nil
+	return append(survey.Missed, survey.behind...), nil
 }
 
 // exposed names the passwords and keys that every node of the cluster has known, and how each is replaced. entries

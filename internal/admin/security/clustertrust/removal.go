@@ -3,6 +3,10 @@
 // This file locks a removed node out of the cluster. That machine knows corosync's key, and may have the certificates
 // of trusted clients such as luci. So the cluster changes the key, and revokes those clients. On request it first
 // "wipes" the machine, which means that the machine deletes its copies of the cluster's secrets.
+//
+// A "trust" is an entry that lets somebody in, such as a client's certificate or a certificate authority. luci is the
+// web console, and ricci is the server on each node that clients call. In a report, Done says what has happened, and
+// Left what the user still has to do.
 
 package clustertrust
 
@@ -38,7 +42,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	if s.conf == nil {
 		return r, errors.New("this machine has no cluster.conf: run this on a node that stays in the cluster")
 	}
-	if what.Keep != "" && !trust.IsID(what.Keep) {
+	if what.Keep != "" && !trust.IsID(what.Keep) { // It is only the beginning of an ID.
 		if what.Keep, err = s.find(what.Keep); err != nil {
 			return r, err
 		}
@@ -46,11 +50,12 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	if i := slices.IndexFunc(what.IDs, func(id string) bool { return !trust.IsID(id) }); i >= 0 {
 		return r, rpc.Errorf(rpc.Invalid, "%q is not a full ID: revoke it without --node", what.IDs[i])
 	}
-	ends, err := c.nodeRevocations(ctx, s.conf, what)
+	revocations, err := c.nodeRevocations(ctx, s.conf, what)
 	if err != nil {
 		return r, err
 	}
 	what.IDs = append(what.IDs, s.heldBy(what.Nodes)...)
+	// steps collects what the wipes and the change of the key have to say.
 	var steps trust.Report
 	if what.Wipe { // This precedes the change of the key, because a removed node knows only the old key.
 		for _, node := range what.Nodes {
@@ -58,11 +63,11 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 		}
 	}
 	for _, id := range what.IDs {
-		// Some of the IDs come from the removed machine itself. Accept only those of clients, or that machine could
-		// make us revoke a certificate authority.
-		if id != what.Keep &&
-			!slices.ContainsFunc(s.Trusts, func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }) {
-			ends = append(ends, trust.Revocation{ID: id})
+		// Some of the IDs come from the removed machine itself. Skip those that are known to be something other than a
+		// client, or that machine could make us revoke a certificate authority.
+		isOtherKind := func(x trust.Trust) bool { return x.ID == id && x.Kind != trust.Client }
+		if id != what.Keep && !slices.ContainsFunc(s.Trusts, isOtherKind) {
+			revocations = append(revocations, trust.Revocation{ID: id})
 		}
 	}
 	c.changeKey(ctx, &steps, what.Nodes...)
@@ -70,14 +75,14 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 	if s, err = c.inventory(ctx); err != nil {
 		return r, err
 	}
-	if r, err = c.end(ctx, s, ends, what); err != nil {
+	if r, err = c.end(ctx, s, revocations, what); err != nil { // It stores the revocations on all members.
 		return r, err
 	}
 	r.Done, r.Left = steps.Done, steps.Left
 	noteRemainingClients(&r, s.Trusts, what.Keep)
 	// The trust has ended, and the rest is advice. If the record is unreadable, state still lists the secrets' files.
 	state, _ := keystore.Store{Env: c.Env}.State(s.conf)
-	r.Change = exposed(s.conf, state.Entries())
+	r.Change = exposed(s.conf, state.Entries()) // The removed node knows these passwords, so they must change.
 	return r, nil
 }
 
@@ -85,7 +90,7 @@ func (c Cluster) revokeNodes(ctx context.Context, what trust.RevocationRequest) 
 // a node that is still in the cluster, unless another machine is replacing it under the same name.
 func (c Cluster) nodeRevocations(
 	ctx context.Context, conf *config.Config, what trust.RevocationRequest,
-) (ends []trust.Revocation, err error) {
+) (all []trust.Revocation, err error) {
 	for _, node := range what.Nodes {
 		addresses := truststore.Addresses(ctx, c.Env.Runner, node)
 		if !what.Replaced {
@@ -93,9 +98,9 @@ func (c Cluster) nodeRevocations(
 				return nil, err
 			}
 		}
-		ends = append(ends, trust.OfNode(node, append(addresses, c.formerAddresses(ctx, conf, node)...), what.Keep))
+		all = append(all, trust.OfNode(node, append(addresses, c.formerAddresses(ctx, conf, node)...), what.Keep))
 	}
-	return ends, nil
+	return all, nil
 }
 
 // noteRemainingClients adds those clients to the report that may run on a removed node, and are still trusted.
@@ -105,6 +110,7 @@ func noteRemainingClients(r *trust.Report, all []trust.Trust, keep string) {
 		if ended || x.Kind != trust.Client {
 			continue
 		}
+		// wouldEnd reports whether a revocation would cover the client if it made no exception for the kept one.
 		wouldEnd := func(e trust.Revocation) bool {
 			e.Keep = ""
 			return e.Concerns(x)
@@ -188,6 +194,7 @@ func (c Cluster) wipeNode(ctx context.Context, conf *config.Config, node, keep s
 		r.Done = append(r.Done, "node "+node+" no longer has a copy of the cluster's secrets")
 	}
 	var ids []string
+	// The removed machine is not trusted, so accept no more IDs than a machine can hold, and only well-formed ones.
 	for _, x := range theirs.Trusts[:min(len(theirs.Trusts), truststore.MaxHeld)] {
 		if trust.IsID(x.ID) {
 			ids = append(ids, x.ID)
@@ -220,7 +227,7 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 }
 
 // Wipe deletes what this machine has of a cluster from which it was removed. It refuses if the cluster is running
-// here, or if the machine has another name in it: a slip must not cost a member. The report has the certificates with
+// here, or if the machine has another name in it, so that a typo wipes no member. The report has the certificates with
 // which this machine was a client.
 func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error) {
 	if rpc.OriginOf(ctx).Console != "" {
@@ -241,6 +248,7 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 	}
 	done := "this machine has no cluster.conf for " + in.Cluster
 	var databases []string
+	// truststore.Wipe calls this function only if it finds a configuration of the cluster, before it deletes anything.
 	r, err := truststore.Wipe(c.Env, in.Cluster, in.Keep, in.Home, func() error {
 		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
 		// Without cluster.conf nothing starts at boot, so a failure does no harm.
@@ -259,7 +267,8 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 	return r, nil
 }
 
-// WipeLuci is the handler of WipeLuci.
+// WipeLuci removes this node's cluster from the luci that runs on this machine, and returns what it has done. It is
+// the handler of the operation with the same name.
 func (c Cluster) WipeLuci(ctx context.Context, _ rpc.None) ([]string, error) {
 	conf, err := localnode.RunningConfig(c.Env)
 	if err != nil {

@@ -3,6 +3,9 @@
 //  1. Stage the new key on all members, next to the active one.
 //  2. "Pause" the cluster: block changes of cluster.conf, and turn maintenance mode on so that no node is fenced.
 //  3. Install the key everywhere, reload corosync, and wait until all members are in one ring (membership) again.
+//
+// Package longop runs the steps, and records their state on all members. If the leader is lost, another member becomes
+// the leader, and has only that recorded state.
 
 package rekey
 
@@ -82,6 +85,7 @@ var Changing = longop.Kind[rotation]{
 // Change makes a new key for corosync. A running cluster switches to it without downtime.
 func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 	conf, err := h.runningCluster(ctx)
+	// The key must be copied by hand to any node whose corosync is down. conf is nil if this node's is.
 	mayNeedCopy := conf == nil || in.Force
 	switch {
 	case err != nil:
@@ -92,7 +96,7 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 	case conf == nil:
 		return KeyChange{}, WriteFirst(ctx, h.Node.Env, in.Force)
 	}
-	s, err := Changing.Start(ctx, h.Node, "a key change", func(ctx context.Context, s *rotation) error {
+	s, err := Changing.Start(ctx, h.Node, "a key change", func(ctx context.Context, s *rotation) (err error) {
 		if err := h.Node.CheckReload(ctx); err != nil {
 			return fmt.Errorf("the cluster's key was not changed: %w", err)
 		}
@@ -107,7 +111,7 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 		s.ID = localnode.KeyID(s.key)
 		return err
 	})
-	pauseErr := s.endPause(ctx) // A leader that is deposed runs no undo.
+	pauseErr := s.endPause(ctx) // A deposed leader runs no undo. Start returns s even after an error.
 	return s.Result, cmp.Or(err, pauseErr)
 }
 
@@ -125,6 +129,7 @@ func (h Handlers) runningCluster(ctx context.Context) (*config.Config, error) {
 	// The first key may come before cluster.conf. So an unreadable configuration is no error if corosync is running
 	// only the sample cluster that its package has started.
 	conf, unreadable := localnode.RunningConfig(h.Node.Env)
+	// Fit compares corosync with conf, which may be nil. match.Connect fails if they differ too much.
 	conf, match, err := localnode.Fit(ctx, h.Node.Env, conf, corosync.Config{})
 	if match.Sample {
 		return nil, nil
@@ -139,7 +144,8 @@ func (h Handlers) runningCluster(ctx context.Context) (*config.Config, error) {
 		return nil, fmt.Errorf("%s and its key are maintained by hand: remove %s on all nodes to let haobox "+
 			"manage both", corosyncconf.Path, corosyncconf.KeepPath)
 	}
-	if file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
+	file, named := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	if named || !conf.Totem.SecAuth {
 		return nil, fmt.Errorf("cluster.conf says keyfile=%q, secauth=%v: "+
 			`remove both with "haobox config edit", and try again`, file, conf.Totem.SecAuth)
 	}
@@ -162,11 +168,13 @@ func WriteFirst(ctx context.Context, env platform.Env, force bool) error {
 		return fmt.Errorf("there is a key %s, and the cluster is not running; --force replaces it",
 			corosyncconf.KeyPath)
 	}
-	r, err := secrets.Load(env.FS)
+	record, err := secrets.Load(env.FS)
 	if err != nil {
 		return err
 	}
-	if !r.Get(secrets.KeyID).Exists() { // Until the first start, a person may still copy another key here.
+	// If the record of secrets has no key yet, only the file is written: until the first start, a person may still
+	// copy another key here. Otherwise the record must change with the file.
+	if !record.Get(secrets.KeyID).Exists() {
 		return write(env, corosyncconf.KeyPath, newKey())
 	}
 	store, by := keystore.Store{Env: env}, rpc.OriginOf(ctx).User
@@ -193,6 +201,8 @@ var errCopy = errors.New("the members have no shared secret yet to authenticate 
 	"copy " + localnode.StagedKeyPath + " from this node to all others, mode 0400, " +
 	`and run "haobox security key" again`)
 
+// chooseNodes makes the present members the nodes of the change. It fails if another node is down, unless the request
+// is forced, or lists that node in Gone because it is meant to be left without the key.
 func (s *rotation) chooseNodes(ctx context.Context, env platform.Env, conf *config.Config, in Request) (err error) {
 	if s.Nodes, err = members(ctx, env); err != nil {
 		return err
@@ -265,13 +275,15 @@ func (s *rotation) discard(ctx context.Context) error {
 }
 
 // switchLimit bounds the time from a new key file until all members talk with that key. A node that has dropped out
-// needs two new memberships. Our choice: twice that, after all attempts to install the key.
+// needs two new memberships. Our choice: twice that, plus one margin for the attempts to install the key and one for a
+// busy machine.
 func switchLimit(env platform.Env) (time.Duration, error) {
 	conf, err := localnode.RunningConfig(env)
 	if err != nil {
 		return 0, err
 	}
-	return 4*(conf.Totem.Token+conf.Totem.Consensus) + 2*margin, nil
+	twoMemberships := 2 * (conf.Totem.Token + conf.Totem.Consensus)
+	return 2 * (twoMemberships + margin), nil
 }
 
 // pause blocks changes of cluster.conf, which would reload corosync while the key files differ. It also turns
@@ -285,7 +297,7 @@ func (s *rotation) pause(ctx context.Context) error {
 	if s.resume != nil {
 		return nil // This leader has paused the cluster already.
 	}
-	release, err := s.run.Node.TakeTurn(ctx)
+	release, err := s.run.Node.TakeTurn(ctx) // Only the holder of the turn may change cluster.conf.
 	if err != nil {
 		return err
 	}

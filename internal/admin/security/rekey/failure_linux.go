@@ -16,10 +16,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// pauseReason marks the maintenance mode of a change.
+// pauseReason is the reason that a key change gives for maintenance mode. The request adds the prefix "haobox: ", so
+// fenced reports it with that.
 const pauseReason = "the key changes"
 
-// mayReturn reports whether one of some nodes is missing from a ring, and still answers over the node API.
+// mayReturn reports whether at least one of nodes is missing from ring, and still answers over the node API. With a
+// nil ring, all of them are asked. If it cannot find out, it returns true: false declares the nodes failed, and so
+// lets them be fenced.
 func mayReturn(ctx context.Context, env platform.Env, ring []string, nodes ...string) bool {
 	missing := slices.DeleteFunc(slices.Clone(nodes), func(name string) bool { return slices.Contains(ring, name) })
 	conf, err := localnode.RunningConfig(env)
@@ -30,7 +33,9 @@ func mayReturn(ctx context.Context, env platform.Env, ring []string, nodes ...st
 	return ctx.Err() != nil || slices.ContainsFunc(answers, func(r peer.Result[rpc.None]) bool { return r.Err == nil })
 }
 
-// endLostPause ends the maintenance mode of a leader whose node has failed. It leaves that of a person alone.
+// endLostPause ends the maintenance mode of a key change whose leader, the node that runs the change, has failed. That
+// lets the leader be fenced. It leaves maintenance mode alone if a person has turned it on. The caller repeats the
+// call while it waits for that fencing, so errors are ignored.
 func endLostPause(ctx context.Context, node clusterops.Local, leader string) {
 	if mayReturn(ctx, node.Env, nil, leader) {
 		return
@@ -42,6 +47,7 @@ func endLostPause(ctx context.Context, node clusterops.Local, leader string) {
 	}
 	pausedForKey := !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy == "haobox: "+pauseReason
 	if pausedForKey {
-		_, _ = daemons.SetMaintenance(ctx, api.Maintenance{By: domain.MaintenanceBy}) // It also expires by itself.
+		off := api.Maintenance{By: domain.MaintenanceBy} // A request without a duration turns the mode off.
+		_, _ = daemons.SetMaintenance(ctx, off)
 	}
 }

@@ -67,6 +67,7 @@ type Ring struct {
 // Target implements rpc.Targeted.
 func (in Ring) Target() string { return strings.Join(in.Nodes, ", ") }
 
+// holds reports whether a file contains the key with this ID.
 func (h Handlers) holds(file, id string) bool {
 	key, err := h.Node.Env.FS.ReadFile(file)
 	return err == nil && localnode.KeyID(key) == id
@@ -102,7 +103,8 @@ func (h Handlers) Discard(_ context.Context, in Staged) (none rpc.None, err erro
 // Install records the key, and writes a matching corosync.conf. corosync keeps the old key until it reloads.
 func (h Handlers) Install(ctx context.Context, in Staged) (none rpc.None, err error) {
 	store := keystore.Store{Env: h.Node.Env}
-	key, _ := h.Node.Env.FS.ReadFile(localnode.StagedKeyPath) // It is gone if the call is repeated.
+	// If the call is repeated, the staged key is gone, because it has already become the node's current key.
+	key, _ := h.Node.Env.FS.ReadFile(localnode.StagedKeyPath)
 	if localnode.KeyID(key) != in.ID {
 		key = localnode.SecretKey(h.Node.Env, nil)
 	}
@@ -110,7 +112,8 @@ func (h Handlers) Install(ctx context.Context, in Staged) (none rpc.None, err er
 		return none, fmt.Errorf("it does not have the new key: stop the cluster on it, and copy %s there from a node "+
 			"that has it", corosyncconf.KeyPath)
 	}
-	err = store.SetKey(ctx, key, store.Origin(ctx, ""))
+	const noUser = "" // The origin has only the time and the node.
+	err = store.SetKey(ctx, key, store.Origin(ctx, noUser))
 	if err == nil {
 		_, err = h.Discard(ctx, in)
 	}
@@ -135,9 +138,11 @@ func (h Handlers) Await(ctx context.Context, in Ring) (none rpc.None, err error)
 		if err != nil || containsAll(namesIn(ring), in.Nodes) {
 			return none, err
 		}
+		// One reload for each ring is enough. One that fails is repeated in the next round.
 		if ring.Ring != reloaded && h.Node.ReloadCorosync(ctx) == nil {
 			reloaded = ring.Ring
 		}
+		// Keep waiting only while a missing node still answers over the node API.
 		if !mayReturn(ctx, h.Node.Env, namesIn(ring), in.Nodes...) {
 			return none, errors.New("a node has left the cluster, and does not answer")
 		}
@@ -155,6 +160,8 @@ func workingRing(ctx context.Context) (ring cluster.Status, err error) {
 		return ring, err
 	}
 	defer e.Close()
+	// This process is alone in a group with a random name, so each message is its own echo. The callback is the only
+	// sender on back, and checks for room first, so it never blocks the engine.
 	back := make(chan struct{}, rounds)
 	g, err := e.Join("haobox:echo:"+rand.Text()[:8], func(ev cluster.Event) {
 		if _, is := ev.(cluster.Message); is && len(back) < rounds {

@@ -43,7 +43,8 @@ type CopyRequest struct {
 	Mount
 	// Units must be stopped.
 	Units []string `json:"units,omitempty"`
-	// Discard is the digest of an abandoned copy. If the disk has exactly that, it is deleted.
+	// Discard is the digest of an earlier copy whose change has not succeeded. If the disk has exactly that content,
+	// it is deleted.
 	Discard string `json:"discard,omitempty"`
 	// SetAside moves the files of the disk into a folder there.
 	SetAside bool `json:"set_aside,omitempty"`
@@ -69,7 +70,8 @@ func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
 	if c.content.Entries == 0 {
 		steps = []func(context.Context, string) error{c.prepareRoot}
 	}
-	// Each step has its own mount, so that the verification reads the disk and not the cache.
+	// Visit mounts the disk for one step and unmounts it again, so that the verification reads the disk and not the
+	// cache.
 	for _, step := range steps {
 		const writable = true
 		err := in.Visit(ctx, n.Env, machine(), writable, func(root string) error { return step(ctx, root) })
@@ -77,7 +79,7 @@ func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
 			return c.notes, err
 		}
 	}
-	dir, _ := n.resolve(in.Dir)
+	dir, _ := n.resolve(in.Dir) // The second result only says whether something is mounted there.
 	if process := n.residentIn(dir); process != "" {
 		c.notes = append(c.notes, fmt.Sprintf("warning: %s has its working directory in %s, so it keeps seeing the "+
 			"originals; change the directory before you write there", process, in.Dir))
@@ -102,18 +104,20 @@ func (n Node) newCopier(ctx context.Context, in CopyRequest) (c *copier, err err
 
 // checkStopped fails if the original may be changing.
 func (c *copier) checkStopped(ctx context.Context) error {
+	// An error comes last: even if systemd does not answer, a process that is writing is the more useful message.
 	unit, _, err := c.runningUnit(ctx, c.Units)
 	if unit != "" {
 		return fmt.Errorf("%s is running", unit)
 	}
-	real, _ := c.resolve(c.Dir)
-	if writer := c.writerIn(real); writer != "" {
+	dir, _ := c.resolve(c.Dir)
+	if writer := c.writerIn(dir); writer != "" {
 		return fmt.Errorf("%s is writing there, and has to be stopped first", writer)
 	}
 	return err
 }
 
-// prepareRoot copies an empty folder. It leaves a disk alone whose owner or mode the administrator has set.
+// prepareRoot is the whole copy if the original is empty: it gives the root of the disk the original's owner and mode.
+// It does nothing if the administrator has set those of the disk, or if the original has the defaults of mkfs.
 func (c *copier) prepareRoot(_ context.Context, root string) error {
 	if treeAt(root).Customized() || !c.original.Customized() {
 		return nil
@@ -181,7 +185,8 @@ func (c *copier) stage(ctx context.Context, root string) error {
 	}
 	rpc.Progress(ctx, fmt.Sprintf("copying %s to %s (%s); interrupting this cancels the change",
 		c.Dir, c.Source(), size(c.content.Bytes)))
-	defer c.reportProgress(ctx, root)()
+	stopProgress := c.reportProgress(ctx, root)
+	defer stopProgress()
 	complaint := platform.Head{Limit: maxComplaint}
 	result, err := c.Env.Runner.Run(ctx, platform.Cmd{
 		Path: "cp", Args: []string{"cp", "-a", "--", c.original.Dir + "/.", stagingName},
@@ -216,13 +221,14 @@ func (c *copier) publish(ctx context.Context, root string) error {
 	staged := treeAt(root + "/" + stagingName)
 	defer os.RemoveAll(staged.Dir)
 	rpc.Progress(ctx, "verifying the copy")
-	err := c.original.Verify(ctx, staged.Dir)
+	verifyErr := c.original.Verify(ctx, staged.Dir)
 	if err := c.checkStopped(ctx); err != nil { // A server that has started explains any difference.
 		return fmt.Errorf("verify the copy: %w", err)
 	}
-	if err != nil {
-		return fmt.Errorf("verify the copy: %w", err)
+	if verifyErr != nil {
+		return fmt.Errorf("verify the copy: %w", verifyErr)
 	}
+	// Save the digest on this node. If the change fails later, the next attempt recognizes the copy by it (Discard).
 	if _, err := c.Record(ctx, RecordRequest{Dir: c.Dir, Digest: c.content.Digest}); err != nil {
 		return err
 	}

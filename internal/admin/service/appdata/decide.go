@@ -27,6 +27,7 @@ const sizeNoise = 1 << 20
 // facts are what the nodes have said about a service.
 type facts struct {
 	service
+	// choice is what the user has said with --data-from: a node, "disk" (FromDisk), or nothing.
 	choice confchange.DataChoice
 	// local is the node that leads the change.
 	local   string
@@ -47,7 +48,7 @@ type plan struct {
 	problems, warnings []string
 }
 
-// inspector has a node look into a disk.
+// inspector asks a node what is on the disk of a mount.
 type inspector func(node string, m Mount) (Disk, error)
 
 // planner makes a plan.
@@ -55,7 +56,7 @@ type planner struct {
 	facts
 	plan
 	inspect inspector
-	// source is the node whose files count. If unsure is set, it is only a guess.
+	// source is the node whose files count. unsure says why that is only a guess, and is nil if it is certain.
 	source Report
 	unsure error
 }
@@ -98,7 +99,7 @@ func (f facts) total(r Report) (sum filetree.Summary) {
 		s := r.Folders[m.Dir]
 		sum.Files += s.Files
 		sum.Bytes += s.Bytes
-		sum.Digest += s.Digest
+		sum.Digest += s.Digest // Digests are texts, and are only compared.
 		if s.Changed.After(sum.Changed) {
 			sum.Changed = s.Changed
 		}
@@ -106,8 +107,9 @@ func (f facts) total(r Report) (sum filetree.Summary) {
 	return sum
 }
 
-// guessSource prefers a node that runs the application, then one with files, and among those the local one. The result
-// is arbitrary if it had to choose between other nodes.
+// guessSource chooses among the nodes that may run the service. It prefers the one that the user has named, then one
+// that runs the application, and then one with files. Among equals it takes the local node. arbitrary says that it had
+// to pick one of several other nodes, or has found none.
 func (f facts) guessSource() (source Report, arbitrary bool) {
 	for _, fits := range []func(Report) bool{
 		func(r Report) bool { return r.Node == f.choice.From },
@@ -177,7 +179,7 @@ func describe(s filetree.Summary) string {
 }
 
 func size(bytes uint64) string {
-	if bytes < 10<<20 {
+	if bytes < 10<<20 { // Below 10 MiB, whole MiB would be too coarse.
 		return fmt.Sprint(bytes>>10, " KiB")
 	}
 	return fmt.Sprint(bytes>>20, " MiB")
@@ -256,6 +258,7 @@ func (p *planner) warnOfHiding(m Mount, why string) {
 	}
 }
 
+// identical is a reason for warnOfHiding.
 const identical = "they are identical on all nodes, like a package's default files"
 
 // decideMount adds a mount to the plan. Its error refuses the change.
@@ -269,6 +272,7 @@ func (p *planner) decideMount(m Mount) error {
 		return nil
 	case p.named() && p.unsure != nil:
 		return fmt.Errorf("cannot copy %s: %w; name another node with --data-from", m.Dir, p.unsure)
+	// There is nothing to copy. If a server is running, that means that its folder is missing.
 	case !p.hasData(m) && !folder.worthCopying(p.source.Running):
 		if p.source.Running {
 			p.warnf("%s does not exist on %s, so the server that is running there keeps its data elsewhere; "+
@@ -286,7 +290,7 @@ func (p *planner) decideMount(m Mount) error {
 		// The disk has exactly our abandoned copy, so deleting that loses nothing.
 		return p.addCopy(CopyRequest{Mount: m, Discard: disk.Digest}, disk.Room+disk.Bytes)
 	case folder.Files > 0 && p.hasAbandoned(m, usedMark+disk.Digest):
-		// The service has written to our abandoned copy, so that is kept.
+		// usedMark says that the service has written to our abandoned copy, so that is moved aside and kept.
 		return p.addCopy(CopyRequest{Mount: m, SetAside: true}, disk.Room)
 	}
 	return p.decideUsedDisk(m, disk)
@@ -294,6 +298,7 @@ func (p *planner) decideMount(m Mount) error {
 
 // decideUnknownDisk is decideMount for a disk that cannot be examined.
 func (p *planner) decideUnknownDisk(m Mount, why error) error {
+	// A running server that has no files yet may write them when it stops.
 	maySaveLater := p.source.Running && len(p.holders(m)) == 0
 	if p.hasData(m) || maySaveLater {
 		return fmt.Errorf("%s would hide the data in %s, and cannot be examined: %w; "+
@@ -303,7 +308,8 @@ func (p *planner) decideUnknownDisk(m Mount, why error) error {
 	return nil
 }
 
-// hasAbandoned reports whether a failed change has left that record of a disk on some node.
+// hasAbandoned reports whether some node remembers an abandoned copy by this record: the digest of the copy, perhaps
+// after usedMark.
 func (f facts) hasAbandoned(m Mount, record string) bool {
 	return slices.ContainsFunc(f.reports, func(r Report) bool { return r.Folders[m.Dir].Abandoned == record })
 }
@@ -348,6 +354,7 @@ func (p *planner) decideReplacement(m Mount) error {
 func (p *planner) addCopy(r CopyRequest, room uint64) error {
 	folder, from := p.source.Folders[r.Dir], r.Dir+" on "+p.source.Node
 	cannotAsk := p.choice.Consent == confchange.CannotAsk && !p.named()
+	// Only the application is stopped for the copy. If it is not running, a writer is some other process, and goes on.
 	unstoppable := p.isNew && !p.source.Running
 	switch {
 	case p.unsure != nil:
@@ -381,7 +388,7 @@ func (p *planner) addCopy(r CopyRequest, room uint64) error {
 			p.source.Node, names(others), r.Dir)
 	}
 	if folder.Files > 0 {
-		// It has no figures: a running server changes them, and the user would then be asked again.
+		// The offer names no sizes or counts: a running server changes them, and the user would then be asked again.
 		offer := fmt.Sprintf("stop the server, and copy %s to %s", from, r.Source())
 		if len(others) > 0 {
 			offer += "; the files on " + names(others) + " are not used"
@@ -391,8 +398,8 @@ func (p *planner) addCopy(r CopyRequest, room uint64) error {
 	return nil
 }
 
-// missesAddress reports whether a server listens, but only on loopback addresses. One that is bound to the address of
-// its node may bind that of the service as soon as that exists.
+// missesAddress reports whether a server listens, but only on loopback addresses. It is false for a server that is
+// bound to the address of its node, because that may also bind the address of the service once it exists.
 func (s service) missesAddress(r Report) bool {
 	if len(s.addresses) == 0 || len(r.Listeners) == 0 {
 		return false

@@ -30,7 +30,7 @@ import (
 
 // Handover is what one change does about the applications that it takes over. It implements configapply.Handover.
 type Handover struct {
-	// Problems and Warnings are those of configapply.Findings.
+	// Problems are reasons to refuse the change. Warnings are only shown.
 	Problems, Warnings []string
 
 	peers    peer.Client
@@ -38,11 +38,14 @@ type Handover struct {
 	services []plannedService
 }
 
+// plannedService has what the nodes have said about a service, and what the change does about its data. From plan come
+// node, which is where the application was running or "", and copies, which are the folders to copy there.
 type plannedService struct {
 	facts
 	plan
 }
 
+// peersOf returns the client for the calls to all nodes. It serves those to this node in this process.
 func peersOf(env platform.Env, conf *config.Config) peer.Client {
 	n := Node{Env: env}
 	return peer.Client{Env: env, Conf: conf, Local: rpc.Table{
@@ -56,7 +59,7 @@ func Plan(ctx context.Context, env platform.Env, c configapply.Candidate) *Hando
 	h := &Handover{Warnings: warnings, peers: peersOf(env, c.Old), choice: c.Data}
 	for _, s := range services {
 		f, err := h.survey(ctx, s)
-		if err != nil && c.Data.From != confchange.FromDisk {
+		if err != nil && c.Data.From != confchange.FromDisk { // With FromDisk, nothing is copied.
 			h.Problems = append(h.Problems, err.Error()+"; fix that, or add --data-from disk to use the disk as it is")
 			continue
 		}
@@ -74,7 +77,8 @@ func Plan(ctx context.Context, env platform.Env, c configapply.Candidate) *Hando
 }
 
 // survey asks all nodes about a service. It fails if a node has answered that it could not examine a mount point. A
-// node that cannot be reached only sets f.doubt.
+// node that cannot be reached only sets f.doubt, which says why some node may be using the disks unseen. The facts are
+// valid even with an error.
 func (h *Handover) survey(ctx context.Context, s service) (f facts, err error) {
 	f = facts{service: s, choice: h.choice}
 	f.local, f.doubt = localnode.LocalName(ctx, h.peers.Env, h.peers.Conf)
@@ -112,7 +116,7 @@ func (h *Handover) checkFenced(ctx context.Context) error {
 	return err
 }
 
-// Offers implements configapply.Handover.
+// Offers describes the copies that need the user's consent.
 func (h *Handover) Offers() (lines []string) {
 	for _, s := range h.services {
 		lines = append(lines, s.offers...)
@@ -120,12 +124,12 @@ func (h *Handover) Offers() (lines []string) {
 	return lines
 }
 
-// Copies implements configapply.Handover.
+// Copies reports whether there is anything to copy.
 func (h *Handover) Copies() bool {
 	return slices.ContainsFunc(h.services, func(s plannedService) bool { return s.copies != nil })
 }
 
-// Copy implements configapply.Handover.
+// Copy makes and verifies the copies, and says what it has done. The applications must be stopped.
 func (h *Handover) Copy(ctx context.Context, progress func(string)) (notes []string, err error) {
 	for _, s := range h.services {
 		for _, r := range s.copies {
@@ -154,7 +158,7 @@ func (h *Handover) checkFree(ctx context.Context, s plannedService, m Mount) err
 	return f.obstacle(m, s.node)
 }
 
-// Place implements configapply.Handover.
+// Place tells rgmanager where the new services should start.
 func (h *Handover) Place(ctx context.Context) { h.markFirstNodes(ctx, setMark) }
 
 // These are the values for the parameter on of markFirstNodes.
@@ -172,8 +176,8 @@ func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
 	}
 }
 
-// End implements configapply.Handover. Its failures are safe: a disk that differs from its record counts as one with
-// data.
+// End is called when the change is over, whatever its outcome. It updates the records of the copies, and returns
+// warnings about them. A failed update is safe: a disk that differs from its record counts as one with data.
 func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []string) {
 	h.markFirstNodes(ctx, clearMark)
 	for _, s := range h.services {
@@ -186,7 +190,7 @@ func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []st
 	return warnings
 }
 
-// abandon records the copies as the failed service has left them.
+// abandon follows a rollback. It records the copies as the failed service has left them.
 func (h *Handover) abandon(ctx context.Context, s plannedService) (warnings []string) {
 	for _, r := range s.copies {
 		warnings = append(warnings, fmt.Sprintf("%s has its original files again; anything that clients have written "+
@@ -206,6 +210,7 @@ func (h *Handover) abandon(ctx context.Context, s plannedService) (warnings []st
 // keep removes the records of copies, because the disks have the real data from now on.
 func (h *Handover) keep(ctx context.Context, s plannedService) {
 	for _, m := range s.Mounts {
+		// A record may be on the node of this change's copy, or left over on another from an earlier attempt.
 		recorded := func(r Report) bool { return r.Node == s.node || r.Folders[m.Dir].Abandoned != "" }
 		for _, r := range s.where(recorded) {
 			// A request without a digest removes the record. End says why a failure is safe.

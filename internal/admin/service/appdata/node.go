@@ -131,11 +131,12 @@ func (m Mount) Target() string { return m.Dir }
 // Node carries out the operations on this machine.
 type Node struct{ Env platform.Env }
 
+// machine returns the means to find out whether a block device is in use.
 func machine() agents.Machine { return agents.Machine{DeviceInUse: blockdev.Held} }
 
 // Survey is the handler of the operation Survey. It returns in time even if a folder is on a disk that hangs.
 func (n Node) Survey(ctx context.Context, in SurveyRequest) (Report, error) {
-	var r Report
+	var r Report // The goroutine may outlive this call, so r is read only after it has finished.
 	done := make(chan error, 1)
 	go func() { done <- n.survey(ctx, in, &r) }()
 	select {
@@ -157,10 +158,10 @@ func (n Node) survey(ctx context.Context, in SurveyRequest, r *Report) error {
 	}
 	for _, m := range in.Mounts {
 		var f Folder
-		if m.Replaces == "" && !in.OnlyDisks {
+		if m.Replaces == "" && !in.OnlyDisks { // Otherwise the cluster mounts a disk there, or nobody has asked.
 			f, err = n.examineFolder(ctx, m.Dir)
 		}
-		if err == nil && !m.Managed {
+		if err == nil && !m.Managed { // The cluster itself may be using a device that it already manages.
 			f.DiskInUse, err = m.InUse(ctx, n.Env, machine())
 		}
 		if err != nil {
@@ -186,6 +187,8 @@ func (n Node) resolve(dir string) (real string, mounted bool) {
 	return real, agents.MountAt(mounts, real) != nil
 }
 
+// examineFolder describes the local files at a future mount point. It is no error if the folder is missing, or if
+// something is mounted there: Exists is then false.
 func (n Node) examineFolder(ctx context.Context, dir string) (f Folder, err error) {
 	real, mounted := n.resolve(dir)
 	if mounted {
@@ -214,7 +217,9 @@ func (n Node) Inspect(ctx context.Context, m Mount) (d Disk, err error) {
 		size, free, spaceErr := treeAt(root).Space()
 		d.Summary, err = treeAt(root).Summarize(ctx)
 		d.Room = free
-		if _, err := os.Lstat(root + "/" + stagingName); err == nil { // The next copy deletes that first.
+		// An interrupted copy may have left its staging folder. The next copy deletes that first, so it may have up
+		// to the whole disk.
+		if _, err := os.Lstat(root + "/" + stagingName); err == nil {
 			d.Room = size
 		}
 		return cmp.Or(err, spaceErr)
@@ -226,7 +231,8 @@ func recordFile(dir string) string {
 	return fmt.Sprintf("%s/%x", recordFolder, sha256.Sum256([]byte(dir)))
 }
 
-// Record is the handler of the operation Record.
+// Record is the handler of the operation Record. It saves the digest of a copy, or removes the record if the digest is
+// empty. If the service has run on the copy, and the digest differs from the saved one, the record gets usedMark.
 func (n Node) Record(_ context.Context, in RecordRequest) (rpc.None, error) {
 	if in.Digest == "" {
 		return rpc.None{}, os.RemoveAll(n.Env.FS.Path(recordFile(in.Dir)))

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	// volatileFolders and volatileSuffixes mark the files that no other node needs: file-hierarchy(7), and
+	// volatileFolders and volatileSuffixes mark the files that no other node needs; see file-hierarchy(7) and
 	// containers-storage.conf(5). /tmp is not among them, because sample configurations keep real data there.
 	volatileFolders = []string{
 		"/dev", "/proc", "/sys", "/run", "/var/log", "/var/cache", "/var/lib/containers/storage/overlay-containers",
@@ -41,7 +41,8 @@ func isIn(file string, folders ...string) bool {
 	})
 }
 
-// runningUnit returns a running one of some units and their parts, or "". It also returns all their processes.
+// runningUnit returns the name of any one unit that is running among the given units and their parts, or "". It also
+// returns the processes of all that are running. Units that only group others, such as targets, do not count.
 func (n Node) runningUnit(ctx context.Context, units []string) (name string, pids []int, err error) {
 	if !systemd.Running() {
 		return "", nil, nil
@@ -68,6 +69,7 @@ func (n Node) linkedFile(link string, wanted func(name string) bool) string {
 	if !path.IsAbs(name) || !wanted(name) {
 		return ""
 	}
+	// If a Stat fails, its result is nil, and SameFile reports false.
 	held, _ := n.Env.FS.Stat(link)
 	named, _ := n.Env.FS.Stat(name)
 	if !os.SameFile(held, named) {
@@ -119,11 +121,12 @@ func (n Node) listeners(pids []int) []netip.AddrPort {
 			}
 		}
 	}
-	all, _ := prober.ListeningOf(inodes) // It is only for advice.
+	all, _ := prober.ListeningOf(inodes) // The addresses are only used in advice, so an error is ignored.
 	slices.SortFunc(all, netip.AddrPort.Compare)
 	return slices.Compact(all)
 }
 
+// findProcess describes the first process that matches, for a message, or returns "".
 func (n Node) findProcess(matches func(pid int) bool) string {
 	c := &agents.Call{Env: n.Env}
 	for _, entry := range c.ListFolder("/proc") {
@@ -137,21 +140,21 @@ func (n Node) findProcess(matches func(pid int) bool) string {
 
 // localState returns the folders outside the shared ones in which some processes keep their state.
 func (n Node) localState(pids []int, shared []string) []string {
-	var real, dirs []string
+	var resolved, dirs []string
 	for _, dir := range shared {
-		dir, _ = n.resolve(dir)
-		real = append(real, dir)
+		dir, _ = n.resolve(dir) // /proc shows names without symlinks. Whether dir is mounted does not matter here.
+		resolved = append(resolved, dir)
 	}
 	for _, pid := range pids {
-		for _, file := range n.writtenFiles(pid, func(name string) bool { return isLocalState(name, real) }) {
-			dirs = append(dirs, stateFolder(path.Dir(file), real))
+		for _, file := range n.writtenFiles(pid, func(name string) bool { return isLocalState(name, resolved) }) {
+			dirs = append(dirs, stateFolder(path.Dir(file), resolved))
 		}
 		// A server that opens its files only to save them often works in their folder.
 		home := n.linkedFile(fmt.Sprintf("/proc/%d/cwd", pid), func(name string) bool {
-			return isIn(path.Dir(name), stateFolders...) && !overlaps(name, real)
+			return isIn(path.Dir(name), stateFolders...) && !overlaps(name, resolved)
 		})
 		if home != "" {
-			dirs = append(dirs, stateFolder(home, real))
+			dirs = append(dirs, stateFolder(home, resolved))
 		}
 	}
 	slices.Sort(dirs)
@@ -166,6 +169,7 @@ func isLocalState(file string, shared []string) bool {
 	return !volatile && !isIn(file, shared...)
 }
 
+// overlaps reports whether dir is inside a shared folder, or contains one.
 func overlaps(dir string, shared []string) bool {
 	return slices.ContainsFunc(shared, func(s string) bool { return isIn(dir, s) || isIn(s, dir) })
 }

@@ -29,7 +29,9 @@ type Mount struct {
 
 // service is a service of the new configuration.
 type service struct {
+	// SurveyRequest is what the nodes are asked about the service: its units, its new mounts and the shared folders.
 	SurveyRequest
+	// id is the full name, such as "service:web", and name is "web".
 	id, name string
 	isNew    bool
 	// addresses are those that move with it.
@@ -64,7 +66,8 @@ func mountsOf(services ...*resource.Node) (all []Mount) {
 	return all
 }
 
-// describeService returns a service without its Mounts. claims are those of the whole set.
+// describeService returns a service without its Mounts. claims are those of the whole set: each names systemd
+// units that only the cluster may start, and the services that they belong to.
 func describeService(set *resource.Set, claims []rivals.Claim, top *resource.Node) service {
 	s := service{id: top.ID(), name: top.Resource.Name(), addresses: top.Addresses()}
 	for _, c := range claims {
@@ -75,7 +78,9 @@ func describeService(set *resource.Set, claims []rivals.Claim, top *resource.Nod
 	for _, m := range mountsOf(set.Tree...) {
 		s.Shared = append(s.Shared, m.Dir)
 	}
-	if top.Instances() != 0 { // Each instance of a clone has state of its own.
+	// The survey reports state outside Shared, because it would not move with the service. Each instance of a clone is
+	// meant to have state of its own, so for a clone no folder is reported.
+	if top.Instances() != 0 {
 		s.Shared = []string{"/"}
 	}
 	return s
@@ -85,7 +90,9 @@ func describeService(set *resource.Set, claims []rivals.Claim, top *resource.Nod
 // a service loses.
 func handedOver(old, next *config.Config) (all []service, warnings []string) {
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
-	known, remaining, claims := mountsOf(before.Tree...), mountsOf(after.Tree...), rivals.Claims(after, "")
+	known, remaining := mountsOf(before.Tree...), mountsOf(after.Tree...)
+	const allNodes = ""
+	claims := rivals.Claims(after, allNodes)
 	for _, top := range after.Tree {
 		was, mounts := before.ByID(top.ID()), newMounts(top, known)
 		known = append(known, mounts...) // Services can share a mount.
@@ -102,6 +109,7 @@ func handedOver(old, next *config.Config) (all []service, warnings []string) {
 				s.nodes = append(s.nodes, n.Name)
 			}
 		}
+		// An existing application has to start on the node that has its data. A clone has no such node.
 		needsPlace := s.Units != nil && top.Instances() == 0
 		if mounts != nil || needsPlace {
 			all = append(all, s)
@@ -110,6 +118,7 @@ func handedOver(old, next *config.Config) (all []service, warnings []string) {
 	return all, warnings
 }
 
+// newMounts returns the mounts of a service that match no known mount in both source and mount point.
 func newMounts(top *resource.Node, known []Mount) (added []Mount) {
 	for _, m := range mountsOf(top) {
 		sameSource := func(k Mount) bool { return k.Source() == m.Source() }
@@ -125,6 +134,7 @@ func newMounts(top *resource.Node, known []Mount) (added []Mount) {
 	return added
 }
 
+// droppedMounts warns of each mount point that a service had, and that is not among the remaining ones.
 func droppedMounts(was *resource.Node, remaining []Mount) (warnings []string) {
 	for _, m := range mountsOf(was) {
 		if !slices.ContainsFunc(remaining, func(k Mount) bool { return k.Dir == m.Dir }) {

@@ -36,7 +36,7 @@ const (
 	greetLimit = 10 * time.Second
 )
 
-// errNoInvitation follows the name of a host.
+// errNoInvitation is the end of a sentence that begins with the name of the inviting host.
 var errNoInvitation = errors.New(`has no open invitation: check the name, or run "haobox node invite" there`)
 
 // Claim makes the invitation this machine's, so that its token is of no use to whoever has seen it. Call it before
@@ -50,7 +50,8 @@ func (j Joiner) Claim(ctx context.Context, env platform.Env) {
 	_, _, _ = j.greet(ctx) // Join greets again, and reports the error.
 }
 
-// claim returns what shows that a later attempt comes from this machine. Each token gets another one.
+// claim returns this machine's claim for the token: a hash of the token and of claimFile, which it creates if need be.
+// So a later attempt from this machine has the same claim, and each token has another one.
 func (j Joiner) claim() (string, error) {
 	key, err := j.Env.FS.ReadFile(claimFile)
 	empty := err == nil && len(key) == 0
@@ -76,34 +77,40 @@ type route struct {
 	from, reached netip.Addr
 }
 
-// greet claims the token. It returns the way on which that has worked, and what authenticates further calls.
+// greet claims the token at the inviting node, with the remote operation Claim. It returns the route on which that has
+// worked, and the Visit that authenticates further calls. After a refusal, it tries another port and other source
+// addresses.
 func (j Joiner) greet(ctx context.Context) (r route, v Visit, err error) {
 	r = route{host: j.Host, port: cmp.Or(j.Port, peer.Port), token: j.Invitation}
 	v = Visit{Secret: j.Invitation.Secret, Attempt: rand.Text()}
 	if v.Claim, err = j.claim(); err != nil {
 		return r, v, err
 	}
-	first := rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
+	// inviter reads r at each call, so it follows the changes of r.port and r.from below.
+	inviter := rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
 		conn, err := r.connect(ctx)
 		if err == nil {
 			r.reached = conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
 		}
 		return conn, err
 	})
-	claimed, refusal := Claim.Call(ctx, first, v)
+	claimed, refusal := Claim.Call(ctx, inviter, v)
 	if errors.Is(refusal, errNoInvitation) && j.Port == 0 {
+		// An inviting node without systemd listens on SparePort. If nothing answers there, the first refusal stands.
 		r.port = SparePort
-		if spare, err := Claim.Call(ctx, first, v); !errors.Is(err, rpc.ErrUnreachable) {
+		spare, err := Claim.Call(ctx, inviter, v)
+		if !errors.Is(err, rpc.ErrUnreachable) {
 			claimed, refusal = spare, err
 		}
 	}
 	if refusal == nil {
 		return r, v, nil
 	}
-	// The route to the host may begin at another address than the node's.
+	// The invitation may be bound to addresses of this node, which the refusal lists in claimed.From. The kernel may
+	// have chosen another source address, so try each of those.
 	for _, expected := range claimed.From {
-		r.from, _ = netip.ParseAddr(expected) // With zero, the first attempt is repeated.
-		if _, err := Claim.Call(ctx, first, v); err == nil {
+		r.from, _ = netip.ParseAddr(expected) // If it is invalid, the kernel chooses again.
+		if _, err := Claim.Call(ctx, inviter, v); err == nil {
 			return r, v, nil
 		}
 	}
@@ -129,9 +136,9 @@ func (r route) explain(err error) error {
 	return fmt.Errorf("talk to %s: %w; you can run the command again", r.host, err)
 }
 
-// dialer returns one for connections from an address, which may be zero.
+// dialer returns a dialer with the source address from. If that is zero, the kernel chooses.
 func dialer(from netip.Addr) *net.Dialer {
-	// Two attempts at a time, for IPv6 and IPv4, could not share the port.
+	// FallbackDelay -1 turns off parallel attempts for IPv6 and IPv4, which could not share the privileged port.
 	return &net.Dialer{
 		Timeout: greetLimit, FallbackDelay: -1, LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0)),
 	}

@@ -48,7 +48,8 @@ func (g *Guests) TLS(ctx context.Context) (*tls.Config, error) {
 		Certificates: []tls.Certificate{{Certificate: [][]byte{pair.Certificate}, PrivateKey: key}}}, nil
 }
 
-// Handler serves the guest at an address. It calls admitted when that has shown a valid token.
+// Handler serves the guest at an address. It calls admitted before it passes on a call with a valid token, so that the
+// listener stops treating the connection as a stranger's.
 func (g *Guests) Handler(from netip.AddrPort, admitted func()) http.Handler {
 	return http.MaxBytesHandler(rpc.Handler(guest{g, from, admitted}), maxRequest)
 }
@@ -60,7 +61,9 @@ type guest struct {
 	admitted func()
 }
 
-// Call implements rpc.Endpoint. Until the token has proved valid, the worker gets nothing but the token and the claim.
+// Call implements rpc.Endpoint. It authenticates each call by first sending the operation Claim to the worker, with
+// nothing but the guest's credentials: the token's Secret, and the Claim by which the guest has made the token its
+// own. Only then does the worker see the rest of the input.
 func (g guest) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	var v Visit
 	// The address must be valid, because the worker would take a call without one for that of root.
@@ -71,7 +74,7 @@ func (g guest) Call(ctx context.Context, r rpc.Request, progress func(string)) (
 	proof, _ := json.Marshal(Visit{Secret: v.Secret, Claim: v.Claim}) // It has only texts.
 	reply, err := g.strangers.Call(ctx, rpc.Request{Operation: Claim.Name, Input: proof, Origin: origin}, progress)
 	valid := err == nil && reply.Error == nil
-	if !valid || r.Operation == Claim.Name {
+	if !valid || r.Operation == Claim.Name { // If the guest has asked for Claim itself, this is its answer.
 		return reply, err
 	}
 	g.admitted()

@@ -66,7 +66,8 @@ type Terms struct {
 	From string `json:"from,omitempty"`
 	// ValidSeconds is how long the token is valid. 0 means an hour.
 	ValidSeconds float64 `json:"valid_seconds,omitempty"`
-	// Secret asks for a token that is not for a command line. It needs no privileged source port.
+	// Secret asks for a token that is kept off command lines, where other users could see it. Any other token is
+	// accepted only from a privileged source port.
 	Secret bool `json:"secret,omitempty"`
 	// Force adds the node whatever the checks of a change find. Its fencing must still work.
 	Force bool `json:"force,omitempty"`
@@ -92,7 +93,7 @@ type Ticket struct {
 type JoinRequest struct {
 	setup.NewNode
 	Particulars
-	// Host has made the token.
+	// Host is the node that has made the token.
 	Host string `json:"host"`
 	// RicciHost is where the console reaches that node. It is used if Host has no address here.
 	RicciHost string `json:"ricci_host,omitempty"`
@@ -112,7 +113,8 @@ type Particulars struct {
 
 // Visit is the input of all operations for guests.
 type Visit struct {
-	// Secret and Claim authenticate the guest. See truststore.Visitor.
+	// Secret and Claim authenticate the guest. Secret comes from the token. Claim ties the token to the first machine
+	// that uses it.
 	Secret string `json:"secret"`
 	Claim  string `json:"claim"`
 	// Attempt is a random text that ties Fetch and Report to their Enter.
@@ -140,7 +142,7 @@ type Offered struct {
 	// Inviter is the node that answers, and Node the one that is invited, or "" for any.
 	Inviter string `json:"inviter"`
 	Node    string `json:"node,omitempty"`
-	// Files lack the key.
+	// Files are the cluster's files, without corosync's key.
 	Files setup.Files `json:"files"`
 }
 

@@ -21,12 +21,15 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// socketUnit starts ricci for the first client. It is active while the cluster is running.
+// socketUnit starts ricci, the daemon that a joining node talks to, for its first client. The unit is active while the
+// cluster is running.
 const socketUnit = "haobox-ricci.socket"
 
-// Invite is the handler of the operation Invite.
+// Invite creates a token with which another machine can join the cluster, and makes sure that this node listens for
+// it. It returns the command to run on that machine.
 func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
-	env, valid := s.node.Env, cmp.Or(time.Duration(terms.ValidSeconds*float64(time.Second)), Lifetime)
+	env := s.node.Env
+	valid := cmp.Or(time.Duration(terms.ValidSeconds*float64(time.Second)), Lifetime)
 	if valid < 0 {
 		return Ticket{}, rpc.Errorf(rpc.Invalid, "the token's lifetime must not be negative")
 	}
@@ -57,24 +60,27 @@ func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
 	if err != nil {
 		return Ticket{}, err
 	}
-	i, err := truststore.Invite(env, conf, guest, valid)
+	token, err := truststore.Invite(env, conf, guest, valid)
 	if err != nil {
 		return Ticket{}, err
 	}
-	t := Ticket{Host: local.Host(), Token: i.String(), Until: env.Clock.Now().Add(valid), Served: served}
+	t := Ticket{Host: local.Host(), Token: token.String(), Until: env.Clock.Now().Add(valid), Served: served}
+	// Host is this node's address, if cluster.conf has one. Show its name instead if that resolves to the same
+	// address. An address that does not parse matches nothing.
 	address, _ := netip.ParseAddr(local.Address)
 	if local.Address != "" && slices.Contains(setup.Resolve(ctx, env, local.Name), address) {
 		t.Host = local.Name
 	}
 	t.Join = "haobox join " + t.Host
-	if !terms.Secret {
+	if !terms.Secret { // A secret token must stay off command lines, where other users could see it.
 		t.Join += " " + t.Token
 	}
 	if guest.New && len(local.AltNames) > 0 {
 		rpc.Progress(ctx, `Add "--altname ADDRESS" to the command for each additional link of the cluster.`)
 	}
 	names := append(local.Names(), guest.From...)
-	missing, _ := firewall.Check(ctx, env, names, []string{fmt.Sprint(peer.Port, "/tcp")}) // Unknown is not blocked.
+	// This is only a hint, so a firewall that cannot be asked counts as open.
+	missing, _ := firewall.Check(ctx, env, names, []string{fmt.Sprint(peer.Port, "/tcp")})
 	if missing != nil {
 		t.Blocked = firewall.Describe(missing)
 	}
@@ -83,7 +89,7 @@ func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
 
 // listen has systemd open ricci's port. It reports whether ricci answers there.
 func listen(ctx context.Context, env platform.Env) (served bool, err error) {
-	if !systemd.Running() || env.InFolder() { // No unit sees the files of a node that lives in a folder.
+	if !systemd.Running() || env.InFolder() { // systemd's units do not see a node with a relocated root.
 		return workerIsRunning(ctx, env), nil
 	}
 	if err := (systemd.Manager{}).Start(ctx, socketUnit); err != nil {
@@ -92,7 +98,7 @@ func listen(ctx context.Context, env platform.Env) (served bool, err error) {
 	return true, nil
 }
 
-// addresses returns those from which the node may come, or none for any.
+// addresses returns the addresses from which the invited node may connect. An empty result allows any address.
 func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Config) ([]string, error) {
 	names := []string{t.From}
 	switch node := conf.Node(t.Node); {
@@ -112,7 +118,7 @@ func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Con
 
 // localNode returns the entry of this node.
 func localNode(ctx context.Context, env platform.Env, conf *config.Config) (*config.Node, error) {
-	name, _ := localnode.LocalName(ctx, env, conf) // Without a name there is no node.
+	name, _ := localnode.LocalName(ctx, env, conf) // After an error, the lookup below finds no node.
 	n := conf.Node(name)
 	if n == nil {
 		return nil, fmt.Errorf("this machine is not a node of cluster %s: run this on one of its nodes", conf.Name)

@@ -1,7 +1,10 @@
 // This file has the handlers with which the inviting node serves a machine that joins, the "guest". The guest calls:
-//  1. Claim, which binds the token to that machine, and Offer, which returns cluster.conf for its checks.
+//  1. Claim, which binds the token to that machine, and Offer, which returns the files for its checks.
 //  2. Enter, which adds the guest to cluster.conf, and returns only when it is a member or has been withdrawn again.
 //  3. While Enter is waiting: Fetch for its files, and Report to say whether it has started.
+//
+// A node's "entry" is its element in cluster.conf. A guest that has one already is "known" (Visit.Known), and Enter
+// adds nothing for it. Only an invitation with Guest.New lets a guest add an entry.
 
 package invitation
 
@@ -35,8 +38,9 @@ const (
 	memberPause, fetchPause = 100 * time.Millisecond, 10 * time.Millisecond
 	// reportLimit is how long a node may take to start, or to give up.
 	reportLimit = setup.StartLimit + 2*setup.StopLimit
-	// silenceLimit is how long the entry of a node stays whose "haobox join" has ended without a word: systemd may
-	// be starting the cluster there. Our choice: twice the wait of haobox-config.service for the other nodes.
+	// silenceLimit is how long Enter waits for the guest to become a member, after its report or after it has fallen
+	// silent. systemd may still be starting the cluster there. Our choice: twice the wait of haobox-config.service for
+	// the other nodes.
 	silenceLimit = 20 * time.Second
 	// changeLimit bounds adding or withdrawing an entry. Our choice.
 	changeLimit = 3 * time.Minute
@@ -46,7 +50,7 @@ const (
 type Inviter struct {
 	node clusterops.Local
 	// joining is held from the adding of a node until it is a member or withdrawn. Two nodes that are both missing
-	// could cost the cluster its quorum.
+	// could cost the cluster its quorum. It is a channel, which is not empty while it is held.
 	joining lock
 	// waiting is the Enter that waits for its node to start, or nil.
 	waiting atomic.Pointer[attempt]
@@ -106,12 +110,12 @@ func (s *Inviter) Offer(ctx context.Context, in Visit) (Offered, error) {
 	if err != nil {
 		return Offered{}, err
 	}
-	f.Key = nil
+	f.Key = nil // The guest needs the secrets to try its fencing, but gets corosync's key only with its entry.
 	return Offered{Inviter: v.inviter, Node: v.guest.Node, Files: f}, nil
 }
 
-// Enter is the handler of the operation Enter. It withdraws the entry of a node that does not become a member, also
-// if the guest has gone.
+// Enter is the handler of the operation Enter. It withdraws the entry of a node that does not become a member, also if
+// the guest has gone. It returns files only to a known guest that will not start; all others use Fetch.
 func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err error) {
 	if len(s.joining) > 0 {
 		rpc.Progress(ctx, "waiting until another node has joined")
@@ -135,7 +139,7 @@ func (s *Inviter) Enter(ctx context.Context, in Visit) (none setup.Files, err er
 	if otherHost || otherEntry {
 		return none, fmt.Errorf("the token is for node %s", v.guest.Node)
 	}
-	if in.Known && in.NoStart {
+	if in.Known && in.NoStart { // The guest only wants its files.
 		const final = true
 		return v.handOver(ctx, name, final)
 	}
@@ -201,7 +205,8 @@ func (s *Inviter) attemptOf(in Visit) *attempt {
 	return nil
 }
 
-// Fetch is the handler of the operation Fetch.
+// Fetch is the handler of the operation Fetch. The guest calls it alongside Enter, so it waits until that Enter has
+// the files ready. Only a caller with the same secret and attempt gets them.
 func (s *Inviter) Fetch(ctx context.Context, in Visit) (none setup.Files, err error) {
 	for range platform.Poll(ctx, s.node.Env.Clock, fetchPause, platform.NoLimit) {
 		if a := s.attemptOf(in); a != nil {
@@ -283,6 +288,7 @@ func (v *visit) files(ctx context.Context) (setup.Files, error) {
 	if err != nil {
 		return setup.Files{}, err
 	}
+	// The cluster runs on this node if Status succeeds.
 	if _, err := localnode.Status(ctx, v.Env); err == nil {
 		doc, err := v.Config(ctx)
 		if err != nil {

@@ -3,6 +3,9 @@
 //  2. Enter adds the machine to cluster.conf. This call stays open in the background until the end.
 //  3. Fetch gets the files, with the key. The machine writes them and starts the cluster.
 //  4. Report says whether that has worked. If not, the inviting node withdraws the entry.
+//
+// A Visit is the input of each of these calls, and a route is the address and token with which they are made. With the
+// option NoStart, a machine that cluster.conf already lists only gets its files, and does not start the cluster.
 
 package invitation
 
@@ -29,7 +32,7 @@ type Joiner struct {
 	setup.Options
 	// Trust is for a fence device whose certificate the cluster does not know.
 	Trust setup.Trust
-	// Host has made the invitation, and listens on Port. 0 means ricci's port, or else SparePort.
+	// Host has made the invitation, and listens on Port. With Port 0, ricci's port is tried first, and then SparePort.
 	Host       string
 	Port       int
 	Invitation truststore.Token
@@ -63,13 +66,13 @@ func JoinOn(node *configapply.Node) func(context.Context, JoinRequest) (setup.Re
 // back what they have done, and the token stays good. On a node of that cluster, Join does what is left to do.
 func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 	var none setup.Result
-	own, err := setup.OwnConfig(j.Env)
+	own, err := setup.OwnConfig(j.Env) // It is nil if this machine has no cluster.conf.
 	if err == nil && !j.NoStart {
 		err = j.CheckInstalled(ctx)
 	}
 	startsFresh := own == nil && !j.NoStart
 	if err == nil && startsFresh {
-		err = j.CheckVacant(ctx)
+		err = j.CheckVacant(ctx) // Its corosync must not belong to another cluster.
 	}
 	if err != nil {
 		return none, err
@@ -102,7 +105,8 @@ func (j Joiner) Join(ctx context.Context) (setup.Result, error) {
 	}
 	e := j.enter(ctx, way, v)
 	defer e.leave()
-	return j.start(ctx, e, offer.Inviter, own != nil && v.Known)
+	wasNode := own != nil && v.Known
+	return j.start(ctx, e, offer.Inviter, wasNode)
 }
 
 // copyFiles gets and writes the files of a node that is in cluster.conf.
@@ -119,7 +123,7 @@ func (j Joiner) copyFiles(ctx context.Context, way route, v Visit) (setup.Result
 	return setup.ResultOf(conf, v.Entry.Name, setup.NotStarted), f.Write(ctx, j.Env)
 }
 
-// configWith returns the configuration of f, which must have a node.
+// configWith returns the cluster.conf among the files f. It fails unless that has the given node.
 func (j Joiner) configWith(f setup.Files, node string) (*config.Config, error) {
 	conf, err := f.Config()
 	if err != nil {
@@ -209,8 +213,10 @@ func (j Joiner) start(ctx context.Context, e *entering, inviter string, wasNode 
 		return none, err
 	}
 	if err != nil {
-		done, fault := j.Retreat(ctx, f)
-		if done {
+		// Retreat stops the node and removes its files, unless it has got quorum after all. The inviting node may
+		// withdraw the entry only if that has succeeded.
+		retreated, fault := j.Retreat(ctx, f)
+		if retreated {
 			const gaveUp = true
 			reportErr := e.report(context.WithoutCancel(ctx), gaveUp)
 			fault = cmp.Or(reportErr, fault)
@@ -273,56 +279,57 @@ func (j Joiner) resume(ctx context.Context, own *config.Config) (setup.Result, e
 	return j.prove(ctx, own, local.Name, nil)
 }
 
-// check finds all that would keep this machine out of the offered cluster, and adds its entry to r. own is the
+// check finds all that would keep this machine out of the offered cluster, and returns v with its entry. own is the
 // cluster.conf that this machine already has, or nil.
-func (j Joiner) check(ctx context.Context, way route, r Visit, offer Offered, own *config.Config) (Visit, error) {
+func (j Joiner) check(ctx context.Context, way route, v Visit, offer Offered, own *config.Config) (Visit, error) {
 	f := offer.Files
 	conf, err := j.configWith(f, offer.Inviter)
 	if err != nil {
-		return r, err
+		return v, err
 	}
 	if own != nil && own.Name != conf.Name {
-		return r, setup.Taken(j.Env, own)
+		return v, setup.Taken(j.Env, own)
 	}
 	if conf.Quorumd != nil && !j.NoStart {
 		err = j.QuorumDisk.Find(conf.Quorumd)
 		if err != nil {
-			return r, fmt.Errorf("cluster %s has a quorum disk, and on this machine %w: attach the disk, and "+
+			return v, fmt.Errorf("cluster %s has a quorum disk, and on this machine %w: attach the disk, and "+
 				"run the command again", conf.Name, err)
 		}
 		err = j.QuorumDisk.CheckWatchdog(conf.Quorumd)
 		if err != nil {
-			return r, fmt.Errorf("cluster %s needs a watchdog, and on this machine %w", conf.Name, err)
+			return v, fmt.Errorf("cluster %s needs a watchdog, and on this machine %w", conf.Name, err)
 		}
 	}
 	name, err := j.knownAs(ctx, conf)
 	if err != nil {
-		return r, err
+		return v, err
 	}
-	r.Entry.Name, r.Known, r.NoStart = name, name != "", j.NoStart
-	if r.Known {
+	v.Entry.Name, v.Known, v.NoStart = name, name != "", j.NoStart
+	if v.Known {
 		err = j.checkKnown(conf, offer, name)
 	} else {
-		r.Entry, err = j.checkNew(ctx, way, conf, offer)
+		v.Entry, err = j.checkNew(ctx, way, conf, offer)
 		if err == nil {
-			err = j.addTo(ctx, &f, conf, &r.Entry, offer.Inviter)
+			err = j.addTo(ctx, &f, conf, &v.Entry, offer.Inviter)
 		}
 	}
 	if err != nil {
-		return r, err
+		return v, err
 	}
 	if j.NoStart {
-		return r, nil
+		return v, nil
 	}
-	err = j.TryOwn(ctx, f, r.Entry.Name)
+	// Ask the fence devices about this machine, and about the inviting node.
+	err = j.TryOwn(ctx, f, v.Entry.Name)
 	if err == nil {
 		err = setup.Try(ctx, j.Env, f, offer.Inviter)
 	}
-	if err == nil && !r.Known {
+	if err == nil && !v.Known {
 		j.Sayf("adding node %s with the address %s to cluster %s",
-			r.Entry.Name, cmp.Or(r.Entry.Address, r.Entry.Name), conf.Name)
+			v.Entry.Name, cmp.Or(v.Entry.Address, v.Entry.Name), conf.Name)
 	}
-	return r, err
+	return v, err
 }
 
 // checkKnown checks the join of a machine that cluster.conf already has under that name.
@@ -426,6 +433,8 @@ func (j Joiner) knownAs(ctx context.Context, conf *config.Config) (string, error
 
 // newEntry returns the entry of a new node, whose address reaches that of the inviting node.
 func (j Joiner) newEntry(ctx context.Context, way route, inviter *config.Node) (setup.Entry, error) {
+	// The cluster will use the inviting node's address from cluster.conf, which need not be the one that we have
+	// called.
 	peer := way.reached
 	if all := setup.Resolve(ctx, j.Env, inviter.Host()); len(all) > 0 && !slices.Contains(all, peer) {
 		peer = all[0]

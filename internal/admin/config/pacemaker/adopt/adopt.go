@@ -54,7 +54,9 @@ func (p Plan) id() string {
 	return fmt.Sprintf("plan-%x", sum[:3])
 }
 
-// settings returns what rgmanager must find at its first start, as decisions that were made at a time.
+// settings returns the saved decisions that rgmanager must find at its first start: maintenance mode, the nodes on
+// standby, and the frozen and disabled services. at is their time. The end of maintenance mode, api.AdoptionEnd, is a
+// far-off date by which the daemons recognize an adoption.
 func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 	var all state.Settings
 	add := func(what state.SettingKind, name string) {
@@ -67,11 +69,14 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 		add(state.SettingStandby, node)
 	}
 	for _, service := range conf.Outline().Tree {
-		name, what := service.ID(), state.SettingFrozen
-		if !slices.Contains(p.Frozen, name) {
-			if service.Service().Autostart {
-				continue
-			}
+		name := service.ID()
+		var what state.SettingKind
+		switch {
+		case slices.Contains(p.Frozen, name):
+			what = state.SettingFrozen
+		case service.Service().Autostart:
+			continue
+		default:
 			// A service without autostart is disabled when maintenance mode ends. Disable it now, so that it
 			// does not wait for that.
 			what = state.SettingDisabled
@@ -80,7 +85,7 @@ func (p Plan) settings(conf *config.Config, at time.Time) state.SavedSettings {
 			add(what, name)
 			continue
 		}
-		for _, n := range conf.Nodes {
+		for _, n := range conf.Nodes { // A clone has the setting once for each instance.
 			add(what, resource.InstanceName(name, n.Name))
 		}
 	}
@@ -122,7 +127,9 @@ func unmarked(c *cib.CIB, value string) (names []string) {
 	return names
 }
 
-// lastingAttributes returns what agents and people have saved in the CIB, unless cluster.conf has it.
+// lastingAttributes returns the permanent attributes that agents and people have saved in the CIB: first those of the
+// whole cluster, and then those of each node. It leaves out the ones that cluster.conf has, and the property set
+// cib-bootstrap-options, which holds Pacemaker's own options.
 func lastingAttributes(c *cib.CIB, conf *config.Config) (all []api.Attribute) {
 	for _, set := range c.Configuration.Child("crm_config").ChildrenNamed("cluster_property_set") {
 		for _, pair := range set.ChildrenNamed("nvpair") {

@@ -88,9 +88,11 @@ func checkDLM(files platform.FS, pid int) error {
 	if err != nil {
 		return fmt.Errorf("read the PATH of dlm_controld: %w", err)
 	}
+	// Each variable ends with a NUL byte. With one more in front, the first variable is found like the others.
 	_, search, _ := strings.Cut("\x00"+string(environ), "\x00PATH=")
 	search, _, _ = strings.Cut(search, "\x00")
 	folders, ours := strings.Split(search, ":"), path.Dir(sharedstorage.DLMRelay)
+	// The folder of the relay must come before any folder that has Pacemaker's command. The relay need not exist yet.
 	first := slices.IndexFunc(folders, func(folder string) bool {
 		_, err := files.Stat(path.Join(folder, ocf.DLMFenceCommand))
 		return folder == ours || err == nil

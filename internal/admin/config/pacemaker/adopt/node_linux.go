@@ -1,5 +1,9 @@
 // This file has what an adoption and its undoing both need: the commands of Pacemaker and systemd, and the progress of
 // this node. The progress is saved after each step, so that an interrupted command can be run again.
+//
+// An adoption hands a running cluster over from Pacemaker to haobox, without stopping its services. The CIB is
+// Pacemaker's configuration and status. Each node shows the others how far it is by its "mark", a node attribute in
+// the CIB that is transient: it lasts until the next reboot.
 
 package adopt
 
@@ -69,13 +73,14 @@ type progress struct {
 	Earlier state.Setting `json:"earlier,omitzero"`
 }
 
-// run is one command on this node.
+// run is one execution of the command on this node, with the progress that earlier ones have saved.
 type run struct {
 	setup.Machine
 	progress progress
 }
 
-// begin keeps other commands of this node out until end is called.
+// begin checks that the command can work on this node, and loads the saved progress. It takes a lock that keeps other
+// such commands out until end is called.
 func begin(ctx context.Context, m setup.Machine) (r *run, end func(), err error) {
 	if !systemd.Running() {
 		return nil, nil, errors.New("systemd is not running here: run this on a node of the cluster")
@@ -157,7 +162,7 @@ func (r *run) isFinal() (bool, error) {
 		return false, nil
 	}
 	last, err := r.savedMaintenance()
-	decidedSince := last.MadeAt != 0 && last != r.progress.Earlier
+	decidedSince := last.MadeAt != 0 && last != r.progress.Earlier // MadeAt is 0 if no setting is saved.
 	return decidedSince && last.Until != api.AdoptionEnd, err
 }
 
@@ -171,7 +176,7 @@ func (r *run) savedMaintenance() (state.Setting, error) {
 // output runs a command, and returns its standard output.
 func (r *run) output(ctx context.Context, args ...string) ([]byte, error) {
 	var out bytes.Buffer
-	complaint := &platform.Head{Limit: 400}
+	complaint := &platform.Head{Limit: 400} // It keeps the first bytes of standard error, for the message.
 	res, err := r.Env.Runner.Run(ctx, platform.Cmd{
 		Path: args[0], Args: args, Stdout: &out, Stderr: complaint, Limit: commandLimit,
 	})
@@ -183,7 +188,7 @@ func (r *run) output(ctx context.Context, args ...string) ([]byte, error) {
 	case err == nil && !res.OK():
 		err = errors.New(cmp.Or(state.OneLine(complaint.String()), fmt.Sprint("status ", res.ExitCode)))
 	}
-	if err != nil { // Later arguments may be values of attributes.
+	if err != nil { // The message has only three words of the command, because later ones may be confidential values.
 		return nil, fmt.Errorf("%s: %w", strings.Join(args[:min(len(args), 3)], " "), err)
 	}
 	return out.Bytes(), nil
@@ -240,14 +245,15 @@ func (r *run) setTransient(ctx context.Context, name, value string) error {
 	return err
 }
 
-// dropMark removes this node's attribute. It works also when ctx has ended.
+// dropMark removes this node's mark. It works also when ctx has ended, so that an interrupted command can clean up.
 func (r *run) dropMark(ctx context.Context) error {
 	_, err := r.output(context.WithoutCancel(ctx),
 		"crm_attribute", "--name", mark, "--node", r.progress.Node, "--lifetime", "reboot", "--delete")
 	return err
 }
 
-// await calls check until that fails, or names nothing that is missing.
+// await polls check until it fails or returns "" as missing, for at most waitLimit. It tells the user what is missing
+// whenever that changes.
 func (r *run) await(ctx context.Context, check func() (missing string, err error)) error {
 	told := ""
 	for range platform.Poll(ctx, r.Env.Clock, pollInterval, waitLimit) {

@@ -1,4 +1,7 @@
 // This file looks after the programs that stay when Pacemaker goes: sbd and corosync-qdevice.
+//
+// sbd fences through shared disks. Each node watches a slot there, and resets itself when another node writes a
+// "poison pill" into it. Without a disk, sbd relies on Pacemaker to tell it when to reset the node.
 
 package adopt
 
@@ -16,14 +19,16 @@ import (
 
 const qdeviceUnit = "corosync-qdevice.service"
 
-// checkSBD returns why this node's sbd would not do without Pacemaker, or nil.
+// checkSBD returns why this node's sbd would not work without Pacemaker, or nil.
 func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 	units, err := systemd.Manager{}.Describe(ctx, sbd.Unit)
 	if err != nil {
 		return fmt.Errorf("ask systemd for %s: %w", sbd.Unit, err)
 	}
-	diskless := units[0].Up() && len(sbd.Configured(r.Env.FS)) == 0
-	if diskless && conf.SBDSlots(conf.Node(r.progress.Node)) == nil {
+	unit := units[0] // Describe returns one for each name, even if it does not exist.
+	diskless := unit.Up() && len(sbd.Configured(r.Env.FS)) == 0
+	fencedByPill := conf.SBDSlots(conf.Node(r.progress.Node)) != nil
+	if diskless && !fencedByPill {
 		return errors.New("sbd is running here without a disk, which needs Pacemaker: " + cib.WatchdogOnlySteps)
 	}
 	err = daemon.CheckSBD(ctx, r.Env, conf, r.progress.Node)
@@ -31,7 +36,7 @@ func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 	case err != nil:
 		return fmt.Errorf("a poison pill might not reset this node: %w; fix that node by node "+
 			"(docs/how-to/migrate/sbd.md)", err)
-	case conf.SBDSlots(conf.Node(r.progress.Node)) != nil && units[0].File != "enabled":
+	case fencedByPill && unit.File != "enabled":
 		return errors.New(`sbd would not start after a boot: run "systemctl enable sbd"`)
 	}
 	return nil
@@ -40,7 +45,7 @@ func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 // checkSBDDisks returns an error if the stop of Pacemaker could reset this node. While Pacemaker is running, sbd
 // tolerates the loss of its disks. Without Pacemaker it resets the node, so the disks must be readable first.
 func (r *run) checkSBDDisks(ctx context.Context) error {
-	if sbd.Daemon(r.Env.FS) == "" {
+	if sbd.Daemon(r.Env.FS) == "" { // sbd is not running.
 		return nil
 	}
 	conf, err := r.config()
@@ -48,7 +53,9 @@ func (r *run) checkSBDDisks(ctx context.Context) error {
 		return err
 	}
 	err = daemon.CheckSBD(ctx, r.Env, conf, r.progress.Node)
-	if devices := sbd.Configured(r.Env.FS); err == nil && len(devices) > 0 { // Also if no method uses them.
+	// CheckSBD covers only the disks that a fence method uses, but sbd watches all that it is configured with.
+	devices := sbd.Configured(r.Env.FS)
+	if err == nil && len(devices) > 0 {
 		_, err = sbd.Client{Env: r.Env}.Read(ctx, devices)
 	}
 	if err != nil {
@@ -57,7 +64,7 @@ func (r *run) checkSBDDisks(ctx context.Context) error {
 	return nil
 }
 
-// restoreQdevice starts corosync-qdevice, which has ended if corosync has.
+// restoreQdevice starts corosync-qdevice if the cluster has a quorum device, because it stops whenever corosync does.
 func (r *run) restoreQdevice(ctx context.Context) error {
 	conf, err := r.config()
 	if err != nil || conf.Qdevice == nil {

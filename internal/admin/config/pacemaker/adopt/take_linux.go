@@ -1,12 +1,14 @@
 // This file takes a node over from Pacemaker, while the resources keep running. The steps are:
 //   1. agree: check this node, make the plan (mainly the new cluster.conf), and wait until all nodes have the same.
-//     The CIB carries that agreement, in a node attribute and a cluster property that are both named mark.
+//     Pacemaker's database, the CIB, carries that agreement. Each node puts the ID of its plan into a node attribute,
+//     and when all are equal, the ID goes into a cluster property. The constant mark is the name of both.
 //   2. beginMaintenance: put Pacemaker into maintenance mode, and save its attributes.
 //   3. replacePacemaker: stop Pacemaker, and write the files of haobox.
 //   4. startInMaintenance: start haobox in its own maintenance mode, in which it only checks the services.
 //
-// r.progress.Step is saved on disk, so a second run continues where the first has stopped. The adoption can be undone
-// until an administrator turns maintenance mode off; then it is final.
+// The first three steps save their progress on disk, as stepReady, stepTaking and stepTaken, so a second run continues
+// where the first has stopped. The adoption can be undone until an administrator turns maintenance mode off; then it
+// is final.
 
 package adopt
 
@@ -105,6 +107,7 @@ func (r *run) agree(ctx context.Context, importer Importer) error {
 		}
 	}
 	id := r.progress.Plan.id()
+	// await repeats the function until it fails, or returns "" because there is nothing left to wait for.
 	err = r.await(ctx, func() (string, error) {
 		c, err := r.readCIB(ctx)
 		switch {
@@ -150,7 +153,8 @@ func (r *run) getReady(ctx context.Context, c *cib.CIB, importer Importer) error
 	if err != nil {
 		return fmt.Errorf("ask systemd for %s: %w", pacemakerUnit, err)
 	}
-	earlier, _ := r.savedMaintenance() // A file that cannot be read is replaced too.
+	// Remember this node's setting of maintenance mode from before the adoption. An unreadable file counts as none.
+	earlier, _ := r.savedMaintenance()
 	r.progress = progress{Plan: plan, AtBoot: units[0].File == "enabled", Earlier: earlier}
 	err = r.askName(ctx)
 	if err == nil {
@@ -183,6 +187,7 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 	if err != nil {
 		return fmt.Errorf("ask systemd for the units of the cluster: %w", err)
 	}
+	// Describe returns one unit for each name, in their order, so the first is Pacemaker's.
 	if !units[0].Up() {
 		return fmt.Errorf("%s is not active: only a Pacemaker managed by systemd can be adopted", pacemakerUnit)
 	}
@@ -321,8 +326,8 @@ func (r *run) beginMaintenance(ctx context.Context) error {
 // checkMayStop returns nil if Pacemaker is in maintenance mode, or is no longer running. Otherwise its stop would stop
 // the resources. An earlier run may have been interrupted, and a person may have ended that mode since.
 func (r *run) checkMayStop(ctx context.Context) error {
-	c, unread := r.readCIB(ctx)
-	if unread == nil {
+	c, readErr := r.readCIB(ctx)
+	if readErr == nil {
 		if !c.Properties.Bool(maintenance, false) {
 			return errors.New("maintenance mode has ended, so Pacemaker must not stop")
 		}
@@ -336,7 +341,7 @@ func (r *run) checkMayStop(ctx context.Context) error {
 	if slices.Contains([]string{"inactive", "failed", "deactivating"}, unit["ActiveState"]) {
 		return nil
 	}
-	return fmt.Errorf("cannot tell whether Pacemaker is still in maintenance mode, so it must not stop: %w", unread)
+	return fmt.Errorf("cannot tell whether Pacemaker is still in maintenance mode, so it must not stop: %w", readErr)
 }
 
 // replacePacemaker stops Pacemaker, and writes our files. cluster.conf comes last: it lets the daemons start.
@@ -356,7 +361,7 @@ func (r *run) replacePacemaker(ctx context.Context) error {
 	}
 	err = r.checkKillMode(ctx)
 	if err == nil {
-		err = r.relayDLM()
+		err = r.relayDLM() // A running dlm_controld must ask fenced from now on, and no longer Pacemaker.
 	}
 	if err != nil {
 		return err
@@ -423,7 +428,8 @@ func (r *run) startInMaintenance(ctx context.Context) (api.Plan, error) {
 	return plan, err
 }
 
-// notAdopted says what is missing before maintenance mode can end. It fails if that needs a person.
+// notAdopted says what must still be waited for before maintenance mode can end, or returns "". It fails if that needs
+// a person.
 func notAdopted(ctx context.Context, daemons api.Client) (string, error) {
 	units, _ := systemd.Manager{}.Describe(ctx, fencedUnit, rgmanagerUnit) // Without an answer, none has failed.
 	if i := slices.IndexFunc(units, func(u platform.Unit) bool { return u.Active == "failed" }); i >= 0 {
@@ -441,13 +447,15 @@ func notAdopted(ctx context.Context, daemons api.Client) (string, error) {
 	var absent []string
 	for _, n := range s.Nodes {
 		switch {
-		case n.RGManager || n.QDisk:
+		case n.RGManager || n.QDisk: // The node is adopted, or is the quorum disk.
 			continue
 		case n.Local || n.Joining:
 			return "rgmanager on " + n.Name + ` to find its services ("haobox status" there has details)`, nil
 		}
 		absent = append(absent, n.Name)
 	}
+	// During an adoption, maintenance mode lasts until the special time AdoptionEnd. Any other time shows that
+	// somebody has ended the adoption.
 	if absent == nil && s.MaintenanceUntil.Unix() != api.AdoptionEnd {
 		return "", ErrFinal
 	}

@@ -2,6 +2,10 @@
 //   1. stopDaemons stops haobox, unless the adoption is final because its maintenance mode has been turned off.
 //   2. restorePacemaker starts Pacemaker, which is still in its own maintenance mode.
 //   3. endMaintenance sets this node's attribute mark to markBack, and ends that mode once all nodes have done so.
+//
+// The nodes coordinate through the CIB, Pacemaker's replicated configuration. mark is the name of two things there: a
+// transient attribute of each node, and a property of the cluster that is set while an adoption is open. r.progress is
+// this node's saved record of how far it has come, so that an interrupted command can be run again.
 
 package adopt
 
@@ -41,6 +45,7 @@ func Undo(ctx context.Context, m setup.Machine) error {
 }
 
 func (r *run) undo(ctx context.Context) (err error) {
+	// In these two steps, Pacemaker may have stopped and haobox may be running.
 	if r.progress.Step == stepTaking || r.progress.Step == stepTaken {
 		err = r.stopDaemons(ctx)
 		if err != nil {
@@ -51,7 +56,7 @@ func (r *run) undo(ctx context.Context) (err error) {
 	if r.progress.Step == stepUndoing {
 		err = r.restorePacemaker(ctx)
 	} else {
-		_, err = r.readCIB(ctx) // Its error says best that Pacemaker does not run.
+		_, err = r.readCIB(ctx) // This only tests that Pacemaker runs: its error is clearer than that of askName.
 		if err == nil {
 			err = r.askName(ctx)
 		}
@@ -63,12 +68,12 @@ func (r *run) undo(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	err = r.dropMark(ctx)
+	err = r.dropMark(ctx) // The other nodes no longer wait for this node's attribute.
 	if err != nil {
 		return err
 	}
 	err = r.remove(api.AdoptedTransientFile, api.AdoptedAttributesFile, CIBFile, progressFile)
-	_ = r.Env.FS.Remove(path.Dir(progressFile)) // A person may have put files there.
+	_ = r.Env.FS.Remove(path.Dir(progressFile)) // This fails if a person has put files there, which then stay.
 	return err
 }
 
@@ -95,7 +100,9 @@ func (r *run) stopDaemons(ctx context.Context) error {
 		return err
 	}
 	units, err := systemd.Manager{}.Describe(ctx, clusterUnit)
-	if err == nil && units[0].Up() { // The node has booted. corosync stops too, and Pacemaker starts it again.
+	// Describe returns one unit for each name. clusterUnit is active only if the node has booted since the adoption.
+	// corosync must then stop too, and Pacemaker starts it again.
+	if err == nil && units[0].Up() {
 		err = r.systemctl(ctx, "stop "+clusterUnit+" corosync.service")
 	}
 	if err != nil {
@@ -126,6 +133,7 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 	for _, f := range revisions {
 		files = append(files, path.Join(revision.Dir, f.Name()))
 	}
+	// endRelay removes the script that the adoption may have installed for DLM.
 	err = errors.Join(r.remove(files...), r.endRelay())
 	if err != nil {
 		return err
@@ -138,7 +146,8 @@ func (r *run) restorePacemaker(ctx context.Context) error {
 	return r.restoreQdevice(ctx)
 }
 
-// endMaintenance takes the next step towards the end of the maintenance. It returns what that still waits for.
+// endMaintenance takes the next step towards the end of the maintenance. It returns what that still waits for, as
+// text for the user, or "" once the maintenance has ended. The caller repeats it until then.
 func (r *run) endMaintenance(ctx context.Context) (missing string, err error) {
 	const starting = "Pacemaker on this node"
 	c, err := r.readCIB(ctx)

@@ -35,6 +35,7 @@ type CIB struct {
 	// Faults are the elements that could not be resolved. They are left out of the fields above.
 	Faults []Fault
 
+	// elements and resources are indexed by ID. Of two elements with the same ID, the first counts.
 	elements  map[string]*xmldoc.Element
 	resources map[string]*Resource
 	// pending describes the actions without a result.
@@ -55,7 +56,7 @@ type Node struct {
 	Name, ID string
 	// Remote says that it is not a member of corosync.
 	Remote bool
-	// Online and Standby are as the status has them.
+	// Online is as the status has it. Standby says that the configuration or the status puts the node on standby.
 	Online, Standby bool
 	// Permanent and Utilization are its values in the configuration.
 	Permanent, Utilization Values
@@ -80,6 +81,7 @@ var lastMinor = map[int]int{1: 3, 2: 10, 3: 10, 4: 0}
 // ErrSchema means that validate-with names a schema that is not known.
 var ErrSchema = errors.New("only the schemas pacemaker-1.0 to pacemaker-4.0 are supported, as in Pacemaker 3.0")
 
+// parseSchema reads the value of validate-with. A file that names no version is read as the last schema of version 3.
 func parseSchema(name string) (s Schema, ok bool) {
 	if slices.Contains([]string{"", "none", "pacemaker-next"}, name) {
 		return Schema{3, 10}, true
@@ -178,7 +180,8 @@ func (c *CIB) Node(name string) *Node {
 	return nil
 }
 
-// Fencing reports whether the properties leave fencing on. The newer name beats the older one, as in Pacemaker 3.0.3.
+// Fencing reports whether the properties leave fencing on. Property also finds the newer name fencing-enabled, which
+// beats stonith-enabled, as in Pacemaker 3.0.3.
 func (c *CIB) Fencing() bool {
 	return Bool(c.Property("stonith-enabled").Value, true)
 }

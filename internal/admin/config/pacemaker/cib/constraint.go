@@ -69,6 +69,8 @@ type set struct {
 	elem *xmldoc.Element
 }
 
+// readConstraints fills Locations, Colocations and Orders. The readers go on after a fault, so whatever a faulty
+// constraint has added is cut off again here.
 func (c *CIB) readConstraints() {
 	for _, e := range c.Configuration.Child("constraints").Elements() {
 		faults, locations, colocations, orders := len(c.Faults), len(c.Locations), len(c.Colocations), len(c.Orders)
@@ -84,6 +86,7 @@ func (c *CIB) readConstraints() {
 		}
 		if len(c.Faults) > faults {
 			// The new fault may be about a part of the constraint. Repeat it for the whole, which is what gets listed.
+			// fault does nothing if the whole has one already.
 			c.fault(e, "%s", c.Faults[faults].Text)
 			c.Locations, c.Colocations = c.Locations[:locations], c.Colocations[:colocations]
 			c.Orders = c.Orders[:orders]
@@ -149,11 +152,11 @@ func (c *CIB) readLocation(e *xmldoc.Element) {
 	} else if len(sets) == 0 {
 		sets = []set{{members: c.named(e, e.Get("rsc")), role: ParseRole(e.Get("role"))}}
 	}
-	// kinds has one Location for the node and for each rule, so far without a resource. Each resource gets them all.
-	var kinds []Location
+	// ratings has one Location for the node and for each rule, so far without a resource. Each resource gets them all.
+	var ratings []Location
 	if node, has := e.Attr("node"); has {
 		named := Rule{Attribute: "#uname", Operation: "eq", Value: node}
-		kinds = []Location{{Rule: named, Score: Score(e.Get("score"))}}
+		ratings = []Location{{Rule: named, Score: Score(e.Get("score"))}}
 	}
 	for _, ref := range e.ChildrenNamed("rule") {
 		x := c.resolve(ref)
@@ -164,11 +167,11 @@ func (c *CIB) readLocation(e *xmldoc.Element) {
 		if x.Has("role") {
 			l.Role = ParseRole(x.Get("role"))
 		}
-		kinds = append(kinds, l)
+		ratings = append(ratings, l)
 	}
 	for _, s := range sets {
 		for _, r := range s.members {
-			for _, l := range kinds {
+			for _, l := range ratings {
 				l.Elem, l.Resource, l.Role = e, r, cmp.Or(l.Role, s.role)
 				c.Locations = append(c.Locations, l)
 			}
@@ -233,20 +236,22 @@ func (c *CIB) readColocation(e *xmldoc.Element) {
 	}
 	relate := func(a, b set, dependents, primaries []*Resource, score int) {
 		c.pairs(e, dependents, primaries, func(x, y *Resource) {
-			c.Colocations = append(c.Colocations, Colocation{e, x, y, a.role, b.role, score})
+			c.Colocations = append(c.Colocations, Colocation{
+				Elem: e, Dependent: x, Primary: y, DependentRole: a.role, PrimaryRole: b.role, Score: score,
+			})
 		})
 	}
 	for i, s := range sets {
-		members, within := slices.Clone(s.members), Score(cmp.Or(s.elem.Get("score"), e.Get("score")))
+		members, innerScore := slices.Clone(s.members), Score(cmp.Or(s.elem.Get("score"), e.Get("score")))
 		if s.elem.Get("ordering") == "listed" {
 			slices.Reverse(members)
 		}
 		for k := 1; s.sequential && k < len(members); k++ {
 			before := members[k-1 : k]
-			if within < 0 { // "apart" is not passed on along a chain
+			if innerScore < 0 { // Being apart is not transitive, so each member must avoid all earlier ones.
 				before = members[:k]
 			}
-			relate(s, s, members[k:k+1], before, within)
+			relate(s, s, members[k:k+1], before, innerScore)
 		}
 		// To be apart, each member must avoid each member of the other set. To be together, it is enough to join the
 		// ends of the two chains.
@@ -280,6 +285,8 @@ func orderKind(text string) string {
 		"Mandatory")
 }
 
+// readOrder expands sets. Within a sequential one, each resource waits for the one before it. Of two sets, the
+// beginning of the later one waits for the end of the earlier one.
 func (c *CIB) readOrder(e *xmldoc.Element) {
 	kind := e.Get("kind")
 	scoresZero := e.Has("score") && Score(e.Get("score")) == 0
@@ -297,7 +304,10 @@ func (c *CIB) readOrder(e *xmldoc.Element) {
 	relate := func(a, b set, first, then []*Resource, kind string) {
 		symmetrical := Bool(e.Get("symmetrical"), true) && kind != "Serialize"
 		c.pairs(e, first, then, func(x, y *Resource) {
-			c.Orders = append(c.Orders, Order{e, x, y, a.action, b.action, kind, symmetrical})
+			c.Orders = append(c.Orders, Order{
+				Elem: e, First: x, Then: y, FirstAction: a.action, ThenAction: b.action,
+				Kind: kind, Symmetrical: symmetrical,
+			})
 		})
 	}
 	for i, s := range sets {

@@ -14,14 +14,19 @@ var oldNames = map[string]string{
 	"cancel-removed-actions":   "stop-orphan-actions",
 }
 
-// OldName returns the name that a cluster property had before Pacemaker 3.0.2.
+// OldName returns the name that a cluster property had before Pacemaker 3.0.2. Other names stay as they are.
 func OldName(name string) string { return cmp.Or(oldNames[name], name) }
 
-// Property returns a cluster property, under either of its names. As in Pacemaker, the new name wins.
+// Property returns a cluster property, under either of its names. As in Pacemaker, the new name wins. The result
+// is the zero Value if the property is not set.
 func (c *CIB) Property(name string) (found Value) {
+	oldName := OldName(name)
 	for _, v := range c.Properties.Effective() {
-		wins := found.Name == "" || v.Name != OldName(name)
-		if OldName(v.Name) == OldName(name) && wins {
+		if OldName(v.Name) != oldName {
+			continue
+		}
+		isFirst, hasNewName := found.Name == "", v.Name != oldName
+		if isFirst || hasNewName {
 			found = v
 		}
 	}

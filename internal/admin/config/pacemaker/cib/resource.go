@@ -1,3 +1,8 @@
+// This file reads the resources of a CIB, which is Pacemaker's configuration. A primitive is run by one agent, a group
+// is a sequence of primitives, a clone runs its child on several nodes, and a bundle runs in containers. What cannot
+// be read is recorded with CIB.fault and left out. The methods of xmldoc.Element accept nil, so a missing element
+// reads as an empty one.
+
 package cib
 
 import (
@@ -32,16 +37,16 @@ type Resource struct {
 	Class, Provider, Type string
 	// Template is the ID of the template of a primitive, or "".
 	Template string
-	// Params, Meta and Utilization have its own values, then those of its template, then those of its parents.
-	// Meta ends with the defaults.
+	// Params, Meta and Utilization have the resource's own values, then those of its template, then those of its
+	// parents. Meta ends with the defaults. The first value of a name counts.
 	Params, Meta, Utilization Values
 	// Ops are those of a primitive.
 	Ops []Op
 	// Promotable says that a clone has roles.
 	Promotable bool
-	// Numbered says that a clone has a child for each of its instances. Instance is the number of the one that a
-	// resource belongs to.
+	// Numbered says that a clone has a child for each of its instances, as one with globally-unique may.
 	Numbered bool
+	// Instance is the number of the instance that a resource in such a clone belongs to.
 	Instance int
 }
 
@@ -108,14 +113,16 @@ func (r *Resource) Monitors() []Op {
 	})
 }
 
+// readResources fills c.Resources, and the index by ID.
 func (c *CIB) readResources() {
 	defaults := &Resource{Meta: c.ResourceDefaults}
-	if c.Schema.Before(3, 0) { // the upgrade of the schema moves these properties
-		for _, x := range [][2]string{
+	// Before schema 3.0, some defaults were properties of the cluster. An upgrade of the schema would move them, too.
+	if c.Schema.Before(3, 0) {
+		for _, moved := range []struct{ property, meta string }{
 			{"default-resource-stickiness", "resource-stickiness"}, {"is-managed-default", "is-managed"},
 		} {
-			if v, set := c.Properties.Find(x[0]); set {
-				defaults.Meta = append(slices.Clip(defaults.Meta), Value{v.Elem, x[1], v.Value})
+			if v, set := c.Properties.Find(moved.property); set {
+				defaults.Meta = append(slices.Clip(defaults.Meta), Value{v.Elem, moved.meta, v.Value})
 			}
 		}
 		if v, set := c.Properties.Find("default-action-timeout"); set {
@@ -132,7 +139,8 @@ func (c *CIB) readResources() {
 	}
 }
 
-// readResource returns nil for an element that is no resource, or cannot be read. It inherits the values of from.
+// readResource reads a resource with its children. It returns nil for an element that is not a resource, or cannot be
+// read. The resource inherits the values of from, which is its parent, or at the top a stand-in with the defaults.
 func (c *CIB) readResource(e *xmldoc.Element, parent, from *Resource) *Resource {
 	kind, known := map[string]Kind{
 		"primitive": Primitive, "group": Group, "clone": Clone, "master": Clone, "bundle": Bundle,
@@ -154,8 +162,8 @@ func (c *CIB) readResource(e *xmldoc.Element, parent, from *Resource) *Resource 
 		return nil
 	}
 	c.resources[r.ID] = r
-	values := func(kind string, inherited Values) Values {
-		return slices.Concat(c.Values(e, kind), c.Values(template, kind), inherited)
+	values := func(block string, inherited Values) Values {
+		return slices.Concat(c.Values(e, block), c.Values(template, block), inherited)
 	}
 	r.Params = values("instance_attributes", from.Params)
 	r.Meta = values("meta_attributes", from.Meta)
@@ -185,10 +193,11 @@ func (r *Resource) hasRoomFor(kind Kind) bool {
 	return kind < r.Kind && !full
 }
 
-// readOps adds the operations of a primitive or its template. One of the primitive hides those of the template that
-// have its name and role.
+// readOps adds the operations of owner, which is the element of a primitive or its template, or nil. It must be called
+// for the primitive first, because an operation of the primitive hides those of the template that have its name and
+// role.
 func (c *CIB) readOps(r *Resource, owner *xmldoc.Element) {
-	own := r.Ops
+	earlier := r.Ops
 	for _, e := range c.resolve(owner.Child("operations")).ChildrenNamed("op") {
 		o := Op{Elem: e, Name: e.Get("name"), Params: c.Values(e, "instance_attributes")}
 		o.Interval, _ = Interval(e.Get("interval")) // One that cannot be read is 0: the action is not repeated.
@@ -198,9 +207,10 @@ func (c *CIB) readOps(r *Resource, owner *xmldoc.Element) {
 			}
 		}
 		o.Settings = slices.Concat(o.Settings, c.Values(e, "meta_attributes"), c.OpDefaults)
-		if !slices.ContainsFunc(own, func(x Op) bool {
+		hidden := slices.ContainsFunc(earlier, func(x Op) bool {
 			return x.Name == o.Name && ParseRole(x.Settings.Get("role")) == ParseRole(o.Settings.Get("role"))
-		}) {
+		})
+		if !hidden {
 			r.Ops = append(r.Ops, o)
 		}
 	}

@@ -1,3 +1,6 @@
+// This file evaluates Pacemaker's rules for a node. A Rule with an Attribute compares that node attribute with its
+// Value. Any other Rule combines its Rules, with "or" if Any is set, and otherwise with "and".
+
 package cib
 
 import (
@@ -19,7 +22,7 @@ func (r Rule) Attributes() (names []string) {
 	return names
 }
 
-// Attribute returns an attribute of a node: one of Pacemaker's own, a transient one, or a permanent one.
+// Attribute returns an attribute of a node: one of Pacemaker's own, or else a permanent one, or else a transient one.
 func (n *Node) Attribute(name string) (value string, set bool) {
 	switch name {
 	case "#uname":
@@ -39,11 +42,11 @@ func (n *Node) Attribute(name string) (value string, set bool) {
 // Holds reports whether a rule is true for a node.
 func (r Rule) Holds(n *Node) bool {
 	if r.Attribute == "" {
-		holds := func(x Rule) bool { return x.Holds(n) }
 		if r.Any {
-			return slices.ContainsFunc(r.Rules, holds)
+			return slices.ContainsFunc(r.Rules, func(x Rule) bool { return x.Holds(n) })
 		}
-		return !slices.ContainsFunc(r.Rules, func(x Rule) bool { return !holds(x) })
+		anyFails := slices.ContainsFunc(r.Rules, func(x Rule) bool { return !x.Holds(n) })
+		return !anyFails
 	}
 	value, set := n.Attribute(r.Attribute)
 	order := r.compare(value)
@@ -112,12 +115,16 @@ func (l Location) ScoreOn(n *Node) int {
 	return -Infinity
 }
 
-// Offered reports whether a resource may use a node unless it is banned there. In an opt-in cluster that needs a
-// constraint on it, or on the group or clone around it. One for the promoted role is not enough.
+// Offered reports whether a node is a candidate for a resource, leaving bans aside. In a symmetric cluster, every node
+// is. An opt-in cluster needs a location constraint for that node, on the resource or on the group or clone around it.
+// One for the promoted role is not enough.
 func (c *CIB) Offered(r *Resource, n *Node) bool {
-	return c.Properties.Bool("symmetric-cluster", true) || slices.ContainsFunc(c.Locations, func(l Location) bool {
-		ofAnother := l.Resource != r && l.Resource.Kind == Primitive
-		if l.Resource.Top() != r.Top() || ofAnother {
+	if c.Properties.Bool("symmetric-cluster", true) {
+		return true
+	}
+	return slices.ContainsFunc(c.Locations, func(l Location) bool {
+		ofOtherPrimitive := l.Resource != r && l.Resource.Kind == Primitive
+		if l.Resource.Top() != r.Top() || ofOtherPrimitive {
 			return false
 		}
 		return l.Role != Promoted && l.Rule.Holds(n)

@@ -12,7 +12,8 @@ func (r *Resource) IsSBD() bool {
 	return r.IsFenceDevice() && slices.Contains([]string{"fence_sbd", "external/sbd"}, r.Type)
 }
 
-// WatchdogOnly reports whether the nodes run sbd, although no fence device uses a disk of it.
+// WatchdogOnly reports whether the nodes run sbd, although no active fence device uses a disk of it. Pacemaker sets
+// have-watchdog by itself when sbd is running.
 func (c *CIB) WatchdogOnly() bool {
 	return c.Properties.Bool("have-watchdog", false) && !slices.ContainsFunc(c.Primitives(), func(r *Resource) bool {
 		return r.IsSBD() && ParseRole(r.Meta.Get("target-role")) != Stopped

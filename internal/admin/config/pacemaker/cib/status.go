@@ -1,3 +1,6 @@
+// This file reads the section <status> of Pacemaker's configuration (the CIB). That section does not say where a
+// resource is running, so this is worked out from the results of its last actions on each node.
+
 package cib
 
 import (
@@ -29,7 +32,7 @@ func (p Placement) Add(id string, at Place) {
 	p[id] = slices.Insert(p[id], i, at)
 }
 
-// The exit statuses of agents that the history is read by (OCF resource agent API 1.1).
+// These are the exit statuses of agents that matter for the history (OCF resource agent API 1.1).
 const (
 	ocfNotInstalled     = 5
 	ocfNotConfigured    = 6
@@ -58,6 +61,8 @@ func IsProperty(name string) bool {
 		priority-fencing-delay`), name)
 }
 
+// readStatus finds out which nodes are online, their transient attributes, and where the primitives are active. It
+// ignores the entries of nodes that the configuration lacks.
 func (c *CIB) readStatus() {
 	for _, e := range c.Doc.Root.Child("status").ChildrenNamed("node_state") {
 		i := slices.IndexFunc(c.Nodes, func(n *Node) bool {
@@ -72,8 +77,12 @@ func (c *CIB) readStatus() {
 		n := c.Nodes[i]
 		c.hasStatus = true
 		// in_ccm and crmd are flags, or "online". Since Pacemaker 2.1.7, they are the times at which they became true.
-		since := func(name string) bool { return Bool(e.Get(name), e.Get(name) == "online" || Score(e.Get(name)) > 0) }
-		n.Online = since("in_ccm") && since("crmd") && e.Get("join") == "member"
+		isSet := func(name string) bool {
+			value := e.Get(name)
+			ifNotBoolean := value == "online" || Score(value) > 0
+			return Bool(value, ifNotBoolean)
+		}
+		n.Online = isSet("in_ccm") && isSet("crmd") && e.Get("join") == "member"
 		for _, block := range e.Child("transient_attributes").ChildrenNamed("instance_attributes") {
 			for _, pair := range block.ChildrenNamed("nvpair") {
 				if value, set := pair.Attr("value"); set {
@@ -83,7 +92,7 @@ func (c *CIB) readStatus() {
 		}
 		n.Standby = n.Standby || IsTrue(n.Transient["standby"])
 		for _, history := range e.Child("lrm").Child("lrm_resources").ChildrenNamed("lrm_resource") {
-			id, _, _ := strings.Cut(history.Get("id"), ":") // the number of a clone's instance
+			id, _, _ := strings.Cut(history.Get("id"), ":") // The ID of a clone's instance may end in ":NUMBER".
 			r := cmp.Or(c.resources[history.Get("id")], c.resources[id])
 			isPrimitive := r != nil && r.Kind == Primitive
 			if isPrimitive && n.Online {
@@ -95,6 +104,7 @@ func (c *CIB) readStatus() {
 
 // readHistory follows the results of the actions of a primitive on a node, in the order of their calls.
 func (c *CIB) readHistory(r *Resource, n *Node, history *xmldoc.Element) {
+	// A missing or malformed number counts as 0.
 	number := func(e *xmldoc.Element, name string) int { v, _ := strconv.Atoi(e.Get(name)); return v }
 	ops := history.ChildrenNamed("lrm_rsc_op")
 	slices.SortStableFunc(ops, func(a, b *xmldoc.Element) int {
@@ -106,7 +116,7 @@ func (c *CIB) readHistory(r *Resource, n *Node, history *xmldoc.Element) {
 		switch {
 		case op.Get("op-status") != statusPending:
 			role = roleAfter(role, name, once, number(op, "rc-code"))
-		case once:
+		case once: // A pending recurring monitor does not make the cluster unsettled.
 			c.pending = append(c.pending, fmt.Sprintf("%s of %s on %s", name, r.ID, n.Name))
 		}
 	}
@@ -132,6 +142,8 @@ func roleAfter(before Role, action string, once bool, result int) Role {
 	return cmp.Or(map[string]Role{"stop": Stopped, "promote": Promoted, "demote": Started}[action], before)
 }
 
+// roleAfterMonitor is roleAfter for a monitor. Only a probe can show that a resource is stopped, and one that fails in
+// another way counts as finding it active. A failure of a recurring monitor leaves the resource active until its stop.
 func roleAfterMonitor(before Role, probe bool, result int) Role {
 	switch {
 	case slices.Contains([]int{ocfPromoted, ocfFailedPromoted, ocfDegradedPromoted}, result):

@@ -18,19 +18,20 @@ type Value struct {
 	Name, Value string
 }
 
-// Values are in the order in which they count: of several with one name, the first.
+// Values are in the order of their precedence: if several have the same name, the first one counts.
 type Values []Value
 
 // Values reads the blocks of one kind below an element, such as its meta_attributes. parent may be nil. A block with a
 // rule is left out as a fault.
 //
-// The block with the higher score counts first. Of two with equal scores that is the later one, although the manual
-// says the opposite. Within a block it is the first value.
+// The order is that of Pacemaker. The block cib-bootstrap-options comes first, and then the blocks with the higher
+// scores. Of two with equal scores the later one comes first, although Pacemaker's manual says the opposite. Within a
+// block, the values keep their order.
 func (c *CIB) Values(parent *xmldoc.Element, kind string) (all Values) {
 	var blocks []*xmldoc.Element
 	for _, e := range slices.Backward(parent.ChildrenNamed(kind)) {
 		switch block := c.resolve(e); {
-		case block == nil:
+		case block == nil: // Its id-ref leads nowhere, and resolve has noted that fault.
 			continue
 		case block.Child("rule") != nil:
 			c.fault(block, "its values depend on a rule: use values that apply at all times and on all nodes")
@@ -47,8 +48,9 @@ func (c *CIB) Values(parent *xmldoc.Element, kind string) (all Values) {
 	slices.SortStableFunc(blocks, func(a, b *xmldoc.Element) int { return cmp.Compare(rank(b), rank(a)) })
 	for _, block := range blocks {
 		for _, e := range block.ChildrenNamed("nvpair") {
-			pair := c.resolve(e)
-			if value, set := pair.Attr("value"); set && value != "#default" {
+			pair := c.resolve(e) // It may be nil, which has no attributes.
+			value, set := pair.Attr("value")
+			if set && value != "#default" { // For Pacemaker, "#default" is the same as no value.
 				all = append(all, Value{e, cmp.Or(e.Get("name"), pair.Get("name")), value})
 			}
 		}
@@ -72,7 +74,7 @@ func (v Values) Get(names ...string) string {
 	return x.Value
 }
 
-// Bool returns a value as a truth, or otherwise if it is none.
+// Bool returns a value as a boolean. It returns otherwise if the value is missing, or is not a boolean.
 func (v Values) Bool(name string, otherwise bool) bool { return Bool(v.Get(name), otherwise) }
 
 // Effective returns the values that count, each name once.
@@ -96,7 +98,7 @@ func (v Values) Map() map[string]string {
 	return m
 }
 
-// Bool reads a truth. It returns otherwise for any other text.
+// Bool reads one of Pacemaker's words for true and false. It returns otherwise for any other text.
 func Bool(text string, otherwise bool) bool {
 	switch strings.ToLower(text) {
 	case "true", "on", "yes", "y", "1":
@@ -123,7 +125,9 @@ func Score(text string) int {
 	case "-INFINITY":
 		return -Infinity
 	}
-	n, _ := strconv.ParseInt(strings.TrimSpace(leadingNumber().FindString(text)), 10, 64) // at its limit if too long
+	// With an error, ParseInt returns 0 if there is no number, and the nearest int64 if it is too large. Both are
+	// right.
+	n, _ := strconv.ParseInt(strings.TrimSpace(leadingNumber().FindString(text)), 10, 64)
 	return int(min(max(n, -Infinity), Infinity))
 }
 
@@ -151,12 +155,14 @@ func Timeout(text string) (d time.Duration, ok bool) {
 	if m == nil {
 		return 0, false
 	}
-	n, _ := strconv.ParseInt(m[1], 10, 64)
+	n, _ := strconv.ParseInt(m[1], 10, 64) // The pattern allows only 1 to 9 digits.
+	unitText := cmp.Or(m[2], "s")
+	// "ms" must come before "m".
 	for _, u := range []struct {
 		prefix string
 		unit   time.Duration
 	}{{"ms", time.Millisecond}, {"us", time.Microsecond}, {"s", time.Second}, {"m", time.Minute}, {"h", time.Hour}} {
-		if strings.HasPrefix(cmp.Or(m[2], "s"), u.prefix) {
+		if strings.HasPrefix(unitText, u.prefix) {
 			const longest = 100 * 365 * 24 * time.Hour // so that nothing overflows
 			return min(time.Duration(n), longest/u.unit) * u.unit, true
 		}
@@ -170,13 +176,16 @@ func Interval(text string) (d time.Duration, ok bool) {
 	if m == nil {
 		return Timeout(text)
 	}
-	inMonths := m[4] != "" && m[3] == "" && !strings.Contains(text, "T") // Before a T, an M does not mean minutes.
+	// The groups of m are the weeks, days, hours, minutes and seconds. Without a T or hours before it, M means months.
+	hours, minutes := m[3], m[4]
+	inMonths := minutes != "" && hours == "" && !strings.Contains(text, "T")
 	if inMonths {
 		return Timeout(text)
 	}
 	for i, unit := range []time.Duration{7 * 24 * time.Hour, 24 * time.Hour, time.Hour, time.Minute, time.Second} {
-		n, _ := strconv.Atoi(m[i+1])
-		d += time.Duration(min(n, int(50*365*24*time.Hour/unit))) * unit
+		const longest = 50 * 365 * 24 * time.Hour // The sum of five such parts does not overflow.
+		n, _ := strconv.Atoi(m[i+1])              // A missing part is 0.
+		d += time.Duration(min(n, int(longest/unit))) * unit
 	}
 	return d, true
 }

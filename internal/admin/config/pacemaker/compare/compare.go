@@ -4,6 +4,9 @@
 // fails or goes on standby, or a resource fails, and perhaps its repair as well. The answers say what runs where
 // afterwards and in which role, what has restarted, and which node was fenced.
 //
+// "Theirs" is Pacemaker's, and "ours" is haobox's. The CIB is Pacemaker's configuration, and a primitive is a single
+// resource in it. The import is the conversion of the CIB to cluster.conf, with its report of what will differ.
+//
 //	compare.go     the questions, and the verdict on each
 //	world.go       events, and the agents that both sides run
 //	pacemaker.go   crm_simulate, and the CIB that it gets
@@ -63,13 +66,15 @@ type Difference struct {
 	// Listed is the sentence of the import that announces the difference, or "".
 	Listed string `json:"listed,omitempty"`
 
+	// effect has a bit for each way in which the answers differ.
 	effect convert.Effect
 }
 
 // Report has the answers to all questions. The first is that nothing happens.
 type Report struct {
 	Answers []Answer `json:"answers"`
-	// Pacemaker and Haobox are how long each has taken for its first answer to the questions in which no action fails.
+	// Pacemaker and Haobox are how long each has taken in all for the questions in which no action fails. A question
+	// that Pacemaker is asked twice counts only the first time.
 	Pacemaker time.Duration `json:"pacemaker_ns"`
 	Haobox    time.Duration `json:"haobox_ns"`
 }
@@ -107,7 +112,7 @@ func (r *Report) Text() string {
 			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", a.Question, d.Resource, d.Pacemaker, d.Haobox, mark)
 		}
 	}
-	_ = table.Flush() // a builder takes everything
+	_ = table.Flush() // A strings.Builder never fails.
 	for i, note := range notes {
 		fmt.Fprintf(&b, "[%d] %s\n", i+1, note)
 	}
@@ -123,7 +128,7 @@ type question struct {
 	event
 }
 
-// lasts reports whether an action keeps failing.
+// lasts reports whether the question has more than a single failed check: an action that keeps failing.
 func (q question) lasts() bool {
 	return slices.ContainsFunc(q.faults, func(f fault) bool { return f.Trouble != convert.FailedCheck })
 }
@@ -132,7 +137,8 @@ func (q question) lasts() bool {
 type examiner struct {
 	theirs *pacemaker
 	ours   *haobox
-	// rest is Pacemaker's answer if nothing happens. It restarts something only if we have written a wrong digest.
+	// rest is Pacemaker's answer if nothing happens. It restarts something only if the state that we have made up for
+	// Pacemaker has a wrong digest of a resource's parameters.
 	rest answer
 	// theirTime and ourTime are those of Report, in nanoseconds.
 	theirTime, ourTime atomic.Int64
@@ -212,7 +218,8 @@ func ask(c *cib.CIB, imported *convert.Result, start cib.Placement) []question {
 		if _, known := imported.Members[r.ID]; !known || len(places) == 0 {
 			continue
 		}
-		at := places[max(slices.IndexFunc(places, func(p cib.Place) bool { return p.Promoted }), 0)]
+		promoted := slices.IndexFunc(places, func(p cib.Place) bool { return p.Promoted })
+		at := places[max(promoted, 0)]
 		here := instance{r.ID, at.Node}
 		add := func(text string, faults ...fault) { all = append(all, question{text, event{faults: faults}}) }
 		text, fails := r.ID+" fails on "+at.Node, fault{convert.FailedCheck, here}
@@ -339,12 +346,16 @@ func differences(c *cib.CIB, theirs, ours answer) (all []Difference) {
 			return "stays up"
 		}
 		if fate(theirs) != fate(ours) {
-			all = append(all, Difference{"node " + n.Name, fate(theirs), fate(ours), "", convert.Fences})
+			all = append(all, Difference{
+				Resource: "node " + n.Name, Pacemaker: fate(theirs), Haobox: fate(ours), effect: convert.Fences,
+			})
 		}
 	}
 	for _, r := range c.Primitives() {
 		if effect := effectOn(r.ID, theirs, ours); effect != 0 {
-			all = append(all, Difference{r.ID, theirs.words(r.ID), ours.words(r.ID), "", effect})
+			all = append(all, Difference{
+				Resource: r.ID, Pacemaker: theirs.words(r.ID), Haobox: ours.words(r.ID), effect: effect,
+			})
 		}
 	}
 	return all
@@ -363,8 +374,8 @@ func effectOn(id string, theirs, ours answer) (effect convert.Effect) {
 		}
 	}
 	for _, at := range theirs.runs[id] {
-		if s := (instance{id, at.Node}); slices.Contains(ours.runs[id], at) &&
-			theirs.restarted[s] != ours.restarted[s] {
+		here, inBoth := instance{id, at.Node}, slices.Contains(ours.runs[id], at)
+		if inBoth && theirs.restarted[here] != ours.restarted[here] {
 			effect |= convert.Restarts
 		}
 	}

@@ -13,8 +13,9 @@ import (
 // This file plays Pacemaker's controller. A transition is the list of actions that Pacemaker's scheduler, here
 // crm_simulate, computes from a CIB. The world is the simulation of the agents, which knows what really runs.
 
-// maxTransitions is how often Pacemaker is asked for one event, besides twice for each node. Ours: it seldom needs a
-// third time unless an action fails, and a role that is lost takes two each time.
+// maxTransitions limits the transitions for one event; simulate allows two more for each node. Our choice: Pacemaker
+// seldom needs a third one unless an action fails. It needs two for each promotion that does not hold, of which up to
+// maxLostRoles are simulated.
 const maxTransitions = 5 + 2*maxLostRoles
 
 // controller does what Pacemaker's controller does between two runs of the scheduler: it carries out a transition in
@@ -24,10 +25,11 @@ type controller struct {
 	*pacemaker
 	world     *world
 	histories map[instance]*history
-	calls     int
-	// off and standby have names of nodes.
+	// calls is the serial number of the last operation.
+	calls int
+	// off and standby say, by name, which nodes are off or on standby.
 	off, standby map[string]bool
-	// favoured has the places that get one point more. It may be nil.
+	// favoured has the places whose score is raised by one, so that they win a tie. It may be nil.
 	favoured cib.Placement
 	// spent is how long the first run of crm_simulate for the last event has taken.
 	spent time.Duration
@@ -35,7 +37,8 @@ type controller struct {
 
 // history is what Pacemaker remembers of a primitive on a node.
 type history struct {
-	// last is the last action that has succeeded, and failure the last that has not. Its call is 0 if there is none.
+	// last is the last action that has succeeded, and failure the last that has not. failure.call is 0 if there is
+	// none.
 	last, failure operation
 	// counts are the fail counts, by "ACTION_INTERVAL".
 	counts map[string]int
@@ -68,6 +71,7 @@ func (p *pacemaker) control(runs, favoured cib.Placement) *controller {
 	return c
 }
 
+// history returns the history of a primitive on a node. Without one so far, the primitive counts as stopped there.
 func (c *controller) history(s instance) *history {
 	if c.histories[s] == nil {
 		c.histories[s] = &history{last: operation{action: "stop", call: 1}, counts: map[string]int{}}
@@ -85,7 +89,7 @@ func (c *controller) simulate(ctx context.Context, e event) (answer, error) {
 	c.standby[e.resumes] = false
 	c.monitor()
 	for round := range maxTransitions + 2*len(c.nodes) {
-		graph, took, err := c.schedule(ctx, c.scene())
+		graph, took, err := c.schedule(ctx, c.scene()) // scene is the present state as a CIB.
 		if err != nil {
 			return answer{}, err
 		}
@@ -104,8 +108,9 @@ func (c *controller) simulate(ctx context.Context, e event) (answer, error) {
 	return c.world.answer(), nil
 }
 
-// keepsPromotingInVain reports whether Pacemaker has twice promoted an instance in vain that it would try more than
-// maxLostRoles times. The rounds in between would only take time.
+// keepsPromotingInVain reports whether an instance has lost its role after two promotions, and its migration-threshold
+// lets Pacemaker try more than maxLostRoles times. The simulation would give up at that number anyway, so the rounds
+// up to it can be skipped.
 func (c *controller) keepsPromotingInVain() bool {
 	for s, n := range c.world.lostRoles {
 		threshold := cib.Score(c.Resource(s.resource).Meta.Get("migration-threshold"))
@@ -122,6 +127,7 @@ func (c *controller) keepsPromotingInVain() bool {
 func (c *controller) execute(graph []action) bool {
 	done, todo := map[string]bool{}, slices.Clone(graph)
 	for {
+		// Take the actions out of todo whose predecessors are all done.
 		var ready []action
 		todo = slices.DeleteFunc(todo, func(a action) bool {
 			waits := slices.ContainsFunc(a.after, func(id string) bool { return !done[id] })
@@ -196,6 +202,7 @@ func (c *controller) record(s instance, op operation) {
 	h.failure = op
 	h.counts[op.key()]++
 	fatalStart := op.action == "start" && c.Properties.Bool("start-failure-is-fatal", true)
+	// These failures ban the node at once.
 	if op.action == "stop" || fatalStart {
 		h.counts[op.key()] = cib.Infinity
 	}

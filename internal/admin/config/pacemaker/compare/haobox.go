@@ -12,15 +12,20 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// haobox answers with the code that rgmanager decides with.
+// haobox is our side of the comparison with Pacemaker. It says where the imported resources would run after an event,
+// by running the code with which rgmanager decides. Its answers name Pacemaker's primitives (single resources), so
+// that both sides can be compared.
 type haobox struct {
+	// members says for the ID of each primitive which service and which resource of cluster.conf it has become.
 	members map[string]convert.Member
-	// primitives has the IDs in each service, and ids the ID of each resource of cluster.conf.
+	// primitives has the IDs of the primitives in each service.
 	primitives map[string][]string
-	ids        map[string]string
-	conf       *config.Config
-	scene      state.Scenario
-	// rest is the state after haobox has taken over.
+	// ids has the ID of the primitive for each resource of cluster.conf.
+	ids  map[string]string
+	conf *config.Config
+	// scene describes Pacemaker's cluster at the moment when haobox takes over.
+	scene state.Scenario
+	// rest is the state in which the cluster comes to rest after that, before any event.
 	rest *state.State
 	now  int64
 }
@@ -32,7 +37,7 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 		return nil, err
 	}
 	conf := config.Decode(doc)
-	set, _ := conf.Services(resource.Builtin()) // one with a fault does not run, and the table shows that
+	set, _ := conf.Services(resource.Builtin()) // A service with a fault does not run, as the answers will show.
 	h := &haobox{
 		members: imported.Members, primitives: map[string][]string{}, ids: map[string]string{}, conf: conf, now: now,
 	}
@@ -62,46 +67,52 @@ func newHaobox(nodes []*cib.Node, imported *convert.Result, running cib.Placemen
 
 // runs reports whether all primitives of a service are running on a node, and all that it promotes are promoted there.
 func (h *haobox) runs(s *state.ServicePolicy, node string, running cib.Placement) bool {
-	missing := func(clone string, promoted bool) bool {
-		return slices.ContainsFunc(h.primitives[clone], func(id string) bool {
-			return !slices.ContainsFunc(running[id], func(p cib.Place) bool {
-				inRole := p.Promoted || !promoted
-				return p.Node == node && inRole
-			})
-		})
+	here := func(p cib.Place) bool { return p.Node == node }
+	promotedHere := func(p cib.Place) bool { return p.Node == node && p.Promoted }
+	for _, id := range h.primitives[s.BaseName()] {
+		if !slices.ContainsFunc(running[id], here) {
+			return false
+		}
 	}
-	const inAnyRole, asPromoted = false, true
-	return !missing(s.BaseName(), inAnyRole) &&
-		!slices.ContainsFunc(s.Roles, func(role state.Role) bool { return missing(role.Of, asPromoted) })
+	for _, role := range s.Roles {
+		for _, id := range h.primitives[role.Of] {
+			if !slices.ContainsFunc(running[id], promotedHere) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // answer returns what runs where after an event. For the loss or the standby of a node, a forecast from the cluster's
 // shared state is enough. What follows a failed action also depends on the node that runs it, so that needs a
 // simulation of all nodes.
 func (h *haobox) answer(e event) (answer, error) {
-	var words string
+	var planEvent string // It has the syntax of "haobox plan".
 	switch {
 	case len(e.faults) > 0:
 		r, err := h.newSimulation()
-		defer r.close()
+		defer r.close() // It has to be closed after an error, too.
 		if err != nil {
 			return answer{}, err
 		}
 		return r.simulate(e)
 	case e.down != "":
-		words = "kill " + e.down
+		planEvent = "kill " + e.down
 	case e.standby != "":
-		words = "standby " + e.standby
+		planEvent = "standby " + e.standby
 	default:
 		return answer{runs: h.placement(h.rest)}, nil
 	}
-	forecast, err := h.rest.Forecast(words, 0, h.now)
+	const askedByAnyNode = 0
+	forecast, err := h.rest.Forecast(planEvent, askedByAnyNode, h.now)
 	if err != nil {
 		return answer{}, err
 	}
 	return answer{runs: h.placement(forecast.After)}, nil
 }
 
+// placement returns the nodes on which each primitive runs in a state.
 func (h *haobox) placement(s *state.State) cib.Placement {
 	all := cib.Placement{}
 	for _, r := range s.OrderedRecords() {

@@ -1,3 +1,8 @@
+// This file asks Pacemaker's own scheduler, through crm_simulate, what it would do in a given situation. The input is
+// a "scene": a CIB with the user's configuration and a made-up status. The output is a "transition": the actions that
+// Pacemaker would run. A primitive is a single resource. The type controller (controller.go) carries out the
+// transitions in a simulated cluster, and keeps the history from which the next scene is made.
+
 package compare
 
 import (
@@ -26,7 +31,8 @@ import (
 )
 
 const (
-	// simulateLimit bounds one run of crm_simulate. Ours: the largest CIB among Pacemaker's tests takes some seconds.
+	// simulateLimit bounds one run of crm_simulate. Our choice: the largest CIB among Pacemaker's tests takes some
+	// seconds.
 	simulateLimit = 2 * time.Minute
 	// assumedScore is the promotion score of all instances of an agent that has not given any yet.
 	assumedScore = "10"
@@ -45,7 +51,8 @@ type pacemaker struct {
 	folder string
 	// now is the Unix time of all failures. It is in the future, so that none expires while the check runs.
 	now string
-	// known has the []action for the SHA-256 of each CIB so far. The questions about one primitive begin alike.
+	// known caches the []action for the SHA-256 of each scene, because the questions about one primitive begin with
+	// the same scenes.
 	known sync.Map
 }
 
@@ -176,15 +183,17 @@ func (p *pacemaker) readGraph(graph *xmldoc.Element) (all []action) {
 			}
 		}
 		for _, e := range synapse.Child("action_set").Elements() {
-			a := action{e.Get("id"), e.Get("operation"), instance{e.Child("primitive").Get("id"), e.Get("on_node")},
-				after}
+			a := action{
+				id: e.Get("id"), verb: e.Get("operation"), after: after,
+				instance: instance{resource: e.Child("primitive").Get("id"), node: e.Get("on_node")},
+			}
 			if p.Resource(a.resource) == nil {
-				a.resource, _, _ = strings.Cut(a.resource, ":") // the number of a clone's instance
+				a.resource, _, _ = strings.Cut(a.resource, ":") // Drop the number of a clone's instance.
 			}
 			switch {
 			case e.Name == "pseudo_event", e.Child("attributes").Get("CRM_meta_stonith_action") == "on":
-				a.verb = ""
-			case a.verb == "migrate_from":
+				a.verb = "" // Pseudo events and unfencing only order the other actions.
+			case a.verb == "migrate_from": // This half of a migration runs on the target node.
 				a.verb = "start"
 			}
 			all = append(all, a)
@@ -215,6 +224,7 @@ func (c *controller) scene() []byte {
 		}
 		ofNode := e.Parent.Parent.Name == "node" && e.Parent.Name == "instance_attributes"
 		property := e.Parent.Name == "cluster_property_set" && properties[e.Get("name")] != ""
+		// provides="unfencing" is how a fence device asks for unfencing.
 		replaced := ofNode || property || e.Get("name") == "provides"
 		if replaced {
 			e.SetAttr("name", "replaced-"+e.Get("name"))
@@ -246,9 +256,11 @@ func pairs(block *xmldoc.Element, values map[string]string) {
 	}
 }
 
-// favour gives each service one point on the nodes of a placement, and each promoted role one more.
+// favour gives each service one point on the nodes of a placement, and each promoted role one more. That breaks ties
+// in favour of haobox's choice, and so shows whether Pacemaker regards that choice as equally good.
 func (p *pacemaker) favour(constraints *xmldoc.Element, places cib.Placement) {
-	done, count, promoted := map[string]bool{}, 0, "Promoted"
+	done := map[string]bool{} // A service gets its points only once, for its first primitive.
+	count, promoted := 0, "Promoted"
 	if p.Schema.Before(3, 7) {
 		promoted = "Master"
 	}
@@ -260,6 +272,7 @@ func (p *pacemaker) favour(constraints *xmldoc.Element, places cib.Placement) {
 	for _, r := range p.Primitives() {
 		service := p.imported.Members[r.ID].Service
 		for _, at := range places[r.ID] {
+			// In an opt-in cluster, a constraint must not open a node that the resource could not use otherwise.
 			if done[service] || !p.Offered(r, p.Node(at.Node)) {
 				continue
 			}
@@ -292,7 +305,7 @@ func (c *controller) nodeState(status *xmldoc.Element, n *cib.Node) {
 			entry.SetAttr("provider", r.Provider)
 		}
 		entry.Append(h.last.element(r, "_last_0", c.now))
-		if h.failure.call != 0 {
+		if h.failure.call != 0 { // Calls count from 1, so 0 means that nothing has failed.
 			entry.Append(h.failure.element(r, "_last_failure_0", c.now))
 		}
 		for key, count := range h.counts {
@@ -310,6 +323,8 @@ func (o operation) key() string { return fmt.Sprintf("%s_%d", o.action, o.interv
 
 // element returns an operation of a primitive as the status has it. now is a Unix time.
 func (o operation) element(r *cib.Resource, suffix, now string) *xmldoc.Element {
+	// A transition key is ACTION:TRANSITION:EXPECTED-STATUS:UUID. Pacemaker sees a failure if rc-code differs from the
+	// expected status.
 	key := fmt.Sprintf("%d:1:%d:xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx", o.call, o.expected)
 	e := xmldoc.NewElement("lrm_rsc_op", "id", r.ID+suffix, "operation", o.action, "operation_key", r.ID+"_"+o.key(),
 		"call-id", strconv.Itoa(o.call), "rc-code", strconv.Itoa(o.got), "op-status", "0",

@@ -12,11 +12,16 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file finds out what haobox would do after an event, such as the loss of a node, so that the result can be
+// compared with Pacemaker's. A core is the part of rgmanager that decides, and does no I/O. The world plays the
+// resource agents, and knows what really runs. An instance is one Pacemaker primitive on one node.
+
 const (
-	// horizon is how much virtual time haobox gets after an event. It never gives up, so there is no other end. Ours:
+	// horizon is how much virtual time haobox gets after an event. It never gives up, so there is no other end. It is
 	// long enough for maxLostRoles checks a minute apart, and the pauses between them.
 	horizon = 30 * time.Minute
-	// maxSteps bounds what the cores do at one instant, for each resource and node. Ours: a hundred times the usual.
+	// maxSteps bounds what the cores do at one instant, for each resource and node. They usually need a hundredth
+	// of that.
 	maxSteps = 2000
 	// ringStep is how much the number of the ring, which names a membership, grows with each change, as in corosync.
 	ringStep = 4
@@ -28,6 +33,8 @@ var errLoop = errors.New("haobox repeats its actions endlessly; please report th
 // simulation runs the cores of rgmanager on all nodes in virtual time. A message arrives at once, and an agent of the
 // world takes no time.
 type simulation struct {
+	// haobox has the imported configuration (conf), the cluster as Pacemaker has left it (scene), and the state in
+	// which that comes to rest before any event (rest). Its members map each primitive to a resource of cluster.conf.
 	*haobox
 	world *world
 	now   time.Time
@@ -37,7 +44,8 @@ type simulation struct {
 	todo []delivery
 	// unseen has the instances whose promotion did not hold, until haobox demotes or stops them. Only a periodic check
 	// can notice that. So the simulation waits for such checks only while this map has entries.
-	unseen   map[instance]bool
+	unseen map[instance]bool
+	// requests counts the requests, to give each an ID.
 	requests uint64
 	// log gets the lines of all nodes. It may be nil.
 	log func(...any)
@@ -135,6 +143,7 @@ func (r *simulation) wait() error {
 		if !next.Before(end) {
 			return nil
 		}
+		// Time always advances, even if a core is due at once, so that the loop reaches the horizon.
 		r.now = r.now.Add(max(next.Sub(r.now), time.Second))
 		r.enqueueForAll(executor.Tick{})
 	}
@@ -158,6 +167,7 @@ func (r *simulation) deliverAll() error {
 	return nil
 }
 
+// carryOut performs an action of a core. It ignores those that do not affect the outcome, such as a reply.
 func (r *simulation) carryOut(c *core, action executor.Action) {
 	switch a := action.(type) {
 	case executor.Send:
@@ -193,9 +203,9 @@ func (r *simulation) agent(call resource.Call, node string) int {
 	if s.resource == "" { // the service itself
 		return 0
 	}
-	lost := r.world.lostRoles[s]
+	lostBefore := r.world.lostRoles[s]
 	exit := r.world.do(action, s)
-	if r.world.lostRoles[s] > lost {
+	if r.world.lostRoles[s] > lostBefore { // The promotion has reported success, but had no effect.
 		r.unseen[s] = true
 	} else if action == "demote" || action == "stop" {
 		delete(r.unseen, s)
@@ -203,7 +213,7 @@ func (r *simulation) agent(call resource.Call, node string) int {
 	return exit
 }
 
-// remove makes the others see that a node has failed, and is off.
+// remove makes the others see that a node has failed, and is off. Its closed core ignores the events still in todo.
 func (r *simulation) remove(c *core) {
 	c.Close()
 	r.cores = slices.DeleteFunc(r.cores, func(x *core) bool { return x == c })
@@ -239,6 +249,7 @@ func (r *simulation) endStandby(name string) {
 	}
 }
 
+// request sends a request as a client would. Any node can take it.
 func (r *simulation) request(q state.Request) {
 	if len(r.cores) > 0 {
 		r.requests++

@@ -1,5 +1,6 @@
-// This file simulates the agents and their failures, for both cluster managers. A primitive is one resource in
-// Pacemaker's sense. A role is lost if the agent reports a successful promotion, but the instance stays unpromoted.
+// This file simulates the resource agents and their failures, so that Pacemaker and haobox can be compared on the same
+// events. A primitive is one resource in Pacemaker's sense. A role is lost if the agent reports a successful
+// promotion, but the instance stays unpromoted.
 
 package compare
 
@@ -12,27 +13,31 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// maxLostRoles is after how many promotions without effect a cluster is taken to go on like that. Ours: the guides of
-// vendors have thresholds of up to 10, or of thousands.
+// maxLostRoles is after how many promotions without effect a cluster is assumed to repeat them forever. Our choice:
+// the failure thresholds in the guides of vendors are either at most 10, or in the thousands.
 const maxLostRoles = 10
+
+// exitFailure is the exit status of an agent whose action has failed.
+const exitFailure = 1
 
 // instance is a primitive on one node.
 type instance struct{ resource, node string }
 
-// fault is a trouble of a primitive. A failed check happens once, and the others last. convert.StartsNowhere has no
-// node.
+// fault is something that goes wrong with an instance. A failed check happens once, and the other faults last.
+// convert.StartsNowhere is a failed start on all nodes, so its node is "".
 type fault struct {
 	convert.Trouble
 	instance
 }
 
-// event is what happens to a cluster at one time. The strings are names of nodes, or "".
+// event is what happens to a cluster at one time. down names a node that loses power, standby one that goes on
+// standby, and resumes one that comes back from it. Each may be "".
 type event struct {
 	down, standby, resumes string
 	faults                 []fault
 }
 
-// answer is where an event ends.
+// answer is the state of a cluster when it has finished reacting to an event.
 type answer struct {
 	runs cib.Placement
 	// restarted has what runs in its old place, but was stopped or demoted in between.
@@ -46,20 +51,23 @@ type answer struct {
 // world plays the agents of all primitives, for Pacemaker and for haobox alike. It knows what really runs.
 type world struct {
 	// roles has no entry for what is stopped.
-	roles   map[instance]cib.Role
+	roles map[instance]cib.Role
+	// lasting has the faults of all events so far that are still in effect.
 	lasting []fault
 	// The rest is about the last event. before has the roles at its beginning.
-	before      map[instance]cib.Role
+	before map[instance]cib.Role
+	// interrupted has what was stopped, or demoted from the role that it had before.
 	interrupted map[instance]bool
-	tried       map[instance]bool
-	fenced      []string
+	// tried and fenced are as in answer.
+	tried  map[instance]bool
+	fenced []string
 	// lostRoles counts the promotions without effect.
 	lostRoles map[instance]int
 }
 
 func newWorld(runs cib.Placement) *world {
 	w := &world{roles: map[instance]cib.Role{}}
-	w.begin(event{})
+	w.begin(event{}) // The empty event only makes the maps.
 	for id, places := range runs {
 		for _, at := range places {
 			role := cib.Started
@@ -79,7 +87,7 @@ func (w *world) begin(e event) {
 	for _, f := range e.faults {
 		if f.Trouble == convert.FailedCheck {
 			delete(w.roles, f.instance)
-			delete(w.before, f.instance) // that it restarts is no news
+			delete(w.before, f.instance) // Its restart is expected, so it does not count in answer.restarted.
 			continue
 		}
 		w.lasting = append(w.lasting, f)
@@ -111,6 +119,7 @@ func (w *world) endless() bool {
 	return false
 }
 
+// has reports whether an instance has a lasting fault. StartsNowhere counts as a FailedStart on each node.
 func (w *world) has(t convert.Trouble, s instance) bool {
 	if slices.Contains(w.lasting, fault{t, s}) {
 		return true
@@ -119,7 +128,7 @@ func (w *world) has(t convert.Trouble, s instance) bool {
 	return t == convert.FailedStart && slices.Contains(w.lasting, startsNowhere)
 }
 
-// do runs an action of an agent, and returns its exit status.
+// do runs an action of an agent, and returns its exit status. An action that has nothing to do succeeds.
 func (w *world) do(action string, s instance) int {
 	role, runs := w.roles[s]
 	if action == "start" || action == "promote" {
@@ -128,7 +137,7 @@ func (w *world) do(action string, s instance) int {
 	switch {
 	case action == "start" && w.has(convert.FailedStart, s), action == "stop" && w.has(convert.FailedStop, s),
 		action == "promote" && !runs, action == "promote" && w.has(convert.FailedPromotion, s):
-		return 1
+		return exitFailure
 	case action == "promote" && w.has(convert.LostRole, s):
 		w.lostRoles[s]++
 	case action == "promote":

@@ -15,7 +15,8 @@ import (
 )
 
 // This file writes the element of cluster.conf for one primitive, with its agent, parameters and timeouts. An item is
-// a primitive, or the promoted role of a clone.
+// a primitive, or the promoted role of a clone. Its field copies is "" unless it runs on several nodes. The CIB is
+// Pacemaker's configuration.
 //
 // To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
 // works as before, m.differs for what changes, and m.refuse for what cannot be converted.
@@ -55,29 +56,33 @@ func (m *importer) agent(a resource.OCFAgent) *resource.Rule {
 
 // writeItem writes an item and those inside it. whole says that this is all of its service.
 func (m *importer) writeItem(parent *xmldoc.Element, x *item, whole bool) {
-	var t *xmldoc.Element
+	var elem *xmldoc.Element
 	if x.role {
-		t = parent.Add("promote", "service", m.members(x.res)[0].service.name)
+		// The clone's own service is that of its first primitive.
+		elem = parent.Add("promote", "service", m.members(x.res)[0].service.name)
 		// Each check of the role runs the agent once more, which Pacemaker does not.
-		t.Add("action", "name", "status", "interval", "3600").Note = "The instance's check notices a lost role."
+		elem.Add("action", "name", "status", "interval", "3600").Note = "The instance's check notices a lost role."
 	} else {
-		t = m.primitive(parent, x)
-		m.subtree(t, x, whole)
-		m.same(x.res.Elem, "<%s> in service %s", t.Name, x.service.name)
-		if top := x.res.Top(); top != x.res && m.members(top)[0] == x {
+		elem = m.primitive(parent, x)
+		m.subtree(elem, x, whole) // It writes how a failure of the item is recovered.
+		m.same(x.res.Elem, "<%s> in service %s", elem.Name, x.service.name)
+		// The group or clone around the primitive is accounted for once, with its first member.
+		top := x.res.Top()
+		if top != x.res && m.members(top)[0] == x {
 			m.same(top.Elem, "service %s", x.service.name)
 		}
-		m.result.Members[x.res.ID] = Member{x.service.id(), t.Name + ":" + cmp.Or(t.Get("name"), t.Get("address"))}
+		resourceID := elem.Name + ":" + cmp.Or(elem.Get("name"), elem.Get("address")) // An <ip> has no name.
+		m.result.Members[x.res.ID] = Member{x.service.id(), resourceID}
 	}
 	for _, child := range x.children {
 		const wholeService = false // Its parent is in the service too.
-		m.writeItem(t, child, wholeService)
+		m.writeItem(elem, child, wholeService)
 	}
 }
 
 // primitive writes the agent of an item with its parameters and operations.
 func (m *importer) primitive(parent *xmldoc.Element, x *item) *xmldoc.Element {
-	r, t := x.res, parent.Add("ocf")
+	r, elem := x.res, parent.Add("ocf")
 	params := m.effective(r.Params)
 	for _, v := range params {
 		m.kept(v.Elem)
@@ -87,37 +92,38 @@ func (m *importer) primitive(parent *xmldoc.Element, x *item) *xmldoc.Element {
 	}
 	switch {
 	case r.Class == "lsb":
-		t.Name = "script"
-		t.Set("name", r.ID, "file", path.Join("/etc/init.d", r.Type))
+		elem.Name = "script"
+		elem.Set("name", r.ID, "file", path.Join("/etc/init.d", r.Type))
 		if path.IsAbs(r.Type) {
-			t.Set("file", r.Type)
+			elem.Set("file", r.Type)
 		}
-	case r.Class != "ocf":
-		t.Name = "systemd"
-		t.Set("name", r.ID, "unit", unitName(r.Type), "start_timeout", m.timeout(r, "start"),
+	case r.Class != "ocf": // admit has left only "systemd" and "service".
+		elem.Name = "systemd"
+		elem.Set("name", r.ID, "unit", unitName(r.Type), "start_timeout", m.timeout(r, "start"),
 			"stop_timeout", m.timeout(r, "stop"))
 	case r.Provider == "haobox" && builtin().Find(r.Type) != nil:
-		t.Name = r.Type
+		elem.Name = r.Type
 		if builtin().Find(r.Type).Param("name") != nil {
-			t.Set("name", r.ID)
+			elem.Set("name", r.ID)
 		}
 		for _, v := range params {
-			t.Set(v.Name, v.Value)
+			elem.Set(v.Name, v.Value)
 		}
 	default:
+		// The instances of a numbered (globally unique) clone need the variables that writeInstance gives to <ocf>.
 		mayBeNative := m.opt.Native && !r.Top().Numbered
-		if mayBeNative && m.native(t, x) {
+		if mayBeNative && m.native(elem, x) {
 			break
 		}
-		m.ocf(t, r, params)
-		writeInstance(t, r)
-		m.calls(r)
+		m.ocf(elem, r, params)
+		writeInstance(elem, r)
+		m.calls(r) // It reports the tools of Pacemaker that the agent calls, and that haobox lacks.
 	}
 	if r.Class == "service" {
 		m.differs(r.Elem, "it is assumed to be a systemd unit; use <script> for a file in /etc/init.d")
 	}
-	m.operations(t, x)
-	return t
+	m.operations(elem, x)
+	return elem
 }
 
 func unitName(name string) string {
@@ -128,10 +134,10 @@ func unitName(name string) string {
 }
 
 // ocf writes an OCF agent. A parameter gets resource.OCFPrefix if <ocf> would take it for its own, or refuse it.
-func (m *importer) ocf(t *xmldoc.Element, r *cib.Resource, params cib.Values) {
-	t.Set("name", r.ID, "agent", r.Provider+":"+r.Type)
+func (m *importer) ocf(elem *xmldoc.Element, r *cib.Resource, params cib.Values) {
+	elem.Set("name", r.ID, "agent", r.Provider+":"+r.Type)
 	var agent *resource.Rule
-	if a, ok := resource.ParseOCFAgent(t.Get("agent")); ok {
+	if a, ok := resource.ParseOCFAgent(elem.Get("agent")); ok {
 		agent = m.agent(a)
 	}
 	for _, v := range params {
@@ -144,11 +150,11 @@ func (m *importer) ocf(t *xmldoc.Element, r *cib.Resource, params cib.Values) {
 		case !isName(name):
 			m.refuse(v.Elem, "XML cannot have an attribute of this name: rename or remove the parameter")
 		case v.Value == inCibsecret:
-			continue // it is refused
+			continue // primitive has refused it already.
 		case v.Value == "":
 			m.differs(v.Elem, "left out, because it is empty")
 		default:
-			t.Set(name, v.Value)
+			elem.Set(name, v.Value)
 		}
 	}
 }
@@ -166,7 +172,7 @@ func seconds(text string) string {
 	return formatSeconds(d)
 }
 
-// formatSeconds rounds up to whole seconds. It returns "" for none.
+// formatSeconds rounds up to whole seconds, and caps them at the largest int32. It returns "" for none.
 func formatSeconds(d time.Duration) string {
 	if d <= 0 {
 		return ""
@@ -193,20 +199,20 @@ func (m *importer) timeout(r *cib.Resource, name string) string {
 }
 
 // operations writes the timeouts and the interval. A resource has one check, so the most frequent one counts.
-func (m *importer) operations(t *xmldoc.Element, x *item) {
+func (m *importer) operations(elem *xmldoc.Element, x *item) {
 	r := x.res
-	if t.Name != "systemd" {
-		t.Set("__enforce_timeouts", "1")
+	if elem.Name != "systemd" {
+		elem.Set("__enforce_timeouts", "1")
 		names := []string{"start", "stop"}
-		if r.Top().Promotable && t.Name == "ocf" {
+		if r.Top().Promotable && elem.Name == "ocf" {
 			names = append(names, "promote", "demote")
 		}
 		notified := x.copies != "" && r.Meta.Bool("notify", false)
-		if notified && t.Name == "ocf" {
+		if notified && elem.Name == "ocf" {
 			names = append(names, "notify")
 		}
 		for _, name := range names {
-			t.Add("action", "name", name, "timeout", m.timeout(r, name))
+			elem.Add("action", "name", name, "timeout", m.timeout(r, name))
 		}
 	}
 	monitors, interval := r.Monitors(), time.Duration(0)
@@ -216,14 +222,14 @@ func (m *importer) operations(t *xmldoc.Element, x *item) {
 		byInterval := func(a, b cib.Op) int { return cmp.Compare(a.Interval, b.Interval) }
 		interval = slices.MinFunc(monitors, byInterval).Interval
 	}
-	t.Add("action", "name", "status", "interval", formatSeconds(interval), "timeout", m.timeout(r, "monitor"))
+	elem.Add("action", "name", "status", "interval", formatSeconds(interval), "timeout", m.timeout(r, "monitor"))
 	for _, o := range r.Ops {
-		m.operation(t, x, o, interval)
+		m.operation(elem, x, o, interval)
 	}
 }
 
 // operation accounts for one operation. interval is that of the check of the resource.
-func (m *importer) operation(t *xmldoc.Element, x *item, o cib.Op, interval time.Duration) {
+func (m *importer) operation(elem *xmldoc.Element, x *item, o cib.Op, interval time.Duration) {
 	m.kept(o.Elem)
 	checks := slices.ContainsFunc(x.res.Monitors(), func(y cib.Op) bool { return y.Elem == o.Elem })
 	repeats := o.Interval > 0 && o.Settings.Bool("enabled", true)
@@ -238,20 +244,21 @@ func (m *importer) operation(t *xmldoc.Element, x *item, o cib.Op, interval time
 		case v.Name == "on-fail":
 			m.accountOnFail(x, o, v)
 		case slices.Contains([]string{"timeout", "role", "enabled", "record-pending"}, v.Name), v.Value == "0":
-			m.kept(v.Elem)
+			m.kept(v.Elem) // A setting of 0, such as start-delay="0", asks for nothing.
 		default:
 			m.differs(v.Elem, "%s is left out: an <action> has only an interval and a timeout", v.Name)
 		}
 	}
 	for _, v := range m.effective(o.Params) {
 		isCheckLevel := v.Name == "OCF_CHECK_LEVEL" && o.Name == "monitor"
-		if !isCheckLevel || t.Name != "ocf" {
+		if !isCheckLevel || elem.Name != "ocf" {
 			m.differs(v.Elem, "left out: all actions have the same parameters")
 			continue
 		}
 		m.kept(v.Elem)
-		if cib.Score(v.Value) > cib.Score(t.Get("check_level")) {
-			t.Set("check_level", v.Value)
+		// The one check gets the deepest level of all monitors. Score only serves to read the numbers.
+		if cib.Score(v.Value) > cib.Score(elem.Get("check_level")) {
+			elem.Set("check_level", v.Value)
 		}
 	}
 }
@@ -268,37 +275,38 @@ func alternativeTo(ocfType string) string {
 }
 
 // native writes one of haobox's own agents if that can take all parameters of a primitive, and reports whether it did.
-func (m *importer) native(t *xmldoc.Element, x *item) bool {
+func (m *importer) native(elem *xmldoc.Element, x *item) bool {
 	r := x.res
 	get := r.Params.Get
+	// only reports whether the agent is that of the provider heartbeat, and has no parameters but these.
 	only := func(names ...string) bool {
 		return r.Provider == "heartbeat" &&
 			!slices.ContainsFunc(r.Params, func(v cib.Value) bool { return !slices.Contains(names, v.Name) })
 	}
-	length := get("cidr_netmask")
-	plainAddress := r.Type == "IPaddr2" && x.copies == "" && !strings.Contains(length, ".")
+	prefixLength := get("cidr_netmask")
+	plainAddress := r.Type == "IPaddr2" && x.copies == "" && !strings.Contains(prefixLength, ".")
 	switch {
 	case plainAddress && only("ip", "cidr_netmask", "nic"):
-		t.Name = "ip"
-		t.Set("address", strings.TrimSuffix(get("ip")+"/"+length, "/"), "prefer_interface", get("nic"))
-		t.Note = describe(r.Elem)
+		elem.Name = "ip"
+		elem.Set("address", strings.TrimSuffix(get("ip")+"/"+prefixLength, "/"), "prefer_interface", get("nic"))
+		elem.Note = describe(r.Elem)
 	case r.Type == "Filesystem" && only("device", "directory", "fstype", "options", "force_unmount"):
-		if !writeNativeFileSystem(t, x) {
+		if !writeNativeFileSystem(elem, x) {
 			return false
 		}
 	default:
 		if own := alternativeTo(r.Type); own != "" {
-			t.Note = "<" + own + "> does this job, too, but is set up differently: see " + own + ".sh(8)."
+			elem.Note = "<" + own + "> does this job, too, but is set up differently: see " + own + ".sh(8)."
 		}
 		return false
 	}
-	m.differs(r.Elem, "haobox's own <%s> runs instead of %s", t.Name, r.Type)
+	m.differs(r.Elem, "haobox's own <%s> runs instead of %s", elem.Name, r.Type)
 	return true
 }
 
-// writeNativeFileSystem turns t into an <fs>, a <clusterfs> or a <netfs>. If none of them fits, it leaves t alone and
-// reports false.
-func writeNativeFileSystem(t *xmldoc.Element, x *item) bool {
+// writeNativeFileSystem turns elem into an <fs>, a <clusterfs> or a <netfs>. If none of them fits, it leaves elem
+// alone and reports false.
+func writeNativeFileSystem(elem *xmldoc.Element, x *item) bool {
 	get := x.res.Params.Get
 	device := strings.NewReplacer("-U ", "UUID=", "-L ", "LABEL=").Replace(get("device"))
 	host, export, remote := strings.Cut(device, ":/")
@@ -310,14 +318,14 @@ func writeNativeFileSystem(t *xmldoc.Element, x *item) bool {
 	if typ == "fs" && shared {
 		return false // <fs> is for a disk that one node mounts, not for a clone or an SMB share.
 	}
-	t.Name = typ
-	t.Set("name", x.res.ID)
+	elem.Name = typ
+	elem.Set("name", x.res.ID)
 	if remote {
-		t.Set("host", host, "export", "/"+export)
+		elem.Set("host", host, "export", "/"+export)
 	} else {
-		t.Set("device", device)
+		elem.Set("device", device)
 	}
-	t.Set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
+	elem.Set("mountpoint", get("directory"), "fstype", get("fstype"), "options", get("options"),
 		"force_unmount", xmldoc.Flag(x.res.Params.Bool("force_unmount", true)))
 	return true
 }

@@ -13,10 +13,12 @@ import (
 // Many OCF agents call Pacemaker's commands. haobox has stand-ins for the common calls; see haobox-crm(8). This file
 // finds the other calls, which would fail, and lists them as differences in the report of the import.
 
+// outsideCall is the warning for the agents whose type begins with typePrefix.
+type outsideCall struct{ typePrefix, warning string }
+
 // outsideCalls lists the products that call Pacemaker from outside their agents, and so do not get our stand-ins in
-// their PATH. Each entry has the beginning of an agent's type, and the warning. The first match counts, so an entry
-// without a warning is an exception to a later one.
-var outsideCalls = [][2]string{
+// their PATH. The first match counts, so an entry without a warning is an exception to a later one.
+var outsideCalls = []outsideCall{
 	{"drbd", `DRBD's handlers crm-fence-peer and crm-unfence-peer need Pacemaker: if "drbdadm dump" shows them, ` +
 		"replace them; see docs/how-to/services/ocf-roles.md"},
 	{"controld", "DLM asks fenced about a failed node, not Pacemaker: leave dlm.service and haobox-dlm disabled"},
@@ -29,10 +31,13 @@ var outsideCalls = [][2]string{
 	{"rdqm", "MQ's commands for RDQM change the CIB themselves, which needs Pacemaker"},
 }
 
-// The patterns for a line of a script. The groups name the call.
+// These patterns find the calls without a stand-in in a line of a shell script.
 var (
+	// otherCommand matches the commands that have no stand-in at all.
 	otherCommand = lazyregexp.New(
 		`\b(crm_(?:standby|failcount|ticket|simulate|shadow|verify|diff|rule)|crmadmin|stonith_admin)\b`)
+	// Each otherOption matches a command whose stand-in lacks an option. Group 1 is the command, and group 2 the
+	// option. The command may be in capitals, as in the variable $CRM_RESOURCE.
 	otherOption = []func() *regexp.Regexp{
 		lazyregexp.New(`(?i:\b(crm_resource))\b[^|;]*?\s(-[BCFLMPRUdlpqsw]|--(?:ban|move|clear|un-move|cleanup|` +
 			`refresh|restart|fail|wait|force-\w+|list[\w-]*|query-xml[\w-]*|(?:set|delete)-parameter))\b`),
@@ -47,7 +52,8 @@ var (
 // from variables.
 func unservedCalls(script string) (all []string) {
 	for line := range strings.Lines(script) {
-		mayCall := strings.Contains(line, "_") || strings.Contains(strings.ToLower(line), "admin") // This saves time.
+		// Each command has "_" or "admin" in its name, so most lines need no regular expression.
+		mayCall := strings.Contains(line, "_") || strings.Contains(strings.ToLower(line), "admin")
 		if strings.HasPrefix(strings.TrimSpace(line), "#") || !mayCall {
 			continue
 		}
@@ -64,11 +70,12 @@ func unservedCalls(script string) (all []string) {
 	return all
 }
 
-// calls accounts for what the agent of a primitive, or its product, asks of Pacemaker in vain.
+// calls adds a difference to the report if the agent of a primitive, or its product, needs something of Pacemaker that
+// haobox lacks. The script of each agent is read only once.
 func (m *importer) calls(r *cib.Resource) {
-	i := slices.IndexFunc(outsideCalls, func(x [2]string) bool { return strings.HasPrefix(r.Type, x[0]) })
-	if i >= 0 && outsideCalls[i][1] != "" {
-		m.differs(r.Elem, "%s", outsideCalls[i][1])
+	i := slices.IndexFunc(outsideCalls, func(x outsideCall) bool { return strings.HasPrefix(r.Type, x.typePrefix) })
+	if i >= 0 && outsideCalls[i].warning != "" {
+		m.differs(r.Elem, "%s", outsideCalls[i].warning)
 	}
 	a, ok := resource.ParseOCFAgent(r.Provider + ":" + r.Type)
 	if !ok || m.opt.Script == nil {

@@ -2,6 +2,7 @@
 //
 // To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
 // works as before, m.differs for what changes, and m.refuse for what cannot be converted.
+// m.effective returns those of some values that Pacemaker would use, and accounts for the overridden ones itself.
 
 package convert
 
@@ -42,6 +43,7 @@ func (m *importer) reportFixed(option fixedOption, v cib.Value) {
 	}
 }
 
+// properties has the fixed options among Pacemaker's cluster properties, by their names before Pacemaker 3.0.2.
 var properties = func() map[string]fixedOption {
 	all := map[string]fixedOption{
 		"no-quorum-policy":       {"stop", "a node without quorum stops its services; one of two nodes keeps quorum"},
@@ -94,9 +96,11 @@ func (m *importer) cluster() *xmldoc.Element {
 	m.corosync(root)
 	for _, v := range m.effective(m.Properties) {
 		option, fixed := properties[cib.OldName(v.Name)]
-		switch counts := m.Property(v.Name).Name; {
-		case counts != v.Name && counts != "":
-			m.differs(v.Elem, "left out: %s overrides it since Pacemaker 3.0.2", counts)
+		// Pacemaker 3.0.2 has renamed some properties. If the CIB has both names, the new one wins.
+		winner := m.Property(v.Name).Name
+		switch {
+		case winner != v.Name && winner != "":
+			m.differs(v.Elem, "left out: %s overrides it since Pacemaker 3.0.2", winner)
 		case v.Name == "priority-fencing-delay" && cib.Score(v.Value) > 0:
 			root.Add("fence_daemon", "fence_race", "services", "fence_race_delay", seconds(v.Value))
 			m.differs(v.Elem, "the side with more services fences first, whatever their priority")
@@ -118,14 +122,14 @@ func (m *importer) cluster() *xmldoc.Element {
 		return err != nil || number < 1
 	})
 	for i, n := range m.nodes {
-		t := list.Add("clusternode", "name", n.Name, "nodeid", n.ID)
+		elem := list.Add("clusternode", "name", n.Name, "nodeid", n.ID)
 		m.same(n.Elem, "<clusternode>")
 		if !numbered && m.opt.Corosync == nil {
-			t.Set("nodeid", strconv.Itoa(i+1))
+			elem.Set("nodeid", strconv.Itoa(i+1))
 			m.differs(n.Elem, "its nodeid is now %d", i+1)
 		}
-		m.links(t, n, id)
-		m.nodeValues(t, n)
+		m.links(elem, n, id)
+		m.nodeValues(elem, n)
 	}
 	for _, x := range id.Nodes {
 		if !slices.ContainsFunc(m.nodes, func(n *cib.Node) bool { return isEntryOf(x, n) }) {
@@ -145,7 +149,7 @@ func isEntryOf(x corosyncconf.Node, n *cib.Node) bool {
 }
 
 // links gives a node the number and the addresses that corosync.conf has for it.
-func (m *importer) links(t *xmldoc.Element, n *cib.Node, id corosyncconf.Identity) {
+func (m *importer) links(elem *xmldoc.Element, n *cib.Node, id corosyncconf.Identity) {
 	i := slices.IndexFunc(id.Nodes, func(x corosyncconf.Node) bool { return isEntryOf(x, n) })
 	if i < 0 {
 		if m.opt.Corosync != nil {
@@ -154,14 +158,14 @@ func (m *importer) links(t *xmldoc.Element, n *cib.Node, id corosyncconf.Identit
 		return
 	}
 	if id.Nodes[i].ID > 0 {
-		t.Set("nodeid", strconv.Itoa(id.Nodes[i].ID))
+		elem.Set("nodeid", strconv.Itoa(id.Nodes[i].ID))
 	}
 	for k, link := range id.Nodes[i].Links {
 		switch _, err := netip.ParseAddr(link); {
 		case k > 0 && link != "": // A further link, by name or by address.
-			t.Add("altname", "name", link)
+			elem.Add("altname", "name", link)
 		case err == nil: // The first link is an IP address.
-			t.Set("address", link)
+			elem.Set("address", link)
 		case link != n.Name:
 			m.differs(n.Elem, "corosync reaches it as %s: put the address of that name into its address", link)
 		}
@@ -169,13 +173,14 @@ func (m *importer) links(t *xmldoc.Element, n *cib.Node, id corosyncconf.Identit
 }
 
 // nodeValues writes the attributes and the capacity of a node.
-func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
+func (m *importer) nodeValues(elem *xmldoc.Element, n *cib.Node) {
 	if n.Standby {
 		m.result.Standby = append(m.result.Standby, n.Name)
 	}
 	primitives := m.Primitives()
 	for _, v := range m.effective(n.Permanent) {
-		// An agent could not delete an attribute that is in the file.
+		// Agents keep promotion scores (master-...) and attributes that begin with their resource's ID. These stay out
+		// of cluster.conf, where an agent could not delete them.
 		ofAgent := strings.HasPrefix(v.Name, "master-") ||
 			slices.ContainsFunc(primitives, func(r *cib.Resource) bool { return strings.HasPrefix(v.Name, r.ID+"-") })
 		option, fixed := nodeStates[v.Name]
@@ -189,13 +194,14 @@ func (m *importer) nodeValues(t *xmldoc.Element, n *cib.Node) {
 		case !validName || v.Value == "":
 			m.differs(v.Elem, `left out: an attribute needs a value, and a name of letters, digits and "-_.#"`)
 		default:
-			t.Add("attribute", "name", v.Name, "value", v.Value)
+			elem.Add("attribute", "name", v.Name, "value", v.Value)
 			m.kept(v.Elem)
 		}
 	}
-	t.Set("capacity", formatAmounts(m.amounts(n.Utilization)))
+	elem.Set("capacity", formatAmounts(m.amounts(n.Utilization)))
 }
 
+// nodeStates has the fixed options among the attributes of a node.
 var nodeStates = map[string]fixedOption{
 	"standby": {"false", `cluster.conf cannot express it: --adopt or "haobox node standby" sets it`},
 	"maintenance": {"false",
@@ -207,11 +213,11 @@ const amountBits = 40
 
 // amounts returns a utilization. Pacemaker ignores it unless placement-strategy asks for it.
 func (m *importer) amounts(values cib.Values) (all []resource.Amount) {
-	counts := cmp.Or(m.Properties.Get("placement-strategy"), "default") != "default"
+	inUse := cmp.Or(m.Properties.Get("placement-strategy"), "default") != "default"
 	for _, v := range m.effective(values) {
 		m.kept(v.Elem)
 		// A text that is not a number gives 0, and is left out. One that is too large gives the largest amount.
-		if n, _ := strconv.ParseInt(v.Value, 10, amountBits); counts && n > 0 {
+		if n, _ := strconv.ParseInt(v.Value, 10, amountBits); inUse && n > 0 {
 			all = append(all, resource.Amount{Name: v.Name, Count: n})
 		}
 	}
@@ -280,10 +286,11 @@ func (m *importer) corosync(root *xmldoc.Element) {
 		number := func(key string, otherwise int) int {
 			return cib.Score(cmp.Or(values[key], strconv.Itoa(otherwise)))
 		}
-		// corosync adds the coefficient for each node beyond two. Its default for consensus is 1.2 times the token.
+		// corosync adds the coefficient for each node beyond two.
 		token := number("totem.token", corosyncToken) +
 			max(len(m.nodes)-2, 0)*number("totem.token_coefficient", corosyncCoefficient)
+		defaultConsensus := (token*6 + 4) / 5 // corosync's default is 1.2 times the token. This rounds up.
 		root.Add("totem", "token", strconv.Itoa(token),
-			"consensus", strconv.Itoa(number("totem.consensus", (token*6+4)/5)))
+			"consensus", strconv.Itoa(number("totem.consensus", defaultConsensus)))
 	}
 }

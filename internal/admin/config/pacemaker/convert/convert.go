@@ -2,7 +2,9 @@
 //
 // To account for an element means to put it on one of the three lists of the report: same, differs, or refused.
 //
-// It only computes: the caller reads the files. docs/reference/pacemaker.md has the mapping, and
+// The CIB is Pacemaker's configuration in XML, and a primitive is a single resource in it.
+//
+// The package only computes: the caller reads the files. docs/reference/pacemaker.md has the mapping, and
 // docs/rules/pacemaker.md the rules.
 //
 //	convert.go   the steps, and the check of the result
@@ -18,7 +20,7 @@
 //	recovery.go  what follows a failure
 //	gap.go       the differences that the check can see
 //	agent.go     the element of a primitive
-//	calls.go     what agents ask of Pacemaker in vain
+//	calls.go     agents' calls of Pacemaker's tools that would fail
 package convert
 
 import (
@@ -35,9 +37,10 @@ type Options struct {
 	Corosync []byte
 	// Native asks for haobox's own agents where they do the same job.
 	Native bool
-	// OCF returns the metadata of an agent, or nil if it is not installed. If it is nil, nobody looks.
+	// OCF returns the metadata of an agent, or nil if it is not installed. If OCF itself is nil, no metadata are
+	// read, and no agent is reported as missing.
 	OCF func(resource.OCFAgent) *resource.Rule
-	// Script returns the file of an agent, or nil if it is not installed. If it is nil, nobody looks.
+	// Script returns the file of an agent, or nil if it is not installed. If Script itself is nil, no file is read.
 	Script func(resource.OCFAgent) []byte
 }
 
@@ -55,7 +58,7 @@ type Result struct {
 	// Missing has the agents that Options.OCF does not know, as "provider:type".
 	Missing []string
 
-	// announced and items are for Announcement.
+	// announced has the known differences in behaviour, and items the things that can run. Announcement uses both.
 	announced []announcement
 	items     []*item
 }
@@ -66,17 +69,19 @@ type Member struct{ Service, Resource string }
 // importer holds the state of one import.
 type importer struct {
 	*cib.CIB
+	// ledger has the methods same, differs and refuse, which put an element on a list of the report.
 	ledger
 	opt    Options
 	result Result
-	// nodes are the members of corosync. The lists of scores have their order.
+	// nodes are the members of corosync. Each list of scores has an entry for each node, in this order.
 	nodes []*cib.Node
 	// items are in the order of the file. primitives and roles find them by their primitive or clone.
 	items             []*item
 	primitives, roles map[*cib.Resource]*item
 	services          []*service
-	// names has the names of the services, in small letters.
-	names  map[string]bool
+	// names has the names of the services, in lower case.
+	names map[string]bool
+	// agents caches the results of Options.OCF.
 	agents map[resource.OCFAgent]*resource.Rule
 	// unserved has the calls of each agent that would fail.
 	unserved map[resource.OCFAgent][]string
@@ -106,6 +111,7 @@ func Import(c *cib.CIB, opt Options) *Result {
 	m.result.items = m.items
 	m.rest()
 	root.Note = "Imported from Pacemaker. The comments name the elements of its CIB."
+	// The file is written twice, because its top comment depends on what the validator says about it.
 	m.validate(layout.Write(root))
 	m.result.Rows = m.rows(c.Configuration)
 	if m.result.Refused() {
@@ -132,7 +138,9 @@ func (m *importer) validate(text []byte) {
 	}
 }
 
-// rest accounts for the parts of a configuration that hold no resources.
+// rest accounts for the parts of a configuration that hold no resources. A setting in a template or among the defaults
+// may be overridden everywhere, and so have no effect. overridden lists it as the same; the resources on which it does
+// have an effect may say more about it.
 func (m *importer) rest() {
 	for _, e := range m.Configuration.Child("constraints").ChildrenNamed("rsc_ticket") {
 		m.refuse(e, "haobox has no tickets: make one cluster of the sites, or remove the constraint")

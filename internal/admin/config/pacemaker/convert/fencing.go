@@ -14,11 +14,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file converts Pacemaker's fence devices and fencing levels. Each level of a node becomes a <method>.
+// This file converts Pacemaker's fence devices and fencing levels. Each level of a node becomes a <method>. The CIB is
+// Pacemaker's configuration, and fenced is haobox's fence daemon.
 //
 // To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
-// works as before, m.differs for what changes, and m.refuse for what cannot be converted. m.overridden is for a
-// setting that may have no effect.
+// works as before, m.differs for what changes, and m.refuse for what cannot be converted. m.overridden is m.kept for a
+// setting that may have no effect. A later m.differs about the same element is still reported.
 
 // defaultFenceTimeout is the default of stonith-timeout (Pacemaker Explained, "Cluster Options").
 const defaultFenceTimeout = 60 * time.Second
@@ -27,13 +28,13 @@ const defaultFenceTimeout = 60 * time.Second
 var actionTimeouts = []string{"pcmk_reboot_timeout", "pcmk_off_timeout", "pcmk_on_timeout", "pcmk_status_timeout"}
 
 // fenceOptions are the parameters of a fence device that Pacemaker reads itself. Each has the values that work as
-// before ("*" for all), and the difference to report for any other value.
+// before ("*" for all), and the difference to report for any other value. "false" stands for each word that Pacemaker
+// reads as false, including "0" and "off".
 var fenceOptions = func() map[string]fixedOption {
 	all := map[string]fixedOption{
 		"pcmk_delay_max": {"false",
 			"random delays are not supported: fence_race of fenced(8) says which side fences first"},
-		"pcmk_host_check": {"static-list none", "the device is not asked for its nodes: check the <fence> of each"},
-		// reportFixed reads "off" as a word for false.
+		"pcmk_host_check":    {"static-list none", "the device is not asked for its nodes: check the <fence> of each"},
 		"pcmk_off_action":    {"false", `the action is "off"`},
 		"pcmk_reboot_action": {"false poweroff reboot", "the device really fences, with its default action"},
 	}
@@ -60,12 +61,12 @@ func (m *importer) fencing(root *xmldoc.Element) {
 			devices = append(devices, r)
 		}
 	}
-	nodes := root.Child("clusternodes").Elements()
+	nodes := root.Child("clusternodes").Elements() // They were written in the order of m.nodes.
 	for i, n := range m.nodes {
 		m.methods(nodes[i], n, devices)
 	}
 	for _, level := range m.Configuration.Child("fencing-topology").ChildrenNamed("fencing-level") {
-		if len(m.notes[level]) == 0 {
+		if len(m.notes[level]) == 0 { // No node has accounted for it.
 			m.differs(level, "left out: its target is not a node of the cluster")
 		}
 	}
@@ -76,7 +77,8 @@ func (m *importer) fencing(root *xmldoc.Element) {
 
 // fenceDevice writes a device, and reports whether it can be used.
 func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
-	r.Elem.Walk(m.overridden) // how the device is placed and recovered has no meaning: fenced runs on all nodes
+	// How the device is placed and recovered has no meaning, because fenced runs on all nodes.
+	r.Elem.Walk(m.overridden)
 	for _, v := range slices.Concat(r.Meta, r.Params, r.Utilization) {
 		m.overridden(v.Elem)
 	}
@@ -92,14 +94,14 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 			"see docs/how-to/migrate/sbd.md")
 		return false
 	}
-	t := list.Add("fencedevice", "name", r.ID, "agent", config.UsualAgentName(r.Type))
+	device := list.Add("fencedevice", "name", r.ID, "agent", config.UsualAgentName(r.Type))
 	m.same(r.Elem, "<fencedevice>")
 	if r.IsSBD() {
-		m.sbdDevice(t, r)
+		m.sbdDevice(device, r)
 		return true
 	}
 	if !strings.HasPrefix(r.Type, "fence_") {
-		t.Set("agent", "fence_legacy", "plugin", r.Type)
+		device.Set("agent", "fence_legacy", "plugin", r.Type)
 		m.differs(r.Elem, "a plugin of cluster-glue needs Pacemaker's fence_legacy: keep that installed")
 	}
 	for _, v := range r.Params.Effective() {
@@ -112,14 +114,14 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 		case !isName(v.Name), v.Name == "name", v.Name == "agent":
 			m.refuse(v.Elem, "a fence device cannot have a parameter of this name")
 		default:
-			t.Set(v.Name, v.Value)
+			device.Set(v.Name, v.Value)
 		}
 	}
-	if config.IsZVM(t.Get("agent")) && r.Params.Get("all_systems") == "" {
+	if config.IsZVM(device.Get("agent")) && r.Params.Get("all_systems") == "" {
 		m.differs(r.Elem, `"not active" is no proof if its user may not call SSI_Query: allow that, or add `+
 			`all_systems="1" if it names every z/VM system that can run the nodes`)
 	}
-	m.limits(t, r)
+	m.limits(device, r)
 	return true
 }
 
@@ -129,7 +131,7 @@ func (m *importer) pacemakersOption(v cib.Value) bool {
 		m.reportFixed(option, v)
 		return true
 	}
-	if v.Name == "provides" { // see methods
+	if v.Name == "provides" { // The function methods turns it into <unfence>.
 		return true
 	}
 	own := strings.HasPrefix(v.Name, "pcmk_") || slices.Contains([]string{"priority", "stonith-timeout"}, v.Name)
@@ -141,7 +143,7 @@ func (m *importer) pacemakersOption(v cib.Value) bool {
 
 // limits writes how long the agent of a device may take. Pacemaker has a timeout for each action, and fenced one for
 // all. That is the longest, so that no action is cut short.
-func (m *importer) limits(t *xmldoc.Element, r *cib.Resource) {
+func (m *importer) limits(device *xmldoc.Element, r *cib.Resource) {
 	usual := cmp.Or(duration(m.Property("stonith-timeout").Value), defaultFenceTimeout)
 	longest := max(cmp.Or(duration(r.Params.Get("pcmk_reboot_timeout")), usual),
 		cmp.Or(duration(r.Params.Get("pcmk_off_timeout")), usual))
@@ -152,16 +154,17 @@ func (m *importer) limits(t *xmldoc.Element, r *cib.Resource) {
 		longest = config.MaxAgentLimit
 		m.differs(r.Elem, "fenced ends an agent after %s s at the latest", formatSeconds(longest))
 	}
-	t.Set("agent_limit", formatSeconds(longest))
+	device.Set("agent_limit", formatSeconds(longest))
 	for _, v := range r.Params.Effective() {
 		if slices.Contains(actionTimeouts, v.Name) && duration(v.Value) != longest {
 			m.differs(v.Elem, "a device has one timeout for all actions: %s s", formatSeconds(longest))
 		}
 	}
 	// An agent that sees Pacemaker as its caller switches off its own limits for the login, an answer and the power.
+	// Under fenced, it has to be told to do so.
 	given := r.Params.Get("disable_timeout", "disable-timeout") != ""
-	if !given && !config.FenceAgentNamed(t.Get("agent")).KeepsLimits {
-		t.Set("disable_timeout", "1")
+	if !given && !config.FenceAgentNamed(device.Get("agent")).KeepsLimits {
+		device.Set("disable_timeout", "1")
 	}
 }
 
@@ -174,7 +177,7 @@ func duration(text string) time.Duration {
 // waits before each device, but fenced only before the first method. So only the delays of the first level count. If
 // that level has fence_kdump, which cannot fence a node that is alive, those of the next level count too.
 func (m *importer) delay(n *cib.Node, levels [][]*cib.Resource) (sum time.Duration) {
-	counts := true // Each earlier level has fence_kdump.
+	counts := true // It stays true as long as all earlier levels have fence_kdump.
 	for i, level := range levels {
 		for _, r := range level {
 			for _, v := range r.Params.Effective() {
@@ -313,7 +316,7 @@ func excludes(r *cib.Resource, n *cib.Node) bool {
 	return listIsFixed && !reaches(r, n)
 }
 
-// methods writes how a node is fenced, and let in again.
+// methods writes how a node is fenced, and how it is unfenced if a device needs that.
 func (m *importer) methods(node *xmldoc.Element, n *cib.Node, devices []*cib.Resource) {
 	levels := m.levels(n, devices)
 	if len(levels) == 0 {
@@ -343,9 +346,9 @@ func (m *importer) methods(node *xmldoc.Element, n *cib.Node, devices []*cib.Res
 	}
 }
 
-// use writes the use of a device for a node.
+// use adds a <device> to a method or to <unfence>, with the argument that names the node, and returns it.
 func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xmldoc.Element {
-	t := parent.Add("device", "name", r.ID)
+	device := parent.Add("device", "name", r.ID)
 	port, mapped := perNode(r.Params.Get("pcmk_host_map"), n)
 	argument := cmp.Or(r.Params.Get("pcmk_host_argument"), "port")
 	// These agents read nodename, which fenced always sends.
@@ -358,18 +361,18 @@ func (m *importer) use(parent *xmldoc.Element, r *cib.Resource, n *cib.Node) *xm
 	takesArgument := argument != "none" && isName(argument) && fixed == ""
 	needsPort := mapped || !byName
 	if takesArgument && needsPort {
-		t.Set(argument, cmp.Or(port, n.Name))
+		device.Set(argument, cmp.Or(port, n.Name))
 	}
 	off := func(action string) bool { return action == "off" || action == "poweroff" }
 	wantsOff := off(r.Params.Get("pcmk_reboot_action", "action")) || off(m.Property("stonith-action").Value)
 	if wantsOff || awaitsDump(r) {
-		t.Set("action", "off")
+		device.Set("action", "off")
 	}
 	// Each node checks for itself that it has a slot on the disks of sbd.
 	if r.Params.Get("pcmk_host_list", "pcmk_host_map", "hostlist", "hostname") == "" && !r.IsSBD() {
 		m.differs(r.Elem, "it names no nodes, and is assumed to reach all: check the <fence> of each")
 	}
-	return t
+	return device
 }
 
 // awaitsDump reports whether a fence device only waits for a crash dump.

@@ -49,27 +49,28 @@ const (
 	anyPlace = Restarts | Moves | RunsLess | RunsMore
 )
 
-// gap is a line of the list Differs in the terms of the check: which troubles of which items can have which effects.
+// gap is a listed difference in a form that package compare can use: after one of these troubles of an item for which
+// "of" is true, the two clusters may differ by these effects.
 type gap struct {
 	after  Trouble
 	of     func(*item) bool
 	effect Effect
 }
 
-// announcement is a gap with its line.
+// announcement is a gap with the sentence that people read.
 type announcement struct {
 	gap
 	text string
 }
 
-// announce lists a difference that the check can see.
+// announce lists a difference about the element e for people, and records its gap for package compare.
 func (m *importer) announce(e *xmldoc.Element, g gap, format string, args ...any) {
 	m.differs(e, format, args...)
 	m.result.announced = append(m.result.announced, announcement{g, describe(e) + ": " + fmt.Sprintf(format, args...)})
 }
 
-// Announcement returns the line of the list Differs which says that a trouble of the primitive with an ID can have a
-// single effect, or "". The lines about the whole cluster come last.
+// Announcement returns the listed difference which says that the trouble t of the primitive id can have the single
+// effect e, or "". If several say so, it returns the one that was listed first.
 func (r *Result) Announcement(id string, t Trouble, e Effect) string {
 	i := slices.IndexFunc(r.items, func(x *item) bool { return !x.role && x.res.ID == id })
 	if i < 0 {
@@ -84,6 +85,8 @@ func (r *Result) Announcement(id string, t Trouble, e Effect) string {
 	return ""
 }
 
+// The functions below are values for gap.of.
+
 func anyItem(*item) bool { return true }
 
 func (x *item) is(y *item) bool { return x == y }
@@ -91,7 +94,8 @@ func (x *item) is(y *item) bool { return x == y }
 // holds reports whether y is x, or nested in it.
 func (x *item) holds(y *item) bool { return y.isIn(x) }
 
-// reliesOn reports whether an item belongs to a service, or to one that it follows.
+// reliesOn reports whether an item belongs to a service, or to one that it follows, directly or not. A service
+// follows its leaders, which choose their nodes before it.
 func (s *service) reliesOn(x *item) bool {
 	return reachable(s, x.service, func(y *service) []*service { return y.leaders })
 }

@@ -12,15 +12,17 @@ import (
 
 // This file turns Pacemaker's resources into items, the units that later steps put into services.
 //
-// To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
-// works as before, m.differs for what changes, and m.refuse for what cannot be converted.
+// The CIB is Pacemaker's configuration, and a primitive is a single resource in it. Each element of the CIB goes on a
+// list of the import's report: m.kept and m.overridden are for what works as before, m.differs for what changes, and
+// m.refuse for what cannot be converted.
 
 // item is something that runs: a primitive, or the promoted role of a clone.
 type item struct {
 	// res is the primitive, or for a role the clone.
 	res  *cib.Resource
 	role bool
-	// copies is as in cluster.conf. It is "" for an item that runs once.
+	// copies is the attribute of cluster.conf that makes a clone: a number or "all". It is "" for an item that runs
+	// once.
 	copies string
 	// scores has the sum of the fixed location scores of each node. A node with a negative one is banned.
 	scores []int
@@ -36,12 +38,14 @@ type item struct {
 	// awaited says that another service must restart when it does.
 	awaited bool
 
+	// Later steps set these: the service that the item goes into, and its place in the tree of that service.
 	service  *service
 	parent   *item
 	children []*item
 }
 
-// metaAttributes are the meta attributes of resources.
+// metaAttributes are the known meta attributes of resources. Each has the values that ask for what haobox does anyway,
+// and the text that the report gives for any other value. With "*", no value is reported here.
 var metaAttributes = func() map[string]fixedOption {
 	all := map[string]fixedOption{
 		"allow-migrate":   {"false", "it is stopped and started; only a <vm> migrates"},
@@ -77,7 +81,8 @@ func (m *importer) readItems() {
 	}
 }
 
-// maxNested is how many resources fit into each other, between cluster, rm and service and an action.
+// maxNested is how deeply resources can be nested in cluster.conf, which is how a group keeps its order there. The
+// other four levels are <cluster>, <rm>, <service> and <action>.
 const maxNested = xmldoc.MaxDepth - 4
 
 // refusal returns why a resource at the top cannot be converted, or "".
@@ -102,6 +107,7 @@ func refusal(r *cib.Resource) string {
 	return ""
 }
 
+// readItem reports the meta attributes of a resource, and makes an item of each primitive in it.
 func (m *importer) readItem(r *cib.Resource) {
 	if r.IsFenceDevice() {
 		return
@@ -228,16 +234,17 @@ func isChain(group *cib.Resource) bool {
 // groupOption reads an option that a group does not inherit: "ordered" of a clone means something else.
 func groupOption(group *cib.Resource, name string) bool {
 	v, _ := group.Meta.Find(name)
-	isOwn := v.Elem != nil && v.Elem.Parent.Parent == group.Elem
+	isOwn := v.Elem != nil && v.Elem.Parent.Parent == group.Elem // An <nvpair> is in a <meta_attributes>.
 	return !isOwn || cib.Bool(v.Value, true)
 }
 
-// stickiness returns how much an item wants to stay where it is. That of a clone does not hold its role.
+// stickiness returns how much an item wants to stay where it is. The stickiness of a clone does not apply to its
+// promoted role.
 func (x *item) stickiness() int {
 	if x.role {
 		return 0
 	}
-	if x.res.Top().Numbered { // that is the default of a clone
+	if x.res.Top().Numbered { // Pacemaker's default for a clone is 1.
 		return cib.Score(cmp.Or(x.res.Meta.Get("resource-stickiness"), "1"))
 	}
 	return cib.Score(x.res.Meta.Get("resource-stickiness"))

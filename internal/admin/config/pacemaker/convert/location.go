@@ -4,6 +4,10 @@
 //
 // To account for an element of the CIB means to put it on a list of the import's report: m.same and m.kept for what
 // works as before, m.differs for what changes, and m.refuse for what cannot be converted.
+//
+// The CIB is Pacemaker's configuration, and a primitive is a single resource in it. m.members returns the items of a
+// resource's primitives. A ban is the score -cib.Infinity. A node's permanent attributes are in the configuration, and
+// its transient ones in the status, where agents set them.
 
 package convert
 
@@ -50,9 +54,11 @@ func (m *importer) skipIfLeftOut(e *xmldoc.Element, resources ...*cib.Resource) 
 
 // locations gives the items their scores and location rules.
 func (m *importer) locations() {
+	// A constraint that names no resource is not among those that are converted later, so each one is first listed as
+	// unchanged. The later steps add to that.
 	for _, e := range m.Configuration.Child("constraints").Elements() {
 		if slices.Contains([]string{"rsc_location", "rsc_colocation", "rsc_order"}, e.Name) {
-			m.overridden(e) // it may name no resource at all
+			m.overridden(e)
 		}
 	}
 	for _, l := range m.Locations {
@@ -64,7 +70,9 @@ func (m *importer) locations() {
 			m.same(l.Elem, "no effect, because %s has no roles", l.Resource.ID)
 			continue
 		}
+		// A constraint on an ordered group applies to its head, the first member, which the others follow.
 		items := m.named(l.Resource, l.Role == cib.Promoted, head)
+		// A preference for the instances of a clone also counts for the node on which one is promoted.
 		countsForPromotion := l.Role == cib.Started && l.Score > 0
 		if role != nil && countsForPromotion {
 			items = append(items, role)
@@ -100,9 +108,10 @@ func (m *importer) exclusive() {
 	}
 	for _, x := range m.items {
 		for i, n := range m.nodes {
-			all, names := only[x.res.Top()], func(l cib.Location) bool { return l.Rule.Holds(n) }
-			unnamed := all != nil && !slices.ContainsFunc(all, names)
-			onlyVotes := n.Elem.Get("type") == "ping"
+			constraints := only[x.res.Top()]
+			namesNode := func(l cib.Location) bool { return l.Rule.Holds(n) }
+			unnamed := constraints != nil && !slices.ContainsFunc(constraints, namesNode)
+			onlyVotes := n.Elem.Get("type") == "ping" // Such a node counts for quorum, and runs no resources.
 			if onlyVotes || unnamed {
 				x.scores[i] = -cib.Infinity
 			}
@@ -113,6 +122,7 @@ func (m *importer) exclusive() {
 // health keeps the items off nodes whose health attributes ban them. It knows only those that nodes have now.
 func (m *importer) health() {
 	strategy, _ := m.Properties.Find("node-health-strategy")
+	// These are the values of a health attribute that ban a node. Without one of these strategies, there are none.
 	colours := map[string][]string{"migrate-on-red": {"red"}, "only-green": {"red", "yellow"}}[strategy.Value]
 	var names []string
 	for _, n := range m.nodes {
@@ -132,7 +142,8 @@ func (m *importer) health() {
 	}
 }
 
-// alternatives splits a ban with "or" into one for each attribute.
+// alternatives splits a ban whose rule is an "or" into one rule for each attribute. That is equivalent only for a ban,
+// because finite scores would add up where several of the rules hold. Other rules are returned whole.
 func alternatives(l cib.Location) []cib.Rule {
 	if !l.Rule.Any || l.Score > -cib.Infinity {
 		return []cib.Rule{l.Rule}
@@ -201,6 +212,7 @@ func (m *importer) bansUnscored(x *item, l cib.Location, rule cib.Rule) bool {
 	if !slices.ContainsFunc(m.members(x.res), isScore) {
 		return false
 	}
+	// names is now the one attribute with the promotion score. The rule must spare the nodes that have a score.
 	return !rule.Holds(withValue(names[0], "0")) && !rule.Holds(withValue(names[0], "1"))
 }
 
@@ -255,6 +267,7 @@ func (m *importer) convertSimpleRule(x *item, l cib.Location, rule cib.Rule, nam
 		for _, n := range m.nodes {
 			score = max(score, l.ScoreOn(n))
 		}
+		// If no node has a positive value now, the preference is the strongest possible.
 		x.rules = append(x.rules, locationRule{resource.Condition{Attribute: name}, cmp.Or(score, cib.Infinity),
 			l.Elem})
 		m.differs(l.Elem, "all values of %s but 0 are equally good", name)
@@ -297,6 +310,7 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 		}
 	}
 	const neither, notSet = "none", ""
+	// The first pass skips a word that is not expected among the samples, and so tries them all.
 	for _, skipped := range []string{neither, notSet, "0"} {
 		for _, value := range candidates {
 			for _, not := range []bool{false, true} {
@@ -323,7 +337,8 @@ func agrees(c resource.Condition, rule cib.Rule, samples []string, skipped strin
 	return true
 }
 
-// pingValues returns the values but 0 that a ping resource gives an attribute, or nil if none sets it.
+// pingValues returns the values but 0 that a ping resource gives an attribute, or nil if none sets it. The value is
+// the number of hosts that answer, times the multiplier.
 func (m *importer) pingValues(name string) (all []string) {
 	for _, r := range m.Primitives() {
 		if r.PingAttribute() == name {
@@ -335,7 +350,7 @@ func (m *importer) pingValues(name string) (all []string) {
 	return all
 }
 
-// optIn bans the nodes that no constraint gives to a resource.
+// optIn bans the nodes that no constraint gives to a resource, as Pacemaker does with symmetric-cluster=false.
 func (m *importer) optIn() {
 	for _, x := range m.items {
 		for i, n := range m.nodes {

@@ -2,8 +2,13 @@
 // resource by itself, and haobox a service or a subtree of it. An item is a primitive, or the promoted role of a
 // clone. The items of a service are nested, each inside those that start before it.
 //
-// m.differs lists a difference from Pacemaker in the report. m.announce is m.differs with a gap, which tells the
-// comparison with Pacemaker which differences to expect.
+// In an item, role says that it is a promoted role, and awaited that another service must restart when it does.
+//
+// m.kept notes a setting that has the same effect as in Pacemaker, and m.differs lists a difference in the report.
+// m.announce is m.differs with a gap, which tells the comparison with Pacemaker which differences to expect. Read
+// gap{trouble, items, effect} as: after this trouble of one of these items, the two clusters may differ by this
+// effect. RunsMore and RunsLess mean that haobox runs more or fewer instances, and anyPlace is any effect but Fences.
+// The items are given by a predicate: x.is selects x, x.holds also those inside x, and s.has all of a service.
 
 package convert
 
@@ -38,7 +43,7 @@ func (x *item) threshold() int {
 	return cib.Infinity
 }
 
-// onFail returns the strictest answer of an item to a failed check.
+// onFail returns the strictest value of on-fail among the monitors of an item. The list begins with the strictest.
 func (x *item) onFail() string {
 	monitors := x.res.Monitors()
 	for _, word := range []string{"fence", "standby", "stop", "restart", "demote", "block", "ignore"} {
@@ -84,7 +89,8 @@ func (x *item) limited() bool { return x.threshold() > 1 && x.threshold() < cib.
 // expiry returns the failure-timeout of an item in seconds, or "".
 func (x *item) expiry() string { return seconds(x.res.Meta.Get("failure-timeout")) }
 
-// recovery writes the recovery policy of a service. It is that of the item that all others are inside.
+// recovery writes the recovery policy of a service into its element t. roots are its outermost items. If there is only
+// one, the service gets the policy of that item.
 func (m *importer) recovery(t *xmldoc.Element, s *service, roots []*item) {
 	s.recovery = "restart"
 	rootDecides := len(roots) == 1 && !roots[0].disablesAlone()
@@ -141,14 +147,16 @@ func (m *importer) displaces(x *item) bool {
 	})
 }
 
-// leavesInPlace accounts for a colocation between two services. In Pacemaker, a node that is banned for the dependent
-// item also counts against the other one.
+// leavesInPlace lists how a colocation between two services differs. In Pacemaker, a node that is banned for the
+// dependent item (l.from) also counts against the other one (l.to), which may move. haobox leaves that one in place.
 func (m *importer) leavesInPlace(l link, score int) {
 	influence := cib.Bool(l.elem.Get("influence"), l.from.res.Meta.Bool("critical", true))
 	from, to := l.from.service, l.to.service
 	movesPrimary := influence && l.to.copies != "all"
-	switch g := (gap{anyFailure, from.has, anyPlace}); {
-	case score < 0 && score > -cib.Infinity:
+	prefersApart := score < 0 && score > -cib.Infinity
+	g := gap{anyFailure, from.has, anyPlace}
+	switch {
+	case prefersApart:
 		m.announce(l.elem, g, "if %s fails on all other nodes, it runs beside %s, which does not move",
 			from.name, to.name)
 	case movesPrimary && score > 0:
@@ -158,7 +166,8 @@ func (m *importer) leavesInPlace(l link, score int) {
 
 // hardRecovery writes what follows a failed stop.
 func (m *importer) hardRecovery(t *xmldoc.Element, s *service) {
-	// A failed stop fences the node, unless the operation says otherwise.
+	// In Pacemaker, a failed stop fences the node, unless on-fail says otherwise, which blocks reports. haobox has
+	// one setting for the whole service, so a single item that blocks turns the fencing off.
 	blocks := func(x *item) bool {
 		settings := m.OpDefaults
 		if i := slices.IndexFunc(x.res.Ops, func(o cib.Op) bool { return o.Name == "stop" }); i >= 0 {
@@ -186,8 +195,9 @@ func (m *importer) hardRecovery(t *xmldoc.Element, s *service) {
 	}
 }
 
-// hasOneNode reports whether all nodes but one are banned for a service, or it is a clone that needs a single
-// service on its node.
+// hasOneNode reports whether only one node may run a service. Either all others are banned for it by a negative score,
+// or it is a clone that must run beside a service that is not a clone. s.leaders are the services that choose their
+// nodes before s.
 func (s *service) hasOneNode() bool {
 	single := func(x *service) bool { return x.copies() == "" && s.needs(x) }
 	if s.copies() != "" && slices.ContainsFunc(s.leaders, single) {
@@ -199,10 +209,12 @@ func (s *service) hasOneNode() bool {
 // neverExpires stands for no failure-timeout, because __max_restarts needs a time.
 const neverExpires = "1y"
 
-// subtree writes how the failure of one item is recovered. whole says that all of its service is inside it.
+// subtree writes into the element t of an item how its failure is recovered. whole says that all of its service is
+// inside it.
 func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 	ignored := x.onFail() == "ignore" || x.onFail() == "block"
-	if ignored { // Only two failures within a second count now. Checks are further apart, so none ever does.
+	if ignored {
+		// With these attributes, only two failures within a second count. Checks are further apart, so none ever does.
 		t.Set("__max_failures", "2", "__failure_expire_time", "1")
 	}
 	switch {
@@ -244,7 +256,7 @@ func (x *item) belowOtherPolicy() bool {
 
 // independent writes an item that is restarted in place up to its own threshold, and that may be left out.
 func (m *importer) independent(t *xmldoc.Element, x *item, ignored bool) {
-	t.Set("__independent_subtree", "1")
+	t.Set("__independent_subtree", "1") // 1 means that it can be restarted without the rest of its service.
 	switch {
 	case ignored:
 		return

@@ -5,8 +5,15 @@
 // first. Unlike Pacemaker, haobox allows no circle of such relations. A dependency is "hard" if the dependent service
 // also has to stop before the service that it depends on.
 //
-// Each constraint goes on a list of the report: m.same, m.differs or m.refuse. m.announce is m.differs with a gap,
-// which tells the comparison with Pacemaker which differences to expect.
+// A service with "copies" is a clone, and "all" means an instance on each node. A Numbered clone of Pacemaker becomes
+// one separate service for each instance instead. Three flags of an item are set here: follows (it must run with
+// another item of its service), bound (it depends on something outside its service), and awaited (another service must
+// restart when it does).
+//
+// Each constraint goes on one list of the report: m.same, m.differs or m.refuse. comesFrom notes it as a source of a
+// service. m.announce is m.differs with a gap, which tells the simulated comparison with Pacemaker which differences
+// to expect: after which failures, of which items, and with which effects. The items are given as a predicate, such as
+// s.reliesOn for those of s and of its leaders.
 
 package convert
 
@@ -26,8 +33,8 @@ func (m *importer) relate() {
 		if x.role {
 			m.promotion(x)
 		}
-		for _, w := range x.rules {
-			m.addLocationRule(x, w)
+		for _, rule := range x.rules {
+			m.addLocationRule(x, rule)
 		}
 	}
 	// From the strongest to the weakest: mandatory colocations, mandatory orders, other colocations, optional orders.
@@ -38,7 +45,7 @@ func (m *importer) relate() {
 			m.order(o, all)
 		}
 	}
-	m.spread()
+	m.spread() // This keeps the instances of each Numbered clone apart.
 	colocations := slices.Clone(m.Colocations)
 	slices.SortStableFunc(colocations, func(a, b cib.Colocation) int { // the highest absolute score first
 		return max(b.Score, -b.Score) - max(a.Score, -a.Score)
@@ -51,6 +58,7 @@ func (m *importer) relate() {
 			m.order(o, all)
 		}
 	}
+	// What is left are the orders between a start and a stop.
 	for _, o := range m.Orders {
 		if isUpward(o.FirstAction) != isUpward(o.ThenAction) && !m.skipIfLeftOut(o.Elem, o.First, o.Then) {
 			m.handOver(o)
@@ -59,21 +67,22 @@ func (m *importer) relate() {
 }
 
 // convertMandatoryColocations converts the colocations with an infinite score. A service also starts after one that
-// it has to run with. That is reported as a difference, unless one of all, the orders, asks for the same.
+// it has to run with. That is reported as a difference, unless one of the orders in all asks for it too.
 func (m *importer) convertMandatoryColocations(all []sequence) {
-	for _, t := range m.mandatoryColocations() {
-		m.convertMandatoryColocation(t)
-		from, to := t.from.service, t.to.service
+	for _, l := range m.mandatoryColocations() {
+		m.convertMandatoryColocation(l)
+		from, to := l.from.service, l.to.service
 		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
-		needsCondition := from != to && !from.promotes(t.to)
+		needsCondition := from != to && !from.promotes(l.to)
 		if needsCondition && !slices.ContainsFunc(all, orders) {
-			m.announce(t.elem, gap{anyFailure, to.reliesOn, Restarts},
+			m.announce(l.elem, gap{anyFailure, to.reliesOn, Restarts},
 				"%s also starts after %s, and restarts with it", from.name, to.name)
 		}
 	}
 }
 
-// promotion lets a role follow its instances. A <promote> names one service, so it may miss members of a group.
+// promotion makes the service of a promoted role follow that of its instances. A <promote> names only one service,
+// that of the first member of the clone. Members of a cloned group that are in other services are never promoted.
 func (m *importer) promotion(role *item) {
 	members := m.members(role.res)
 	// The roles are related before any constraint between services, so this closes no circle.
@@ -116,71 +125,78 @@ func (m *importer) require(x *item, c resource.Condition, e *xmldoc.Element) {
 	m.same(e, "require=%q of service %s", c, s.name)
 }
 
-// addLocationRule converts the score of a condition. What the stickiness outweighs counts only for a start.
-func (m *importer) addLocationRule(x *item, w locationRule) {
+// addLocationRule converts a scored condition on x into require, prefer or prefer_at_start. A negative score is first
+// turned into a positive one for the opposite condition. A score that does not exceed the stickiness would not move a
+// running service, so it counts only at a start.
+func (m *importer) addLocationRule(x *item, rule locationRule) {
 	s := x.service
-	if w.score < 0 {
-		w.condition.Not = !w.condition.Not
-		w.score = -w.score
+	if rule.score < 0 {
+		rule.condition.Not = !rule.condition.Not
+		rule.score = -rule.score
 		// A node whose location scores add up to less than 0 is banned.
-		outweighsNodes := w.condition.Service == "" && w.score > slices.Max(append(s.scores(), 0))
-		if w.score == cib.Infinity || outweighsNodes {
-			m.require(x, w.condition, w.elem)
+		outweighsNodes := rule.condition.Service == "" && rule.score > s.bestScore()
+		if rule.score == cib.Infinity || outweighsNodes {
+			m.require(x, rule.condition, rule.elem)
 			return
 		}
 	}
-	if w.score == 0 || s.copies() == "all" {
-		m.same(w.elem, "no effect on %s", s.name)
+	if rule.score == 0 || s.copies() == "all" {
+		m.same(rule.elem, "no effect on %s", s.name)
 		return
 	}
-	s.comesFrom(w.elem)
-	if w.score > s.stickiness() {
-		s.prefer = append(s.prefer, w)
-		m.same(w.elem, "prefer=%q of service %s", w.condition, s.name)
+	s.comesFrom(rule.elem)
+	if rule.score > s.stickiness() {
+		s.prefer = append(s.prefer, rule)
+		m.same(rule.elem, "prefer=%q of service %s", rule.condition, s.name)
 	} else {
-		s.preferAtStart = append(s.preferAtStart, w)
-		m.same(w.elem, "prefer_at_start=%q of service %s", w.condition, s.name)
+		s.preferAtStart = append(s.preferAtStart, rule)
+		m.same(rule.elem, "prefer_at_start=%q of service %s", rule.condition, s.name)
 	}
 	if s.hasRole() {
-		m.differs(w.elem, "it is not added to the promotion scores, but ranks above or below them")
+		m.differs(rule.elem, "it is not added to the promotion scores, but ranks above or below them")
 	}
-	if slices.Max(append(s.scores(), 0)) > w.score {
-		m.differs(w.elem, "it takes precedence over the preferences for nodes, although their scores are higher")
+	if s.bestScore() > rule.score {
+		m.differs(rule.elem, "it takes precedence over the preferences for nodes, although their scores are higher")
 	}
 }
 
-// convertMandatoryColocation converts a mandatory colocation.
-func (m *importer) convertMandatoryColocation(t link) {
-	from, to := t.from.service, t.to.service
+// bestScore returns the highest location score that a service has on any node, but at least 0.
+func (s *service) bestScore() int { return slices.Max(append(s.scores(), 0)) }
+
+// convertMandatoryColocation makes l.from run only together with l.to. Here and below, leavesInPlace reports that
+// failures of the dependent service do not move the other one, as they may in Pacemaker.
+func (m *importer) convertMandatoryColocation(l link) {
+	from, to := l.from.service, l.to.service
 	switch {
 	case from == to:
-		t.from.follows = true
-		from.comesFrom(t.elem)
-		m.same(t.elem, "service %s", from.name)
-	case from.promotes(t.to):
-		m.same(t.elem, "service %s promotes it", from.name)
+		l.from.follows = true
+		from.comesFrom(l.elem)
+		m.same(l.elem, "service %s", from.name)
+	case from.promotes(l.to):
+		m.same(l.elem, "service %s promotes it", from.name)
 	case from.tryFollow(to):
-		m.require(t.from, resource.Condition{Service: to.id()}, t.elem)
-		m.leavesInPlace(t, cib.Infinity)
-		if influencesPrimary(t) {
-			m.announce(t.elem, gap{anyFailure, to.reliesOn, Moves | RunsLess},
+		m.require(l.from, resource.Condition{Service: to.id()}, l.elem)
+		m.leavesInPlace(l, cib.Infinity)
+		if influencesPrimary(l) {
+			m.announce(l.elem, gap{anyFailure, to.reliesOn, Moves | RunsLess},
 				"the bans and preferences of %s do not move %s", from.name, to.name)
 		}
 	default:
-		m.refuseCircle(t)
+		m.refuseCircle(l)
 	}
 }
 
 // influencesPrimary reports whether Pacemaker lets the scores of the dependent item of a colocation choose among the
 // nodes of the other. It does so even if the dependent one is disabled.
-func influencesPrimary(t link) bool {
-	own, seen := t.from.service.scores(), map[int]bool{}
-	for i, score := range t.to.service.scores() {
+func influencesPrimary(l link) bool {
+	// The scores can choose only if they differ among the nodes on which l.to is not banned.
+	own, seen := l.from.service.scores(), map[int]bool{}
+	for i, score := range l.to.service.scores() {
 		if score >= 0 {
 			seen[own[i]] = true
 		}
 	}
-	return len(seen) > 1 && t.to.copies != "all"
+	return len(seen) > 1 && l.to.copies != "all"
 }
 
 // promotes reports whether a service has the promoted role of the clone that an item is in.
@@ -389,7 +405,8 @@ func (m *importer) onlyAddresses(r *cib.Resource) bool {
 	})
 }
 
-// minimum returns how many instances of an item must run before what is ordered after it.
+// minimum returns how many instances of an item must run before what is ordered after it. That is Pacemaker's
+// clone-min, but at least 1 and at most the number of nodes, each of which has an entry in x.scores.
 func minimum(x *item) int {
 	if x.role || x.copies == "" {
 		return 1
@@ -410,6 +427,7 @@ func (m *importer) orderBetween(o sequence) {
 		}
 		return
 	}
+	// With interleave, an instance waits only for the instance on its own node.
 	interleaved := from.copies() != "" && o.from.res.Meta.Bool("interleave", false) &&
 		cib.Bool(o.elem.Get("require-all"), true)
 	needed := []*service{to}
@@ -493,8 +511,10 @@ func (m *importer) handOver(o cib.Order) {
 	}
 }
 
+// startThenStop converts an order by which one service stops after another has started. That holds only if then
+// prefers nodes without first.
 func (m *importer) startThenStop(first, then *service, o cib.Order) {
-	if !slices.ContainsFunc(then.prefer, func(w locationRule) bool { return w.condition == first.absence() }) {
+	if !slices.ContainsFunc(then.prefer, func(rule locationRule) bool { return rule.condition == first.absence() }) {
 		m.noHandOver(o)
 		return
 	}
@@ -506,6 +526,7 @@ func (m *importer) startThenStop(first, then *service, o cib.Order) {
 // that service, such as the address of a promoted database, it is now also kept apart from the service itself.
 func (m *importer) stopThenStart(x *item, then *service, o cib.Order) {
 	first := x.service
+	// between is the index of a service that goes with then, and that first is already kept apart from.
 	between := slices.IndexFunc(m.services, func(s *service) bool {
 		together := s.goesWith(then) || then.goesWith(s)
 		return first.excludes(s) && together
@@ -548,11 +569,11 @@ func (s *service) goesWith(other *service) bool {
 	if s.needs(other) && other.copies() == "" {
 		return true
 	}
-	return slices.ContainsFunc(s.prefer, func(w locationRule) bool { return w.condition == there })
+	return slices.ContainsFunc(s.prefer, func(rule locationRule) bool { return rule.condition == there })
 }
 
 // writeRelations writes what a service says about nodes and other services.
-func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
+func (m *importer) writeRelations(elem *xmldoc.Element, s *service) {
 	names := func(all []*service) string {
 		var words []string
 		for _, x := range all {
@@ -565,10 +586,10 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 	conditions := func(all []locationRule) string {
 		var words []string
 		slices.SortStableFunc(all, func(a, b locationRule) int { return b.score - a.score })
-		for _, w := range all {
-			if !seen[w.condition] {
-				seen[w.condition] = true
-				words = append(words, w.condition.String())
+		for _, rule := range all {
+			if !seen[rule.condition] {
+				seen[rule.condition] = true
+				words = append(words, rule.condition.String())
 			}
 		}
 		return strings.Join(words, " ")
@@ -577,14 +598,15 @@ func (m *importer) writeRelations(t *xmldoc.Element, s *service) {
 	for _, c := range s.require {
 		required = append(required, locationRule{condition: c})
 	}
-	t.Set("require", conditions(required), "prefer", conditions(s.prefer),
+	elem.Set("require", conditions(required), "prefer", conditions(s.prefer),
 		"prefer_at_start", conditions(s.preferAtStart), "depend", names(s.depend), "after", names(s.after))
 	neededClone := func(x *service) bool { return x.copies() != "" && s.needs(x) }
+	// depend_mode applies to all dependencies of a service, so one that is hard makes them all "ordered".
 	switch {
 	case len(s.depend) > 0 && len(s.hard) == 0:
-		t.Set("depend_mode", "soft")
+		elem.Set("depend_mode", "soft")
 	case len(s.depend) > 0 || slices.ContainsFunc(s.leaders, neededClone):
-		t.Set("depend_mode", "ordered")
+		elem.Set("depend_mode", "ordered")
 	}
 	if len(s.hard) > 0 && len(s.hard) < len(s.depend) {
 		m.differs(s.items[0].res.Elem, "it stops with all that it depends on, even where the order is not symmetrical")

@@ -1,3 +1,6 @@
+// This file has the report of an import. It accounts for every element of the CIB, which is Pacemaker's configuration
+// in XML: the element works the same in cluster.conf, works differently, or is refused.
+
 package convert
 
 import (
@@ -56,8 +59,9 @@ func (r *Result) Count(v Verdict) (n int) {
 // Text returns the three lists for people, the refusals last. Settings that are the same are only counted.
 func (r *Result) Text() string {
 	var b strings.Builder
-	for i, v := range []Verdict{Same, Differs, Refused} {
-		fmt.Fprintf(&b, "%s (%d)\n", [...]string{"The same", "Differs", "Refused"}[i], r.Count(v))
+	headings := map[Verdict]string{Same: "The same", Differs: "Differs", Refused: "Refused"}
+	for _, v := range []Verdict{Same, Differs, Refused} {
+		fmt.Fprintf(&b, "%s (%d)\n", headings[v], r.Count(v))
 		settings := 0
 		for _, row := range r.Rows {
 			if row.Verdict == v && row.Text == "" {
@@ -73,6 +77,7 @@ func (r *Result) Text() string {
 	return b.String()
 }
 
+// note is one statement about an element.
 type note struct {
 	verdict Verdict
 	text    string
@@ -82,7 +87,7 @@ type note struct {
 // package cannot drop one silently.
 type ledger struct {
 	notes map[*xmldoc.Element][]note
-	// others are about things that are no elements of the CIB.
+	// others are about things that are not elements of the CIB.
 	others []Row
 }
 
@@ -105,10 +110,13 @@ func (l *ledger) refuse(e *xmldoc.Element, format string, args ...any) {
 // kept accounts for a setting that has the same effect as before.
 func (l *ledger) kept(e *xmldoc.Element) { l.same(e, "") }
 
-// overridden accounts for a setting that may have no effect in Pacemaker either. Where it has, more is said of it.
+// overridden accounts for a setting that may have no effect in Pacemaker either, for example because another value
+// takes precedence. That keeps it from being refused. Wherever it does have an effect, the converter adds another
+// note, and the worst verdict wins.
 func (l *ledger) overridden(e *xmldoc.Element) { l.kept(e) }
 
-// effective returns the values that count. The caller accounts for those.
+// effective returns the first value of each name, which is the one that counts, and accounts for the others. The
+// caller must account for those that are returned.
 func (l *ledger) effective(all cib.Values) cib.Values {
 	counting := all.Effective()
 	for _, v := range all {
@@ -128,6 +136,8 @@ var containers = strings.Fields(`crm_config nodes resources constraints rsc_defa
 // rows returns the rows of the elements below e, and then the others.
 func (l *ledger) rows(e *xmldoc.Element) []Row { return append(l.below(e, nil), l.others...) }
 
+// below appends the rows of the descendants of parent to all, in the order of the document. An element is reported
+// only with its worst verdict.
 func (l *ledger) below(parent *xmldoc.Element, all []Row) []Row {
 	for _, e := range parent.Elements() {
 		notes := l.notes[e]
@@ -135,7 +145,7 @@ func (l *ledger) below(parent *xmldoc.Element, all []Row) []Row {
 		value, set := e.Attr("value")
 		hasValue := set && value != "#default"
 		setsNothing := e.Name == "nvpair" && !hasValue
-		if len(notes) == 0 && setsNothing {
+		if len(notes) == 0 && setsNothing { // An nvpair is the CIB's element for one name and its value.
 			notes = []note{{Same, ""}}
 		} else if len(notes) == 0 && !container {
 			notes = []note{{Refused, "the import does not support it here: remove it"}}
@@ -147,12 +157,13 @@ func (l *ledger) below(parent *xmldoc.Element, all []Row) []Row {
 			}
 		}
 		for _, n := range notes {
-			worthRow := n.text != "" || len(notes) == 1
+			worthRow := n.text != "" || len(notes) == 1 // A note without text counts only if it is the only one.
 			if n.verdict == worst && worthRow {
 				all = append(all, Row{Verdict: worst, What: describe(e), Line: e.Pos().Line, Text: n.text})
 			}
 		}
-		// The verdict on a constraint, or a refusal, is about all that is in it.
+		// Only the children of these elements get rows of their own. The verdict on any other element, such as a
+		// constraint, covers all that is in it. So does a refusal.
 		parts := []string{"node", "primitive", "group", "clone", "master", "op", "template"}
 		hasOwnParts := container || slices.Contains(parts, e.Name)
 		if worst != Refused && hasOwnParts {
@@ -167,6 +178,7 @@ func describe(e *xmldoc.Element) string {
 	if e.Name != "nvpair" && e.Name != "op" {
 		return strings.TrimSpace(e.Name + " " + cmp.Or(e.Get("uname"), e.Get("id")))
 	}
+	// Both sit in a container, such as instance_attributes or operations, so their owner is two levels up.
 	name, owner := cmp.Or(e.Get("name"), e.Get("id-ref")), e.Parent.Parent
 	if e.Name == "op" {
 		name = "op " + name

@@ -1,6 +1,8 @@
 // This file converts location rules that test several node attributes. A rule of Pacemaker is a single test, or an
 // "and" or "or" of rules. It becomes one condition of cluster.conf, for an item: a primitive or a promoted role.
 // m.same and m.differs put the constraint on a list of the import's report.
+//
+// Rule.Any is true for an "or". The "subjects" of a rule are its attributes that can change while the cluster runs.
 
 package convert
 
@@ -31,6 +33,7 @@ func (m *importer) convertCombinedRule(x *item, l cib.Location, rule cib.Rule) b
 		m.same(l.Elem, "no effect, because its rule matches no node")
 		return true
 	}
+	// A rule that matches every node has no condition, and a condition cannot take its score from an attribute.
 	if c.constant || l.ScoreAttribute != "" {
 		return false
 	}
@@ -53,7 +56,8 @@ func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 		return m.ofNodes(rule), true
 	}
 	if len(names) == 1 && isTestable(names[0]) {
-		switch condition, except, found := m.conditionFor(rule, names[0]); {
+		condition, except, found := m.conditionFor(rule, names[0])
+		switch {
 		case found && except != "":
 			return combination{condition: condition, exceptions: []string{names[0] + " is " + except}}, true
 		case found:
@@ -67,12 +71,15 @@ func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 	}
 	var conditions []resource.Condition
 	for _, part := range parts {
-		switch x, found := m.combine(part); {
-		case !found, x.constant && x.holds == rule.Any: // A true part decides an "or", and a false one an "and".
-			return x, found
-		case !x.constant:
-			conditions = append(conditions, x.condition)
-			c.exceptions = append(c.exceptions, x.exceptions...)
+		converted, found := m.combine(part)
+		// A true part decides an "or", and a false one an "and". Any other constant can be left out.
+		decides := converted.constant && converted.holds == rule.Any
+		switch {
+		case !found, decides:
+			return converted, found
+		case !converted.constant:
+			conditions = append(conditions, converted.condition)
+			c.exceptions = append(c.exceptions, converted.exceptions...)
 		}
 	}
 	if len(conditions) == 0 {
@@ -80,7 +87,8 @@ func (m *importer) combine(rule cib.Rule) (c combination, found bool) {
 		// which no condition was found above.
 		return combination{constant: true, holds: !rule.Any}, len(parts) > 0
 	}
-	c.condition = resource.Combine(!rule.Any, conditions)
+	needsAll := !rule.Any
+	c.condition = resource.Combine(needsAll, conditions)
 	return c, true
 }
 

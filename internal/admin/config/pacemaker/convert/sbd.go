@@ -1,3 +1,6 @@
+// This file converts the settings of sbd, which fences a node by a message on a shared disk (a "poison pill") and a
+// watchdog. Each setting goes into the report: m.kept says that it works as before, and m.differs how it does not.
+
 package convert
 
 import (
@@ -9,12 +12,13 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// sbdOptions are the parameters of fence_sbd and external/sbd that our agent does not have.
+// sbdOptions are the parameters of fence_sbd and external/sbd that our agent does not have. Each names the value that
+// asks for what our agent does anyway (same), and the text to report for any other value (differs).
 var sbdOptions = func() map[string]fixedOption {
 	const waits = "left out: the agent waits as long as the header of the disk says"
 	all := map[string]fixedOption{
-		"crashdump": {"false", "the node is reset without a crash dump"},
-		"method":    {"cycle", "the node is reset; for a power-off, give the device action=\"off\""},
+		"crashdump": {same: "false", differs: "the node is reset without a crash dump"},
+		"method":    {same: "cycle", differs: "the node is reset; for a power-off, give the device action=\"off\""},
 	}
 	for _, name := range append([]string{"timeout_bypass", "power_timeout"}, actionTimeouts...) {
 		all[name] = fixedOption{differs: waits}
@@ -24,8 +28,8 @@ var sbdOptions = func() map[string]fixedOption {
 
 // sbdDevice writes a device that sends poison pills. Both agents of Pacemaker become ours, because external/sbd needs
 // Pacemaker, and the distribution's fence_sbd takes the last message in a slot for the state of the node.
-func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
-	t.Set("agent", config.AgentSBD)
+func (m *importer) sbdDevice(device *xmldoc.Element, r *cib.Resource) {
+	device.Set("agent", config.AgentSBD)
 	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+
 		"even one with quorum; "+
 		"see docs/how-to/migrate/sbd.md")
@@ -33,12 +37,12 @@ func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
 		option, fixed := sbdOptions[v.Name]
 		switch {
 		case v.Name == "devices" || v.Name == "sbd_device":
-			t.Set("devices", strings.Join(config.SBDDevices(v.Value), ","))
+			device.Set("devices", strings.Join(config.SBDDevices(v.Value), ","))
 		case fixed:
 			m.reportFixed(option, v)
 		case slices.Contains([]string{"delay", "port", "plug", "sbd_path"}, v.Name):
-			t.Set(v.Name, v.Value)
-		case !m.pacemakersOption(v):
+			device.Set(v.Name, v.Value)
+		case !m.pacemakersOption(v): // It reports those that Pacemaker reads itself, such as pcmk_delay_max.
 			m.differs(v.Elem, "left out: the agent of haobox has no such parameter")
 		}
 	}
@@ -46,7 +50,7 @@ func (m *importer) sbdDevice(t *xmldoc.Element, r *cib.Resource) {
 
 // reportHaveWatchdog notes what becomes of the property that says that sbd is in use.
 func (m *importer) reportHaveWatchdog(v cib.Value) {
-	if m.WatchdogOnly() {
+	if m.WatchdogOnly() { // sbd is running, but no fence device uses a disk of it.
 		m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: "+
 			"see docs/how-to/migrate/sbd.md")
 	} else {
@@ -56,7 +60,7 @@ func (m *importer) reportHaveWatchdog(v cib.Value) {
 
 // reportWatchdogTimeout notes what becomes of the time after which Pacemaker takes a lost node to be off.
 func (m *importer) reportWatchdogTimeout(v cib.Value) {
-	if cib.Score(v.Value) == 0 {
+	if cib.Score(v.Value) == 0 { // The feature is off.
 		m.kept(v.Elem)
 	} else {
 		m.differs(v.Elem, "left out: a node is never assumed to be off just because its watchdog timeout has passed")

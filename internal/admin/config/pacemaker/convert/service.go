@@ -3,6 +3,9 @@
 //
 // m.differs lists a difference from Pacemaker in the report. m.announce is m.differs with a gap, which tells the
 // comparison with Pacemaker which differences to expect.
+//
+// Scores are Pacemaker's, and are listed in the order of m.nodes. A negative one bans the node. A constraint on a
+// group means either its first member (head) or its last one (tail). A "numbered" clone is a globally unique one.
 
 package convert
 
@@ -21,7 +24,8 @@ import (
 // service is a service of cluster.conf.
 type service struct {
 	name string
-	// items are in the order of the file.
+	// items are in the order of the file. There is at least one. All have the same copies, stopped and frozen, so the
+	// first one speaks for the service.
 	items []*item
 	// leaders are the services that choose their nodes before this one.
 	leaders []*service
@@ -40,6 +44,7 @@ type service struct {
 
 func (s *service) id() string { return "service:" + s.name }
 
+// copies returns the attribute of cluster.conf that makes a service a clone, or "" if it runs once.
 func (s *service) copies() string { return s.items[0].copies }
 
 // scores returns the sum of the scores of the items for each node.
@@ -90,7 +95,8 @@ func (m *importer) groupLinks(option string) (all []link) {
 	return all
 }
 
-// mandatoryColocations returns the mandatory colocations.
+// mandatoryColocations returns the links between items that must run together, because of a group or a colocation with
+// an infinite score. It leaves out the colocations that a link cannot express.
 func (m *importer) mandatoryColocations() []link {
 	all := m.groupLinks("collocated")
 	for _, c := range m.Colocations {
@@ -105,7 +111,10 @@ func (m *importer) mandatoryColocations() []link {
 
 // colocated returns the links between the items that a colocation names.
 func (m *importer) colocated(c cib.Colocation) (all []link) {
-	which := end(c.Score < cib.Infinity) // only a mandatory colocation needs all of a group
+	which := tail // A mandatory colocation needs all of a group, so it is about the member that starts last.
+	if c.Score < cib.Infinity {
+		which = head
+	}
 	for _, from := range m.named(c.Dependent, c.DependentRole == cib.Promoted, head) {
 		for _, to := range m.named(c.Primary, c.PrimaryRole == cib.Promoted, which) {
 			all = append(all, link{from, to, c.Elem})
@@ -128,8 +137,8 @@ func (m *importer) formServices() {
 	}
 	spreadStops(colocations)
 	// Merge the services of the items that belong together.
-	for _, t := range colocations {
-		if a, b := t.from.service, t.to.service; a != b && belongTogether(t) {
+	for _, l := range colocations {
+		if a, b := l.from.service, l.to.service; a != b && belongTogether(l) {
 			for _, x := range a.items {
 				x.service = b
 			}
@@ -154,12 +163,12 @@ func (m *importer) formServices() {
 func spreadStops(colocations []link) {
 	for again := true; again; {
 		again = false
-		for _, t := range colocations {
-			if !t.to.stopped || t.from.stopped {
+		for _, l := range colocations {
+			if !l.to.stopped || l.from.stopped {
 				continue
 			}
-			if !t.touchesClone() || t.elem.Name == "group" {
-				t.from.stopped = true
+			if !l.touchesClone() || l.elem.Name == "group" {
+				l.from.stopped = true
 				again = true
 			}
 		}
@@ -167,30 +176,31 @@ func spreadStops(colocations []link) {
 }
 
 // touchesClone reports whether one of the two items runs on several nodes.
-func (t link) touchesClone() bool { return t.from.copies != "" || t.to.copies != "" }
+func (l link) touchesClone() bool { return l.from.copies != "" || l.to.copies != "" }
 
 // belongTogether reports whether the items of a mandatory colocation can share a service.
-func belongTogether(t link) bool {
-	ofOneClone := t.elem.Name == "group" && t.from.copies != "" // Both are members of a cloned group.
-	if t.from.stopped != t.to.stopped || t.from.frozen != t.to.frozen {
+func belongTogether(l link) bool {
+	ofOneClone := l.elem.Name == "group" && l.from.copies != "" // Both are members of a cloned group.
+	if l.from.stopped != l.to.stopped || l.from.frozen != l.to.frozen {
 		return false
 	}
-	if t.touchesClone() && !ofOneClone {
+	if l.touchesClone() && !ofOneClone {
 		return false
 	}
-	// Without influence, the failures of the dependent one must not move the other.
-	if !ofOneClone && !cib.Bool(t.elem.Get("influence"), t.from.res.Meta.Bool("critical", true)) {
+	// Pacemaker's option influence, whose default is the meta attribute critical, says whether failures of l.from may
+	// move l.to. In a shared service they would.
+	if !ofOneClone && !cib.Bool(l.elem.Get("influence"), l.from.res.Meta.Bool("critical", true)) {
 		return false
 	}
-	if ofOneClone && t.from.res.Top().Promotable { // A <promote> names only one service, so that must have them all.
+	if ofOneClone && l.from.res.Top().Promotable { // A <promote> names only one service, so that must have them all.
 		return true
 	}
-	// A shared service can use only the nodes that both items may use. own counts the nodes of t.to, and both counts
-	// those that are left. Sharing is fine if no node is lost, or if a spare node remains. Otherwise t.to needs a
-	// service of its own, so that it can fail over without t.from.
+	// A shared service can use only the nodes that both items may use. own counts the nodes of l.to, and both counts
+	// those that are left. Sharing is fine if no node is lost, or if a spare node remains. Otherwise l.to needs a
+	// service of its own, so that it can fail over without l.from.
 	own, both := 0, 0
-	dependent := t.from.service.scores()
-	for i, score := range t.to.service.scores() {
+	dependent := l.from.service.scores()
+	for i, score := range l.to.service.scores() {
 		if score >= 0 {
 			own++
 		}
@@ -291,9 +301,10 @@ func (m *importer) nest(s *service) (roots []*item) {
 			continue
 		}
 		x.parent.children = append(x.parent.children, x)
+		// Joining two branches has put x inside an item that it did not wait for under Pacemaker.
 		if !x.startsAfter(x.parent) {
-			m.announce(x.res.Elem,
-				gap{anyFailure, func(y *item) bool { return x.parent.isIn(y) }, Restarts | RunsLess},
+			encloses := func(y *item) bool { return x.parent.isIn(y) }
+			m.announce(x.res.Elem, gap{after: anyFailure, of: encloses, effect: Restarts | RunsLess},
 				"%s now comes after %s, and restarts with it", x, x.parent)
 		}
 	}
@@ -302,29 +313,30 @@ func (m *importer) nest(s *service) (roots []*item) {
 
 // writeServices fills the element rm.
 func (m *importer) writeServices(rm *xmldoc.Element) {
+	// services only collects the elements, so that they can follow the domains and the defaults in rm.
 	domains, services := xmldoc.NewElement("failoverdomains"), xmldoc.NewElement("rm")
 	for _, s := range m.services {
-		t := services.Add("service", "name", s.name, "copies", s.copies(), "domain", m.domain(domains, s))
+		elem := services.Add("service", "name", s.name, "copies", s.copies(), "domain", m.domain(domains, s))
 		if s.items[0].stopped {
-			t.Set("autostart", "0")
+			elem.Set("autostart", "0")
 		}
 		if s.items[0].frozen {
 			m.result.Frozen = append(m.result.Frozen, s.id())
 		}
-		m.writeRelations(t, s)
-		m.writeUses(t, s)
+		m.writeRelations(elem, s)
+		m.writeUses(elem, s)
 		roots := m.nest(s)
-		m.recovery(t, s, roots)
+		m.recovery(elem, s, roots)
 		for _, x := range roots {
-			m.writeItem(t, x, len(roots) == 1)
+			m.writeItem(elem, x, len(roots) == 1)
 		}
-		t.Note = sourceComment(s)
+		elem.Note = sourceComment(s)
 		for _, marker := range s.markers {
-			t := services.Add("service", "name", marker.name)
-			t.Note = "It runs where an instance of " + s.name + " does. " +
+			markerElem := services.Add("service", "name", marker.name)
+			markerElem.Note = "It runs where an instance of " + s.name + " does. " +
 				"Its dependents need no instance on their own node."
-			m.writeRelations(t, marker)
-			t.Set("depend_mode", "ordered")
+			m.writeRelations(markerElem, marker)
+			markerElem.Set("depend_mode", "ordered")
 		}
 	}
 	if len(domains.Elements()) > 0 {
@@ -357,6 +369,7 @@ func sourceComment(s *service) string {
 		}
 		words = append(words, id)
 	}
+	// Join the words, and wrap the lines so that they fit into an XML comment.
 	text, width := words[0], len(words[0])
 	for _, word := range words[1:] {
 		separator := ", "
@@ -369,8 +382,9 @@ func sourceComment(s *service) string {
 	return text
 }
 
-// writeUses writes what a service takes of a node. Pacemaker places the higher priority first, and we the lower one.
-func (m *importer) writeUses(t *xmldoc.Element, s *service) {
+// writeUses writes how much of a node's capacity a service takes, and its priority if it takes any. Pacemaker places
+// the higher priority first, and haobox the lower one, so the priority becomes a rank that counts from 1.
+func (m *importer) writeUses(elem *xmldoc.Element, s *service) {
 	var uses []resource.Amount
 	priority := func(x *item) int { return cib.Score(x.res.Meta.Get("priority")) }
 	for _, x := range s.items {
@@ -378,7 +392,7 @@ func (m *importer) writeUses(t *xmldoc.Element, s *service) {
 			uses = append(uses, m.amounts(x.res.Utilization)...)
 		}
 	}
-	t.Set("uses", formatAmounts(uses))
+	elem.Set("uses", formatAmounts(uses))
 	own := priority(slices.MaxFunc(s.items, func(a, b *item) int { return cmp.Compare(priority(a), priority(b)) }))
 	if len(uses) > 0 && own > 0 {
 		higher := map[int]bool{}
@@ -387,7 +401,7 @@ func (m *importer) writeUses(t *xmldoc.Element, s *service) {
 				higher[priority(x)] = true
 			}
 		}
-		t.Set("priority", strconv.Itoa(len(higher)+1))
+		elem.Set("priority", strconv.Itoa(len(higher)+1))
 	}
 }
 
@@ -448,6 +462,7 @@ func (m *importer) traceLocations(s *service) {
 	for _, l := range m.Locations {
 		if slices.ContainsFunc(m.named(l.Resource, l.Role == cib.Promoted, head), s.has) {
 			s.comesFrom(l.Elem)
+			// subjects are the attributes in a rule that can change. Without any, the preference is for fixed nodes.
 			prefersNodes := l.Score > 0 && len(subjects(l.Rule)) == 0
 			if s.hasRole() && prefersNodes {
 				m.differs(l.Elem, afterScores)
