@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// AdoptionEnd is until when a cluster is in maintenance mode during an adoption, in Unix seconds: the year 2200. No
-// Maintenance reaches that far, so this time tells the daemons that an adoption is open. Only the end of maintenance
-// mode closes it.
+// AdoptionEnd is the end of maintenance mode during an adoption, in Unix seconds: the year 2200. Ordinary maintenance
+// never lasts that long, so this time tells the daemons that an adoption is open. It stays open until maintenance mode
+// is turned off.
 const AdoptionEnd int64 = 7258118400
 
 // ShiftEnd converts the end of maintenance mode to a clock that is ahead by some seconds. AdoptionEnd and the zero

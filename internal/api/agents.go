@@ -7,16 +7,24 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// RunRequest is the body of POST /v2/run, with the fields of platform.Cmd. Later releases may add fields, which this
-// one ignores: after an update the daemon and the helper can be of two releases.
+// RunRequest is the body of POST /v2/run, with which a sandboxed daemon has its helper, "haobox agents", run a
+// program. Later releases may add fields, which this one ignores: after an update the daemon and the helper can be of
+// two releases.
 type RunRequest struct {
-	Path      string        `json:"path"`
-	Args      []string      `json:"args"`
-	Env       []string      `json:"env"`
-	Stdin     []byte        `json:"stdin"`
-	Limit     time.Duration `json:"limit"`
-	Grace     time.Duration `json:"grace"`
-	Contained bool          `json:"contained"`
+	// Path is absolute, or a name to look up in PATH.
+	Path string `json:"path"`
+	// Args is the whole argv, including argv[0].
+	Args []string `json:"args"`
+	// Env is the whole environment, as KEY=value.
+	Env []string `json:"env"`
+	// Stdin is the program's standard input.
+	Stdin []byte `json:"stdin"`
+	// Limit bounds the run.
+	Limit time.Duration `json:"limit"`
+	// Grace is the time between SIGTERM and SIGKILL when the program has to be ended.
+	Grace time.Duration `json:"grace"`
+	// Contained gives the program its own control group where possible, so that SIGKILL reaches all its descendants.
+	Contained bool `json:"contained"`
 }
 
 // RunResult is the answer to a RunRequest. Its zero value means success, so a key that changes its name needs a new

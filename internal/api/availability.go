@@ -5,12 +5,13 @@ import (
 	"net/url"
 )
 
-// Condition is what one node has seen of a service. The words are saved on disk, so a condition keeps its word.
+// Condition is what one node has seen of a service. The values are saved on disk, so they never change.
 type Condition string
 
 // These are the conditions. Where two nodes disagree, the one that is listed later wins.
 const (
-	// PresumedDown is the view of a node that may itself be cut off, or that has missed what came before.
+	// PresumedDown means that the service seems down to a node that cannot be sure: it may itself be cut off, or it
+	// has missed what came before.
 	PresumedDown Condition = "presumed-down"
 	// SeenUnchecked means that the cluster does not know whether the service serves.
 	SeenUnchecked Condition = "unchecked"
@@ -18,8 +19,9 @@ const (
 	// SeenStopped means that an administrator wants the service to be stopped.
 	SeenStopped Condition = "stopped"
 	SeenDown    Condition = "down"
-	// UncheckedOnSuccessor and UpOnSuccessor are the view of a successor that has started the service before the
-	// others know it.
+	// UncheckedOnSuccessor and UpOnSuccessor are recorded by the successor, which is the node that takes a service
+	// over as soon as its owner is proven off. It has started the service before the other nodes know that. The values
+	// have "heir", an older word for successor.
 	UncheckedOnSuccessor Condition = "unchecked-on-heir"
 	UpOnSuccessor        Condition = "up-on-heir"
 )

@@ -20,7 +20,7 @@ type ApplyOptions struct {
 	Force bool `json:"force,omitempty"`
 	// Wait bounds the wait for the services, in nanoseconds. With 0 it is 5 minutes.
 	Wait time.Duration `json:"wait,omitempty"`
-	// Data says which files count where the change adds a mount.
+	// Data says whose files to use if the change mounts a shared disk over a folder that has files.
 	Data confchange.DataChoice `json:"data,omitzero"`
 	// SkipNew does not wait for the services that the change adds. The caller does that.
 	SkipNew bool `json:"skip_new,omitempty"`
@@ -42,7 +42,7 @@ type Change struct {
 	Interruptions []string `json:"interruptions,omitempty"`
 	// Problems are the reasons for which the preflight refuses the file. ApplyOptions.Force overrides them.
 	Problems []string `json:"problems,omitempty"`
-	// Offers are those of confchange.Outcome. Clients get them as a question.
+	// Offers describe the copies of data that need the user's consent. Clients get them as a question.
 	Offers []string `json:"-"`
 	// RolledBack says that a service did not run with the file, so that the old one is in force again.
 	RolledBack bool `json:"rolled_back,omitempty"`
@@ -61,12 +61,14 @@ type Revision = confchange.Revision
 // Busy says what a service is in the middle of, such as "is starting on n1". It is "" for one that is at rest.
 func (g *Service) Busy() string {
 	atRest := []ServiceState{ServiceStarted, ServiceStopped, ServiceDisabled, ServiceFailed}
-	passing := []Obstacle{WaitForAgent, WaitForConfig, WaitForResource, WaitForLease, WaitForService}
+	// These obstacles go away by themselves.
+	temporary := []Obstacle{WaitForAgent, WaitForConfig, WaitForResource, WaitForLease, WaitForService}
+	// A started service is busy with any obstacle, except WaitForRefresh, with which the cluster leaves it as it is.
 	heldUp := g.Wait.For != "" && g.Wait.For != WaitForRefresh
 	switch {
 	case !slices.Contains(atRest, g.State):
-		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", g.State, g.OwnerName), " on ")
-	case slices.Contains(passing, g.Wait.For), g.State == ServiceStarted && heldUp:
+		return strings.TrimSuffix(fmt.Sprintf("is %v on %s", g.State, g.OwnerName), " on ") // It may have no owner.
+	case slices.Contains(temporary, g.Wait.For), g.State == ServiceStarted && heldUp:
 		return "is busy: " + g.Wait.Text
 	}
 	return ""

@@ -1,3 +1,7 @@
+// This file has the calls of fenced, the fence daemon. The "fence domain" is the group of nodes that fence each other.
+// A "victim" is a node that has yet to be fenced. A "proof" is a status query of a node's fence devices, which shows
+// ahead of time that the node can be fenced.
+
 package api
 
 import (
@@ -43,7 +47,7 @@ func (c Client) LeaveFenceDomain(ctx context.Context) error {
 	return send(ctx, c, Fenced, "/v1/leave", nil)
 }
 
-// Vote passes on what a voter says about a node.
+// Vote passes on a report about a node from a program that watches it from outside. It has nothing to do with quorum.
 func (c Client) Vote(ctx context.Context, r VoteRequest) error {
 	return send(ctx, c, Fenced, "/v1/vote", r)
 }
@@ -59,7 +63,8 @@ func (c Client) AckFenced(ctx context.Context, node string) error {
 	return send(ctx, c, Fenced, "/v1/ack", Ack{Name: node})
 }
 
-// SetFencingMaintenance is fenced's half of maintenance mode. Only Unsaved is set in the Answer.
+// SetFencingMaintenance turns maintenance mode on or off for fenced. rgmanager has to be told separately. Of the
+// Answer, only Unsaved can be set: it says that the decision is in force, but could not be written to the disk.
 func (c Client) SetFencingMaintenance(ctx context.Context, d Maintenance) (Answer, error) {
 	return post[Answer](ctx, c, Fenced, "/v1/disarm", d)
 }

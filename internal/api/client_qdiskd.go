@@ -14,7 +14,7 @@ func (c Client) ToggleDiskDebug(ctx context.Context) (on bool, err error) {
 }
 
 // FenceByDisk fences a node through the quorum disk and its watchdog. It returns when the node is off, which takes
-// longer than the default Limit.
+// longer than the default Client.Limit, so the caller must raise that.
 func (c Client) FenceByDisk(ctx context.Context, node string) error {
 	return send(ctx, c, Qdiskd, "/v1/fence", DiskFence{Node: node})
 }

@@ -1,3 +1,5 @@
+// This file has the calls to rgmanager. Those that wrap their path in requested also tell it who has asked.
+
 package api
 
 import (
@@ -21,13 +23,14 @@ func (c Client) WatchStatus(ctx context.Context, changed func()) error {
 	})
 }
 
-// Request has something done with a service, and waits for the result. A request that the
+// Request asks for an action on a service, such as a start or a move, and waits for the result. A request that the
 // cluster refuses or that fails is an Answer with its code, not an error.
 func (c Client) Request(ctx context.Context, r Request) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, requested(ctx, "/v2/request"), r)
 }
 
-// Lock locks or unlocks all services, or only asks. It returns whether they are locked then.
+// Lock locks or unlocks all services, and returns whether they are locked afterwards. If l.Lock is nil, it only asks.
+// No service starts while they are locked.
 func (c Client) Lock(ctx context.Context, l Lock) (locked bool, err error) {
 	out, err := post[Lock](ctx, c, RGManager, requested(ctx, "/v1/lock"), l)
 	return out.Locked, err
@@ -43,7 +46,7 @@ func (c Client) Standby(ctx context.Context, s Standby) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/standby"), s)
 }
 
-// SetServicesMaintenance is rgmanager's half of maintenance mode.
+// SetServicesMaintenance turns maintenance mode on or off in rgmanager only. SetMaintenance also does so in fenced.
 func (c Client) SetServicesMaintenance(ctx context.Context, d Maintenance) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, "/v1/disarm", d)
 }
@@ -91,8 +94,9 @@ func (c Client) Rivals(ctx context.Context) ([]Rivals, error) {
 	return get[[]Rivals](ctx, c, RGManager, "/v1/rivals")
 }
 
-// Weight returns what this node's services are worth in a fence race. If wait is not 0, it first
-// waits up to that long, in whole seconds, for the weight to differ from known. Limit must allow for that.
+// Weight returns the weight of this node's services. After a split, the side with more weight fences first. If wait is
+// not 0, Weight first waits up to that long, in whole seconds, for the weight to differ from known. c.Limit must be
+// longer than wait.
 func (c Client) Weight(ctx context.Context, known int, wait time.Duration) (int, error) {
 	path := "/v1/weight"
 	if wait > 0 {

@@ -41,9 +41,9 @@ func (s *Status) Unneeded(g *Service) bool {
 	return !n.RGManager || n.Standby
 }
 
-// Summary is Service, but also knows the name of a clone. The result then stands for all its instances. It has the
-// state of one that is changing, or else of one that is failed, started, stopped or disabled, in this order. Its
-// OwnerName lists the nodes of all instances that have an owner, and its Health is the worst of theirs.
+// Summary is like Status.Service, but also accepts the name of a clone. The result then stands for all its instances.
+// It has the state of one that is changing, or else of one that is failed, started, stopped or disabled, in this
+// order. Its OwnerName lists the nodes of all instances that have an owner, and its Health is the worst of theirs.
 func (s *Status) Summary(name string) *Service {
 	all := s.Instances(name)
 	if all == nil {
@@ -56,7 +56,7 @@ func (s *Status) Summary(name string) *Service {
 			return slices.Index(order, unneeded)
 		}
 		if g.Wait.For == WaitForAgent {
-			return -1 // It is changing, like an instance whose state is not in order.
+			return -1 // It is changing. Index also returns -1 for the states of a change, which order leaves out.
 		}
 		return slices.Index(order, g.State)
 	}

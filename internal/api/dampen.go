@@ -1,5 +1,6 @@
 // This file has the dampening of node attributes. A change of a dampened attribute takes effect only after the
-// attribute has been steady for a delay, so that a value that flaps does not move services back and forth.
+// attribute has been steady for a delay, so that a value that flaps does not move services back and forth. Only
+// transient attributes, which last until their node boots, are dampened.
 
 package api
 
@@ -10,9 +11,9 @@ const MaxDampening = 24 * 3600
 
 // Dampen is the body of POST /v1/attributes/dampenings.
 type Dampen struct {
-	// Name is that of an attribute. With "" the waiting changes of all attributes count at once.
+	// Name is the name of an attribute. With "" no delay is set, and all waiting changes take effect at once.
 	Name string `json:"name" cbor:"1,keyasint,omitempty"`
-	// Seconds is how long the attribute must be steady on all nodes before its changes count.
+	// Seconds is how long the attribute must be steady on all nodes before its changes take effect.
 	Seconds int64 `json:"seconds" cbor:"2,keyasint,omitempty"`
 }
 
@@ -23,10 +24,11 @@ type AttributeChange struct {
 	Delete bool   `json:"delete,omitempty" cbor:"3,keyasint,omitempty"`
 }
 
-// Dampening is the delay of an attribute that lasts until a boot.
+// Dampening is the delay of an attribute, together with the changes that wait for it.
 type Dampening struct {
 	Dampen
-	// Waiting are the changes that do not count yet. DueAt is when they will, in Unix seconds, unless more follow.
+	// Waiting are the changes that have not taken effect yet. DueAt is when they will, in Unix seconds, unless more
+	// follow.
 	Waiting []AttributeChange `json:"waiting,omitempty"`
 	DueAt   int64             `json:"due_at,omitempty"`
 }
@@ -36,7 +38,7 @@ func (c Client) Dampenings(ctx context.Context) ([]Dampening, error) {
 	return get[[]Dampening](ctx, c, RGManager, "/v1/attributes/dampenings")
 }
 
-// Dampen sets the delay of an attribute. If that is another one than before, the waiting changes count at once.
+// Dampen sets the delay of an attribute. If it differs from the old one, the waiting changes take effect at once.
 func (c Client) Dampen(ctx context.Context, d Dampen) (Answer, error) {
 	return post[Answer](ctx, c, RGManager, "/v1/attributes/dampenings", d)
 }

@@ -13,7 +13,8 @@ import (
 // later releases are kept, and not shown.
 type EventKind string
 
-// These kinds are about a node. fenced publishes them, and the history keeps them.
+// These kinds are about a node. fenced publishes them, and the history keeps them. The fence domain is the group of
+// nodes that are fenced when they fail.
 const (
 	// EventJoined says that the node entered the fence domain.
 	EventJoined EventKind = "joined"
@@ -23,11 +24,11 @@ const (
 	EventLost EventKind = "lost"
 	// EventDaemonEnded says that the node's fenced ended without leaving.
 	EventDaemonEnded EventKind = "daemon-ended"
-	// EventReported says that a voter reported the node as failed or off.
+	// EventReported says that a voter, such as the hypervisor, reported the node as failed or off.
 	EventReported EventKind = "reported"
 	// EventRefuted says that the node still answered after such a report.
 	EventRefuted EventKind = "refuted"
-	// EventSwitchedOff says that fencing began before the token timeout.
+	// EventSwitchedOff says that fencing began early, before the token timeout had expired.
 	EventSwitchedOff EventKind = "switched-off"
 	// EventFenced says that the node is known to be off, or needs no fencing. It has an Op.
 	EventFenced EventKind = "fenced"
@@ -173,7 +174,8 @@ func NodeName(conf *config.Config, id cluster.NodeID) string {
 	return fmt.Sprint("node ", id)
 }
 
-// Event returns the event for the operation, with the names that conf has for its master, method and device.
+// Event returns the event for the operation, with the names that conf has for its method and device, and for its
+// master, the node that did the fencing.
 func (op FenceOp) Event(conf *config.Config) Event {
 	e := Event{
 		Time: op.Start.UTC(), Kind: EventFenceFailed, ID: fmt.Sprint(op.Start.UnixNano(), "/", op.Master),
@@ -185,6 +187,8 @@ func (op FenceOp) Event(conf *config.Config) Event {
 	if op.Master != 0 {
 		e.By = NodeName(conf, op.Master)
 	}
+	// The operation has only the indexes of its method and device, and cluster.conf may have changed since. So the
+	// names are given only if the device at that place still has the same agent.
 	n := conf.NodeByID(int(op.Node))
 	if n == nil || !hasIndex(n.Methods, op.Method) {
 		return e
@@ -193,7 +197,8 @@ func (op FenceOp) Event(conf *config.Config) Event {
 	if !hasIndex(m.Devices, op.Device) {
 		return e
 	}
-	if d := conf.FenceDevice(m.Devices[op.Device].Name); d != nil && path.Base(d.Agent) == path.Base(op.Agent) {
+	d := conf.FenceDevice(m.Devices[op.Device].Name)
+	if d != nil && path.Base(d.Agent) == path.Base(op.Agent) {
 		e.Method, e.Device = m.Name, d.Name
 	}
 	return e

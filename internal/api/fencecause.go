@@ -65,7 +65,7 @@ func PasswordRefused(message string) bool {
 	return byZVM || CauseLogonRefused.In(message)
 }
 
-// lastingCauses are those that do not pass by themselves.
+// lastingCauses are those that a retry does not cure.
 var lastingCauses = []FenceCause{
 	CauseSecurityManagerDenies, CauseNotInAuthList, CauseNoGuest, CauseSystemsUndeclared, CauseUntrusted, CauseExpired,
 	CausePrivileges, CauseNoSuchFile,
@@ -92,8 +92,9 @@ func ExpiredRemedy(device string) string {
 		`without verifying the server, run "haobox fence set ` + device + ` ssl_insecure=1"`
 }
 
-// Diagnose returns the remedy for the message of an agent if one of haobox's commands is made for it, and otherwise
-// "". why is the message without the advice that the remedy replaces.
+// Diagnose splits the message of an agent into the reason and a remedy. If one of haobox's commands cures the fault,
+// remedy names it, and why is the message without the agent's own advice. Otherwise remedy is "", and why is the whole
+// message.
 func Diagnose(device, message string) (why, remedy string) {
 	switch {
 	case CauseUntrusted.In(message):
@@ -107,7 +108,7 @@ func Diagnose(device, message string) (why, remedy string) {
 	return message, ""
 }
 
-// slowCauses are the words, in small letters, with which agents say that a device was reached and has missed a limit.
+// slowCauses are the words, in lower case, with which agents say that a device was reached and has missed a limit.
 // The first two are those of the library of fence-agents, which our agents use too.
 var slowCauses = []FenceCause{
 	"connection timed out", "timed out waiting", "did not finish in time", "did not answer in time", "no answer in",
@@ -120,7 +121,7 @@ func TooSlow(message string) bool {
 	return slices.ContainsFunc(slowCauses, func(c FenceCause) bool { return c.In(message) })
 }
 
-// unreachableCauses are the words, in small letters, with which the C library, ssh and curl say that a device was not
+// unreachableCauses are the words, in lower case, with which the C library, ssh and curl say that a device was not
 // reached.
 var unreachableCauses = []FenceCause{
 	CauseConnectionRefused, "no route to host", "network is unreachable", "name or service not known",

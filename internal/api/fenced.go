@@ -20,7 +20,8 @@ import (
 // FenceCode is the result of one fence device, as fenced(8) lists them. 0 is not used.
 type FenceCode uint8
 
-// The codes up to 10 are those of the original.
+// The codes up to 10 are those of the original. CodeMethodNumber means that the node has no method with the requested
+// number. The last four are the results of asking a device for the node's power state.
 const (
 	CodeSuccess      FenceCode = 1
 	CodeAgent        FenceCode = 2

@@ -18,7 +18,7 @@ const (
 	PortOpen    PortAccess = "open"
 )
 
-// Below reports whether a is known to let in fewer clients than b.
+// Below reports whether a is known to let in fewer clients than b. It is false if either is PortUnknown.
 func (a PortAccess) Below(b PortAccess) bool {
 	order := []PortAccess{PortClosed, PortLimited, PortOpen}
 	return a != PortUnknown && slices.Index(order, a) < slices.Index(order, b)
@@ -52,7 +52,8 @@ func (f Firewall) Equal(g Firewall) bool {
 	return f.Running == g.Running && f.Fault == g.Fault && slices.Equal(f.Ports, g.Ports)
 }
 
-// Port returns what is known about a port of a service. Without firewalld, it is open.
+// Port returns what is known about a port of a service. A port that is not in Ports is unknown, or open if the node
+// runs no firewalld.
 func (f Firewall) Port(service string, port uint16) FirewallPort {
 	for _, p := range f.Ports {
 		if p.Port == port && p.Service == service {
@@ -82,7 +83,7 @@ func (p FirewallPort) Remedy() string {
 		strings.TrimPrefix(p.Service, "service:"), p.Port)
 }
 
-// Shortfall returns that of a node that is not ready because of the port.
+// Shortfall describes the blocked port as a reason why the node is not ready for the service.
 func (p FirewallPort) Shortfall() Shortfall {
 	return Shortfall{Service: p.Service, Resource: fmt.Sprint("tcp:", p.Port), Text: p.Obstacle() + "; " + p.Remedy()}
 }

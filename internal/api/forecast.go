@@ -8,11 +8,13 @@ import (
 
 // ForecastRequest is the body of POST /v1/forecast.
 type ForecastRequest struct {
-	// Departures are simulated one by one, each from the present state.
+	// Departures are events in which nodes fail, leave or go on standby. Each is simulated by itself, from the present
+	// state.
 	Departures []whatif.Departure `json:"departures"`
 }
 
-// Forecasts returns what would become of the services after each departure, by its String. It changes nothing.
+// Forecasts returns what would become of the services after each departure. The keys of the map are the results of
+// Departure.String. It changes nothing.
 func (c Client) Forecasts(ctx context.Context, all []whatif.Departure) (map[string]whatif.Forecast, error) {
 	return post[map[string]whatif.Forecast](ctx, c, RGManager, "/v1/forecast", ForecastRequest{all})
 }
@@ -29,7 +31,7 @@ type ChangeForecastRequest struct {
 type ChangeForecast struct {
 	// Running are the full names of the services of the active cluster.conf that may be running now.
 	Running []string `json:"running,omitempty"`
-	// Effects leave out the new services.
+	// Effects has an entry for each existing service that the change affects. Services that it adds are not listed.
 	Effects []ChangeEffect `json:"effects,omitempty"`
 }
 

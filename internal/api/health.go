@@ -11,13 +11,13 @@ import (
 // Level says how urgently something needs attention.
 type Level int
 
-// These are the levels of a page, of a problem and of a row.
+// These are the levels of the status page, of its problems and of its rows. There are no others.
 const (
-	// LevelGood is as it should be.
+	// LevelGood means that all is as it should be.
 	LevelGood Level = iota
-	// LevelBusy passes by itself, or is as somebody wanted it.
+	// LevelBusy means that the condition ends by itself, or is intended.
 	LevelBusy
-	// LevelBad wants a person.
+	// LevelBad means that a person has to act.
 	LevelBad
 )
 
@@ -72,16 +72,18 @@ type NodeReport struct {
 	Node string `json:"node"`
 	// Version is the config_version that the node runs with.
 	Version int `json:"version"`
-	// Sum identifies the meaning of that configuration. It is "" if it is unknown, and then differs from no other.
+	// Sum is a checksum of the meaning of that configuration. It is "" if it is unknown, and then never counts as
+	// different from another one.
 	Sum string `json:"sum"`
 	// Config says how long the node has had that Sum.
 	Config Age `json:"config"`
-	// Problems holds those that the node can judge alone. The sender dates them, and none is above LevelBusy until it
-	// has lasted. Each report replaces the whole list.
+	// Problems holds those that the node can judge alone. The sender sets their Since. It caps their level at
+	// LevelBusy for a grace period, so that an orderly start or change raises no alarm. Each report replaces the whole
+	// list.
 	Problems []Problem `json:"problems,omitempty"`
 	// LPAR names the partition of the z/VM system that the node runs on now. It is empty if it is no z/VM guest.
 	LPAR string `json:"lpar,omitempty"`
-	// Links holds the faulty links to peers that are reachable. It is empty on the embedded engine.
+	// Links holds the faulty links to peers that are reachable. It is empty if the node does not run corosync.
 	Links []LinkFault `json:"links,omitempty"`
 	// Unreachable names the fence devices to which the node gets no connection.
 	Unreachable []string `json:"unreachable_devices,omitempty"`
@@ -130,12 +132,12 @@ type Finding struct {
 	Fix string `json:"fix,omitempty" cbor:"3,keyasint,omitempty"`
 	// Node is the name of the node that has found it. The node that has asked fills it in.
 	Node string `json:"node,omitempty" cbor:"-"`
-	// Inventory is set only if Verdict is VerdictInventory. It never leaves rgmanager.
+	// Inventory is set only if Verdict is VerdictInventory. It never leaves rgmanager, so it is not in the JSON.
 	Inventory *Inventory `json:"-" cbor:"50,keyasint,omitempty" since:"9"`
 	// UUID is set only if Verdict is VerdictFileSystem. It never leaves rgmanager, so it is not in the JSON.
 	UUID string `json:"-" cbor:"4,keyasint,omitempty"`
 }
 
 // VerdictFileSystem marks a Finding that reports a fact and no fault: the device in its Text holds the file system
-// with its UUID. The node that runs a preflight compares these facts of all nodes.
+// with its UUID. The node that checks in advance whether all nodes could run a service compares these facts.
 const VerdictFileSystem severity.Level = "identity"

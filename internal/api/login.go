@@ -5,25 +5,28 @@
 
 package api
 
-// LoginUrge says how much a login is wanted.
+// LoginUrge says how urgent a login is, and so which rules limit it.
 type LoginUrge uint8
 
 // The urges. UrgeProbe, UrgeReport and UrgeFence do not wait for the cluster's turn.
 const (
-	// UrgeRoutine sends a password that was refused once only with a newer configuration.
+	// UrgeRoutine is a background login. After one refusal, it tries the password again only if the configuration has
+	// changed since. After two, it does not.
 	UrgeRoutine LoginUrge = iota
-	// UrgeCheck is a person's check. It sends a password until it was refused twice.
+	// UrgeCheck is a check that a person has asked for. It may send a password until that has been refused twice.
 	UrgeCheck
-	// UrgeInsist is the check of a person who knows that the password is right by now.
+	// UrgeInsist is a check by a person who knows that the password is correct. It ignores earlier refusals.
 	UrgeInsist
-	// UrgeProbe is a question about a silent node, while the ring stands still. It never sends a refused password,
-	// and waits for the other probes of its node.
+	// UrgeProbe asks whether a silent node has power. The cluster delivers no messages meanwhile, so it cannot hand
+	// out turns. A probe never sends a refused password, and each node runs only one probe at a time.
 	UrgeProbe
-	// UrgeReport is UrgeProbe for a node that was reported as failed. It waits for nothing.
+	// UrgeReport is like UrgeProbe, for a node that has been reported as failed. It does not wait for other probes.
 	UrgeReport
-	// UrgeFence is a login that services wait for. Only the refusals of its own servers hold it back.
+	// UrgeFence is a login to fence a node, so services are waiting for it. It is held back only if the servers in
+	// LoginRequest.Servers may have refused the password. Refusals by other servers do not count.
 	UrgeFence
-	// UrgeGuess is UrgeRoutine for an agent whose refusals are only guessed. It gets the second try after a pause.
+	// UrgeGuess is like UrgeRoutine, for a third-party agent. Such an agent does not say why it has failed, so a
+	// refusal is only a guess. The second try is therefore also allowed after a pause.
 	UrgeGuess
 )
 

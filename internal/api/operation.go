@@ -77,7 +77,7 @@ func (o OperationSummary) Describe() string {
 	case o.Fault != "":
 		return fmt.Sprintf("%s is stopping%s: %s", o.Title, at, o.Fault)
 	case o.Detail != "":
-		at = ": " + o.Detail
+		return fmt.Sprintf("%s is in progress: %s (started by %s)", o.Title, o.Detail, o.By)
 	}
 	return fmt.Sprintf("%s is in progress%s (started by %s)", o.Title, at, o.By)
 }
@@ -110,11 +110,12 @@ const (
 // and its meaning. Only the process that has begun a term changes it during that term, except for Halt.
 type Operation struct {
 	OperationSummary
-	// Version is that of the kind's steps and Data. A program with another one does not continue the operation.
+	// Version is the version of this kind's steps and of its Data. A program with another one does not continue the
+	// operation.
 	Version int `json:"version"`
 	// Cluster is the name of the only cluster in which the operation counts.
 	Cluster string `json:"cluster"`
-	// Permission is what starting it has taken.
+	// Permission is what a user needs to start the operation.
 	Permission access.Permission `json:"permission"`
 
 	// Generation grows with each new operation of the kind, Term with each new leader, and Serial with each change.
@@ -129,7 +130,7 @@ type Operation struct {
 	Halt Halt `json:"halt,omitempty"`
 	// Takeovers counts the leaders that this attempt has lost.
 	Takeovers int `json:"takeovers,omitempty"`
-	// Offered says that Leader has been asked to lead, and has not begun yet.
+	// Offered says that Leader has been asked to take over, and has not begun yet.
 	Offered bool `json:"offered,omitempty"`
 	// Unlocked says that the leader works without the cluster's lock, because the cluster is not running on its node.
 	Unlocked bool `json:"unlocked,omitempty"`

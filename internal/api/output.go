@@ -59,10 +59,12 @@ const failureLag = 15 * time.Second
 
 // Explains reports whether the error belongs to the latest failure of its service, and not to an earlier one.
 func (e LastError) Explains(g *Service) bool {
-	notBefore := func(t time.Time) bool { return t.Sub(e.Time) < failureLag }
-	explainsFailure := g.Failures.Count > 0 && notBefore(g.Failures.Last)
-	explainsHealth := g.Health.State == HealthFailing && g.OwnerName == e.Node && notBefore(g.Health.Since)
-	return explainsFailure || explainsHealth || g.Reason == e.Node+": "+e.Reason
+	// The error is too old for a failure that was recorded failureLag or more after it.
+	recentEnoughFor := func(failure time.Time) bool { return failure.Sub(e.Time) < failureLag }
+	explainsFailure := g.Failures.Count > 0 && recentEnoughFor(g.Failures.Last)
+	explainsHealth := g.Health.State == HealthFailing && g.OwnerName == e.Node && recentEnoughFor(g.Health.Since)
+	sameReason := g.Reason == e.Node+": "+e.Reason // The reason of a service begins with its node.
+	return explainsFailure || explainsHealth || sameReason
 }
 
 // LastErrors has at most one error for each service.
@@ -114,7 +116,7 @@ func (s *Status) Withhold(may Reader) {
 	}
 }
 
-// Withhold implements OutputHolder.
+// Withhold implements OutputHolder. It changes the services in place, so it needs no pointer.
 func (p Plan) Withhold(may Reader) {
 	withhold(p.Before, may)
 	withhold(p.After, may)

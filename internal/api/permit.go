@@ -14,11 +14,12 @@ const permitLimit = 5 * time.Minute
 
 // PermitRequest is the question of a fence agent whether it may switch its node off now.
 type PermitRequest struct {
-	// Ticket is what fenced has given to the agent.
+	// Ticket identifies the attempt to fence that the agent belongs to. fenced passes it to the agent at its start.
 	Ticket string `json:"ticket"`
 }
 
-// AwaitPermit returns no error only if fenced permits the agent that has this ticket to send one order.
+// AwaitPermit waits until fenced permits the agent that has this ticket to send one order. After any error, the agent
+// must not send it.
 func (c Client) AwaitPermit(ctx context.Context, ticket string) error {
 	return send(ctx, c.WithLimit(permitLimit), Fenced, "/v1/permit", PermitRequest{ticket})
 }

@@ -1,6 +1,5 @@
 // This file has the types of proofs of fencing. A proof shows ahead of time that a node could be fenced: another node
-// asks the node's fence devices for its status, without switching it off. A real fencing counts as a proof too. A
-// "target" is the machine that a device's options name, and a device "calls" it on or off when it reports its power.
+// asks the node's fence devices for its status, without switching it off. A real fencing counts as a proof too.
 
 package api
 
@@ -40,7 +39,7 @@ func (a DeviceAnswer) Failed() bool {
 	return a.Outcome != OutcomeUnknown && a.Outcome != OutcomeWorks
 }
 
-// SaidOff reports whether the device has worked, and called the node off. Its Detail then is the name of that code.
+// SaidOff reports whether the device has answered that the node is off. Detail is then the name of CodeStatusOff.
 func (a DeviceAnswer) SaidOff() bool { return a.Detail == CodeStatusOff.String() }
 
 // Proof is what the devices of a node have said last.
@@ -49,26 +48,27 @@ type Proof struct {
 	Node cluster.NodeID `json:"node" cbor:"1,keyasint,omitempty"`
 	// By is the node that has asked.
 	By cluster.NodeID `json:"by" cbor:"2,keyasint,omitempty"`
-	// Sum is the fencing.Fingerprint of the node in the configuration that was used.
+	// Sum is a checksum of the node's fencing in the configuration that was used.
 	Sum uint64 `json:"sum" cbor:"3,keyasint,omitempty"`
 	// Time is when the proof ended. It is later than that of the proof which it replaces.
 	Time time.Time `json:"time" cbor:"4,keyasint,omitzero"`
 	// Since is when the proofs of the node began to fail, or to work.
 	Since time.Time `json:"since" cbor:"5,keyasint,omitzero"`
-	// Authoritative marks a real fencing, or the check of a person who insists. Only such a proof counts for
-	// a victim, or replaces OutcomeDenied.
+	// Authoritative marks a real fencing, or a check with --retry-password. Only such a proof counts for a node that
+	// is waiting to be fenced, or replaces OutcomeDenied.
 	Authoritative bool `json:"final,omitempty" cbor:"6,keyasint,omitempty"`
-	// Answers end for each method at the first device that does not work.
+	// Answers has an entry for each device that was asked. A method is asked only up to its first device that does not
+	// work.
 	Answers []DeviceAnswer `json:"answers" cbor:"7,keyasint,omitempty"`
-	// CalledOff are the targets that were called off although the node counted as running.
+	// CalledOff identifies the machines that a device reported as off, although the node counted as running.
 	CalledOff []TargetID `json:"called_off,omitempty" cbor:"8,keyasint,omitempty"`
-	// CalledOn are the targets that were called on then.
+	// CalledOn identifies the machines that a device reported as on while the node counted as running.
 	CalledOn []TargetID `json:"called_on,omitempty" cbor:"9,keyasint,omitempty"`
 	// Routine marks a proof that a fence daemon has made by itself, and therefore repeats.
 	Routine bool `json:"routine,omitempty" cbor:"10,keyasint,omitempty" since:"5"`
 }
 
-// MaxAge returns how long status counts on the proof.
+// MaxAge returns for how long "haobox status" relies on the proof.
 func (p Proof) MaxAge() time.Duration {
 	if p.Routine {
 		return RoutineProofMaxAge

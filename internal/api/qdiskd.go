@@ -1,6 +1,6 @@
 package api
 
-// DiskStatus is the answer to GET /v1/status of qdiskd.
+// DiskStatus is the answer to GET /v1/status of qdiskd, the daemon of the quorum disk.
 type DiskStatus struct {
 	// Node is the id of this node.
 	Node int `json:"node"`
@@ -24,17 +24,20 @@ type DiskStatus struct {
 	Score int `json:"score"`
 	// MaxScore is the sum of all heuristics.
 	MaxScore int `json:"max_score"`
-	// Needed is the least score with which the node is fit.
+	// Needed is the least Score with which the node may get the disk's votes.
 	Needed int `json:"needed_score"`
 	// Visible are the ids of the nodes whose heartbeats are on the disk.
 	Visible []int `json:"visible"`
 	// Unfenceable are the ids of the members that fence_qdisk could not fence now, mostly for lack of a watchdog.
 	Unfenceable []int `json:"unfenceable,omitempty"`
-	// Unwatched are the ids of the members that do not report whether clients can reach them, as with release 0.3.0.
+	// Unwatched are the ids of the members that do not report whether clients can reach them. They run release 0.3.0,
+	// or know no network interface for their clients.
 	Unwatched []int `json:"unwatched,omitempty"`
-	// LinkOnly are the ids of the members that can tell that only by their links, because no router answers now.
+	// LinkOnly are the ids of the members that can tell only by their network links whether clients can reach them,
+	// because no router answers now.
 	LinkOnly []int `json:"link_only,omitempty"`
-	// Routed are the ids of the members that have ever heard a router, and so also go by its silence.
+	// Routed are the ids of the members that a router has answered before. If it stops answering, such a member
+	// counts as unreachable for clients.
 	Routed []int `json:"routed,omitempty"`
 	// Quorate are the ids of the nodes in the master's part of the cluster.
 	Quorate []int `json:"quorate"`
@@ -56,7 +59,7 @@ type DiskStatus struct {
 	Pending []string `json:"pending,omitempty"`
 }
 
-// Heuristic is the state of one heuristic of the quorum disk.
+// Heuristic is the state of one heuristic of the quorum disk: a program that tests whether the node is fit.
 type Heuristic struct {
 	// Program is the command line, without passwords.
 	Program string `json:"program"`

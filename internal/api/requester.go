@@ -47,7 +47,8 @@ func (o OperationSummary) Requester() Requester {
 	return Requester(o.Title + " (started by " + o.By + ")")
 }
 
-// trialPrefix begins the Requester of the moves with which a new service is tried. Its form is protocol.
+// trialPrefix begins the Requester of the moves with which a new service is tried. Other nodes recognise a trial by
+// it, so it must not change.
 const trialPrefix = "the trial of the new service (added by "
 
 // ForTrial returns the Requester of the trial of a service that r has added.
@@ -93,7 +94,8 @@ func TakeRequester(h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// NodeAction is something that an administrator can ask to be done to a node. The words are in the history's files.
+// NodeAction is something that an administrator can ask to be done to a node. The words are saved in the
+// history's files, so they must not change.
 type NodeAction string
 
 // These are the actions. ActionKill ends the processes of one service on the node.

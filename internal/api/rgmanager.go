@@ -9,18 +9,19 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// Changeover is the answer to GET /v1/changeover.
+// Changeover is the answer to GET /v1/changeover. It says how far a node has got in applying a new configuration.
 type Changeover struct {
 	// Version is that of this node's configuration, or 0 while rgmanager is not a working member.
 	Version int `json:"version"`
-	// Services have yet to change over to it on this node.
+	// Services are those to which this node has yet to apply that version.
 	Services []string `json:"services,omitempty"`
-	// StaleDisks are the services, also frozen ones, that may be using a disk here which it no longer gives them.
+	// StaleDisks are the services, also frozen ones, that may still be using a disk here which that version has taken
+	// from them.
 	StaleDisks []string `json:"stale_disks,omitempty"`
 }
 
-// Rivals is one node's part of the answer to GET /v1/rivals: what starts resources there
-// outside the cluster.
+// Rivals is one node's part of the answer to GET /v1/rivals. A rival is something outside the cluster, such as an
+// enabled systemd unit, that can start one of its resources.
 type Rivals struct {
 	// Local says that it is the node that was asked.
 	Local    bool      `json:"local,omitempty"`

@@ -225,9 +225,11 @@ const (
 	WaitForUnlock         Obstacle = "lock"
 	WaitForThaw           Obstacle = "frozen"
 	WaitForMaintenanceEnd Obstacle = "disarmed"
-	// WaitForRefresh is a service that the cluster leaves as it is because of what a refresh has found.
+	// WaitForRefresh is a service that the cluster leaves as it is because of what a refresh has found. In a refresh,
+	// all nodes check whether they run the service.
 	WaitForRefresh Obstacle = "refresh"
-	// WaitForCleanup is a node on which an adoption has left the service alone. Only that node says so.
+	// WaitForCleanup is a node that has left the service alone while it took over the services of another cluster
+	// manager. Only that node says so.
 	WaitForCleanup Obstacle = "cleanup"
 	// WaitForDependency has a service in On.
 	WaitForDependency Obstacle = "dependency"
@@ -247,7 +249,7 @@ const (
 	WaitForRepair Obstacle = "repair"
 	// WaitForResource has in On the service that must first stop a resource. Only the owner knows of it.
 	WaitForResource Obstacle = "resource"
-	// WaitForCheck is a check that finds nothing out. Only the owner knows of it.
+	// WaitForCheck is a status check that has no result, neither success nor failure. Only the owner knows of it.
 	WaitForCheck Obstacle = "check"
 	// WaitForCondition says that the service's own attributes rule the nodes out. On has a word of require, if any.
 	WaitForCondition Obstacle = "condition"
@@ -288,7 +290,8 @@ const ReasonOwnerGone = "rgmanager on the service's node has ended, or that node
 // Result is what became of a request, with rgmanager's numbers.
 type Result int
 
-// The results.
+// The results. The positive ones answer a question, and the negative ones say why a request was not carried out as
+// asked. String has the meaning of each.
 const (
 	ResultOK             Result = 0
 	ResultYes            Result = 1
@@ -322,7 +325,7 @@ func (r Result) String() string {
 	case ResultNo:
 		return "No"
 	}
-	texts := [...]string{
+	texts := [...]string{ // The other results are not positive, so the index is the negated result.
 		-ResultOK:             "Success",
 		-ResultFail:           "Failure",
 		-ResultAbort:          "Aborted; service failed",
@@ -350,7 +353,7 @@ func (r Result) String() string {
 	return texts[-r]
 }
 
-// ExitCode returns clusvcadm's exit status for the result.
+// ExitCode returns clusvcadm's exit status for the result. That is its low byte, such as 255 for ResultFail.
 func (r Result) ExitCode() int {
 	if r == ResultAlreadyRunning {
 		return 0

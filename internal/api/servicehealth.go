@@ -23,7 +23,7 @@ const (
 type ServiceHealth struct {
 	// Check describes the configured check without secrets, such as "http://:8080/ready". It is "" if there is none.
 	Check string `json:"check,omitempty"`
-	// State is what the owner sees.
+	// State is the result on the service's owner, which is the node that runs it.
 	State HealthState `json:"state,omitempty"`
 	// Since is when State or Rejected last changed, in whole seconds.
 	Since time.Time `json:"since,omitzero"`
@@ -31,7 +31,8 @@ type ServiceHealth struct {
 	Text string `json:"text,omitempty"`
 	// Output is the beginning of the page, or the last line of the command. The application has written it.
 	Output string `json:"output,omitempty"`
-	// Rejected says that the application does answer, but with an error, or only on another page.
+	// Rejected says that the application has lately answered, so it does not hang. Either the answer was wrong, or
+	// only the front page has answered and the checked page has not.
 	Rejected bool `json:"rejected,omitempty"`
 	// Recovering says that the check has failed, and has not passed since, although State may be pending again.
 	Recovering bool `json:"recovering,omitempty"`
@@ -41,15 +42,15 @@ type ServiceHealth struct {
 	ReportOnly bool `json:"report_only,omitempty"`
 	// BackingOff says that the check fails, and that the next recovery waits for Service.RetryAt.
 	BackingOff bool `json:"backing_off,omitempty"`
-	// StartSeconds is how long the service took to pass after the last start that it did pass. If a later start was
-	// given up after a longer time, it is that time.
+	// StartSeconds is how long the service is known to need from a start until it passes. It is the time of the last
+	// successful start, or that of a later start that took longer and was given up.
 	StartSeconds uint32 `json:"start_seconds,omitempty"`
 	// Ports are the TCP ports on which the service was last seen to listen for clients, sorted. They outlast a stop.
 	Ports []uint16 `json:"ports,omitempty"`
 	// Page is the URL, without a host, of a page that a service without a check has been seen to serve, or "".
 	Page string `json:"page,omitempty"`
-	// PageOK says that the last answer of that page that has passed had a status below 400. The first one after a
-	// start or a change must have such a status too.
+	// PageOK says that the last accepted answer of Page had a status below 400. A 4xx status is normally accepted too,
+	// but with PageOK it is not accepted as the first answer after a start or a change.
 	PageOK bool `json:"page_ok,omitempty"`
 	// Outage says that State is failing because a resource, such as a link, is down, and the owner is waiting for it.
 	Outage bool `json:"outage,omitempty"`
@@ -62,16 +63,19 @@ type ServiceHealth struct {
 	PeerText string `json:"peer_text,omitempty"`
 }
 
+// commandCheck is the value of ServiceHealth.Check for every check that runs a command, whose words may be secret.
+const commandCheck = "command"
+
 // ReportOnlyReason says in a clause why a failing check with ReportOnly does not restart its service.
 func (h ServiceHealth) ReportOnlyReason() string {
-	if h.Check == "command" {
+	if h.Check == commandCheck {
 		return "its health command has not timed out"
 	}
 	return "it still answers"
 }
 
-// Verdict combines what the owner and the other nodes see. why is set for a service that fails, and may be for one
-// that is pending.
+// Verdict combines what the owner and the other nodes see. Once the service passes on its owner, the result of the
+// other nodes decides, if there is one. why is set for a service that fails, and may be set for one that is pending.
 func (h ServiceHealth) Verdict() (state HealthState, why string) {
 	if h.State == HealthPassing {
 		return cmp.Or(h.Peer, h.State), h.PeerText

@@ -1,4 +1,8 @@
 // This file puts the health of a service into words. Package verify decides what follows from it.
+//
+// ServiceHealth has two results: State is what the service's own node sees, and Peer is whether other nodes reach it.
+// Its method Verdict returns State, or Peer once State is passing. Check is empty for a service without a configured
+// health check, which is judged by its listening sockets.
 
 package api
 
@@ -10,7 +14,7 @@ import (
 // Up reports whether the resources of a service have started, whatever its health is.
 func (g *Service) Up() bool { return g.State == ServiceStarted || g.Wait.For == WaitForHealth }
 
-// Unproven says what a service that is up has yet to show, such as "waits for its health check on n1: status 503". It
+// Unproven says what a service that is up has yet to show, such as "is waiting for its health check on n1". It
 // is "" once that is decided, and for a frozen service, which is not checked.
 func (g *Service) Unproven() string {
 	state, why := g.Health.Verdict()
@@ -18,7 +22,7 @@ func (g *Service) Unproven() string {
 	switch {
 	case !g.Up(), g.Flags&FlagFrozen != 0, state != HealthPending && g.Wait.For != WaitForHealth:
 		return ""
-	case g.Health.State == HealthPassing:
+	case g.Health.State == HealthPassing: // Only the other nodes have yet to confirm it.
 		what = "is waiting for another node to reach it on "
 	case g.Health.Check == "":
 		what = "has not answered yet on "
@@ -26,7 +30,7 @@ func (g *Service) Unproven() string {
 	return strings.TrimSuffix(what+g.OwnerName+": "+why, ": ")
 }
 
-// Unhealthy says why a service that is up does not serve, such as "fails its health check on n1: status 503", or
+// Unhealthy says why a service that is up does not serve, such as "is failing its health check on n1: status 503", or
 // returns "". It has none of the application's output, so everybody may see it.
 func (g *Service) Unhealthy() string {
 	state, why := g.Health.Verdict()
@@ -34,9 +38,9 @@ func (g *Service) Unhealthy() string {
 	switch {
 	case !g.Up(), state != HealthFailing:
 		return ""
-	case g.Health.State == HealthPassing:
+	case g.Health.State == HealthPassing: // It fails only for the other nodes.
 		what = "cannot be reached on "
-	case g.Health.Check == "" || g.Health.Outage:
+	case g.Health.Check == "" || g.Health.Outage: // In an outage, a resource is down, so the check is not to blame.
 		what = "is not serving on "
 	}
 	return what + g.OwnerName + ": " + why
@@ -77,6 +81,7 @@ func (h ServiceHealth) rank() int {
 }
 
 // worstHealth returns the health that stands for all instances of a clone. Its Text names the instance's node.
+// instances must not be empty.
 func worstHealth(instances []Service) ServiceHealth {
 	worst := slices.MinFunc(instances, func(a, b Service) int { return a.Health.rank() - b.Health.rank() })
 	if worst.Health.Text != "" {

@@ -15,7 +15,7 @@ type Status struct {
 	Cluster string `json:"cluster"`
 	// ID is cman's cluster id.
 	ID int `json:"id"`
-	// Generation is the sequence number of the ring.
+	// Generation is the sequence number of corosync's ring. It grows with each change of the membership.
 	Generation uint64 `json:"generation"`
 	// Quorate says that this node's part of the cluster has quorum.
 	Quorate bool `json:"quorate"`
@@ -61,9 +61,9 @@ type Node struct {
 	RGManager bool `json:"rgmanager,omitempty"`
 	// Standby says that a person wants the node to run no services.
 	Standby bool `json:"standby,omitempty"`
-	// Master marks the first node with RGManager, but only with central processing.
+	// Master marks the first node with RGManager, but only with central processing, in which event scripts decide.
 	Master bool `json:"master,omitempty"`
-	// Worker marks the other such nodes then.
+	// Worker marks the other nodes with RGManager, also only with central processing.
 	Worker bool `json:"worker,omitempty"`
 	// QDisk marks the quorum disk, or the quorum device on the network.
 	QDisk bool `json:"qdisk,omitempty"`
@@ -93,31 +93,34 @@ func FromCluster(s cluster.Status, cfg *config.Config) *Status {
 	}
 	out.ID = config.RunningID(out.Cluster, cfg)
 	for _, n := range s.Nodes {
-		x := Node{
+		node := Node{
 			ID: n.ID, Name: n.Name, Online: n.State == cluster.NodeMember, Local: n.ID == s.Local,
 			Votes: n.Votes,
 		}
 		if cfg != nil {
-			x.DeviceVote = cfg.Qdevice != nil && x.Online && n.DeviceVote
+			node.DeviceVote = cfg.Qdevice != nil && node.Online && n.DeviceVote
 			if c := cfg.NodeByID(int(n.ID)); c != nil {
-				x.Name = c.Name
-			} else {
-				x.Estranged = cfg.Node(n.Name) == nil
+				node.Name = c.Name
+			} else { // The configuration may still have the node under another ID.
+				node.Estranged = cfg.Node(n.Name) == nil
 			}
 		}
-		out.Nodes = append(out.Nodes, x)
+		out.Nodes = append(out.Nodes, node)
 	}
 	if cfg != nil {
 		for _, c := range cfg.Nodes {
-			if !slices.ContainsFunc(out.Nodes, func(n Node) bool {
+			listed := slices.ContainsFunc(out.Nodes, func(n Node) bool {
 				return n.ID == cluster.NodeID(c.ID) || n.Name == c.Name
-			}) {
+			})
+			if !listed {
 				out.Nodes = append(out.Nodes, Node{ID: cluster.NodeID(c.ID), Name: c.Name})
 			}
 		}
 	}
-	if cfg != nil && cfg.Qdevice != nil { // The engine does not know it while corosync-qdevice is not running.
-		own, _ := s.Node(s.Local)
+	// The quorum device is taken from the configuration, because the engine does not know it while corosync-qdevice is
+	// not running. Any other device that the engine knows is listed as the engine reports it.
+	if cfg != nil && cfg.Qdevice != nil {
+		own, _ := s.Node(s.Local) // If the engine does not list this node, the device counts as offline.
 		out.Nodes = append(out.Nodes, Node{
 			Name: "Qdevice", Online: own.DeviceVote, QDisk: true, Qnetd: cfg.Qdevice.Host, Votes: cfg.Qdevice.Votes,
 		})
@@ -172,20 +175,20 @@ func (s *Status) Service(name string) *Service {
 	return nil
 }
 
-// Closest returns the names that share the longest beginning with name, and
-// none if not even the first letter is shared.
+// Closest returns the names of the nodes that share the longest prefix with name, and none if not even the first
+// letter is shared.
 func (s *Status) Closest(name string) []string {
 	best := 0
 	var out []string
 	for _, n := range s.Nodes {
-		l := 0
-		for l < min(len(name), len(n.Name)) && name[l] == n.Name[l] {
-			l++
+		shared := 0
+		for shared < min(len(name), len(n.Name)) && name[shared] == n.Name[shared] {
+			shared++
 		}
-		if l > best {
-			best, out = l, nil
+		if shared > best {
+			best, out = shared, nil
 		}
-		if l > 0 && l == best {
+		if shared > 0 && shared == best {
 			out = append(out, n.Name)
 		}
 	}

@@ -198,6 +198,7 @@ func (w *Why) lastError() LastError {
 	}
 	o := w.Outputs[len(w.Outputs)-1]
 	e := LastError{Service: w.Service.Name, Node: o.Node, Time: o.Time, Reason: o.Reason, Text: o.LastError}
+	// d is the decision that has led to the present state, or zero.
 	d, _ := w.decisive()
 	if w.Error != "" && len(w.Decisions) > 0 { // The state is not known.
 		d = w.Decisions[len(w.Decisions)-1]
@@ -216,9 +217,15 @@ func (w *Why) lastError() LastError {
 func (w *Why) writeHistory(b *strings.Builder, zone *time.Location) {
 	outputs := w.Outputs
 	var heading Decision
+	// writeOutputs writes the remaining outputs that are later than a time, newest first.
 	writeOutputs := func(after time.Time) {
-		for ; len(outputs) > 0 && outputs[len(outputs)-1].Time.After(after); outputs = outputs[:len(outputs)-1] {
-			outputs[len(outputs)-1].write(b, zone)
+		for len(outputs) > 0 {
+			newest := len(outputs) - 1
+			if !outputs[newest].Time.After(after) {
+				return
+			}
+			outputs[newest].write(b, zone)
+			outputs = outputs[:newest]
 		}
 	}
 	for _, d := range slices.Backward(w.Decisions) {
@@ -241,7 +248,8 @@ func (w *Why) writeHistory(b *strings.Builder, zone *time.Location) {
 
 // writeSince writes since when the service has had its state, and how many restarts came before.
 func (g *Service) writeSince(b *strings.Builder, zone *time.Location) {
-	// What a lack of quorum or a lost owner does to a service is no transition: the time is that of the state before.
+	// A lack of quorum or a lost owner changes the state that is shown, but not Transition. That is then the time of
+	// the state before, and would mislead.
 	lacksQuorum := g.Wait.For == WaitForQuorum && g.State != ServiceStarted
 	lostOwner := g.State == ServiceRecovering && g.Owner != 0
 	ofStateBefore := lacksQuorum || lostOwner
@@ -351,7 +359,7 @@ func (p *Plan) Text() string {
 		b.WriteString("  no service changes its place\n")
 	}
 	for _, x := range p.Others {
-		if x.From == x.To {
+		if x.From == x.To { // A restart in place changes neither state nor node, so After does not have it.
 			fmt.Fprintf(&b, "  %v\n", x)
 		}
 	}

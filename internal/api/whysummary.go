@@ -1,6 +1,9 @@
 // This file makes the sentence with which "haobox why SERVICE" begins, such as "web is running on n2 because it failed
 // on n1". It finds the Decision in the history that has led to the present state, and rewords its Cause. A Cause is
 // plain text that rgmanager has written, so the code here recognizes it by its wording.
+//
+// In a Decision, Cause is the event that called for it, and Why is the reason for what was decided. From and To are
+// the states of the service, not nodes.
 
 package api
 
@@ -72,11 +75,11 @@ func (d Decision) places() bool {
 }
 
 // leadsTo reports whether the service is in the state that the decision has given it.
-func (d Decision) leadsTo(g *Service) bool {
-	if g.State.Running() {
-		return d.places() && d.Node == g.OwnerName
+func (d Decision) leadsTo(service *Service) bool {
+	if service.State.Running() {
+		return d.places() && d.Node == service.OwnerName
 	}
-	return d.To == g.State.String()
+	return d.To == service.State.String()
 }
 
 // decisive returns the decision d that has led to the present state, and the last start before it, which says where
@@ -100,7 +103,8 @@ func (w *Why) decisive() (d, before Decision) {
 	}
 	// A move that the cluster has chosen has two decisions, a stop and a start, both with the Cause "node n2 can run
 	// it". That does not say why the service has moved, so the Why of the stop takes its place.
-	if stop := changes[max(len(changes)-2, 0)]; d.Cause == ValidatedCause(d.Node) && stop.Cause == d.Cause {
+	stop := changes[max(len(changes)-2, 0)]
+	if d.Cause == ValidatedCause(d.Node) && stop.Cause == d.Cause {
 		d.Cause = stop.Why
 	}
 	return d, before
@@ -108,18 +112,19 @@ func (w *Why) decisive() (d, before Decision) {
 
 // Summary says in one sentence what state the service is in, and why.
 func (w *Why) Summary() string {
-	g, name := &w.Service, strings.TrimPrefix(w.Service.Name, "service:")
+	service, name := &w.Service, strings.TrimPrefix(w.Service.Name, "service:")
 	if w.Error != "" {
 		return fmt.Sprintf("The current state of %s is not known: %s.", name, w.Error)
 	}
-	state := name + " is " + g.where()
-	if g.Wait.Text != "" {
-		return state + ": " + withSubject(g.Wait.Text) + "."
+	state := name + " is " + service.where()
+	if service.Wait.Text != "" {
+		return state + ": " + withSubject(service.Wait.Text) + "."
 	}
-	if g.State == ServiceStarted {
-		state = name + " is running" + strings.TrimPrefix(g.where(), g.State.String())
+	if service.State == ServiceStarted {
+		state = name + " is running" + strings.TrimPrefix(service.where(), service.State.String())
 	}
-	if verdict, why := g.Health.Verdict(); verdict == HealthFailing && g.State == ServiceStarted {
+	verdict, why := service.Health.Verdict()
+	if verdict == HealthFailing && service.State == ServiceStarted {
 		return strings.TrimSuffix(state+", but is not serving: "+why, ": ") + "."
 	}
 	d, before := w.decisive()
@@ -129,7 +134,7 @@ func (w *Why) Summary() string {
 	return state + " because " + strings.TrimSuffix(d.reason(before.Node), ".") + "."
 }
 
-// reason returns the Cause as a clause. from is the node that had the service before, or "".
+// reason returns the Cause as a clause that can follow "because". from is the node that had the service before, or "".
 func (d Decision) reason(from string) string {
 	action, by := d.Request()
 	stopped := d.To == ServiceStopped.String() || d.To == ServiceDisabled.String()
@@ -168,6 +173,8 @@ func (d Decision) event(from string) string {
 	if rest, is := strings.CutPrefix(d.Cause, "start of "+d.Service+" on "); is {
 		return "it failed to start on " + strings.Replace(rest, " failed", "", 1)
 	}
+	// "SERVICE started" is the Cause for starting what depends on a service. It explains nothing about that service,
+	// so it is not reworded.
 	if rest, is := strings.CutPrefix(d.Cause, d.Service+" "); is && rest != "started" {
 		return "it " + rest
 	}
@@ -195,7 +202,9 @@ func (w *Why) frozenBy() (who string) {
 	return who
 }
 
-// FindTrigger sets Trigger from the events of fenced, which are ordered by time.
+// FindTrigger sets Trigger to what a person did to bring about the present state indirectly: a change of the
+// configuration, or a request on the node that ran the service. events are those of fenced, ordered by time, and the
+// last one that fits counts.
 func (w *Why) FindTrigger(events []Event) {
 	d, before := w.decisive()
 	if d.Cause == "" || d.Requested() {
