@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// Absence is why there is no Status of the cluster. None of its values says
-// anything of the other nodes, nor that the services of this one have ended.
+// Absence is the reason why the cluster engine, such as corosync, gives no Status. None of its values says anything
+// about the other nodes, nor that the services of this one have ended.
 type Absence int
 
-// Why an engine gives no status.
+// These are the values of Absence.
 const (
 	// Fault is anything else; the error says more.
 	Fault Absence = iota
@@ -31,7 +31,7 @@ func AbsenceOf(err error) Absence {
 		return NotRunning
 	case errors.Is(err, ErrDenied):
 		return Denied
-	case errors.Is(err, ErrSilent): // which is lost as well
+	case errors.Is(err, ErrSilent): // Such an error wraps ErrLost too, so it is tested first.
 		return Silent
 	case errors.Is(err, ErrLost):
 		return Gone

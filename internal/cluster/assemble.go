@@ -9,10 +9,12 @@ type GroupChange struct {
 	Joined, Left []Change
 }
 
-// Assembler turns the events of a corosync group into views. corosync reports a
-// change of the ring as one or two changes of the group, first those that are
-// gone and then those that came back, and then the id of the new ring; a
-// process that joins gets the view first and the ring after it. It does no I/O.
+// Assembler turns the events of a corosync group into views. A view lists the processes in the group, together with
+// the ID of the ring, which is the set of nodes that corosync has joined. It does no I/O.
+//
+// corosync reports the ring last. When the ring changes, it first reports the processes that are gone, then those that
+// came back, and then the ID of the new ring. A process that joins also gets the group first and the ring after it. So
+// Assembler holds such views back until the ring is known, and with them all later events, to keep their order.
 type Assembler struct {
 	// Group is the name of the group.
 	Group string
@@ -32,6 +34,7 @@ func (a *Assembler) Change(c GroupChange) []Event {
 	for _, list := range [][]Change{v.Joined, v.Left} {
 		slices.SortFunc(list, func(a, b Change) int { return a.Compare(b.Member) })
 	}
+	// These two reasons mean that a node has left or joined the ring, so the ID of a new ring will follow.
 	ringChange := func(x Change) bool { return x.Reason == Failed || x.Reason == Merged }
 	ringChanges := slices.ContainsFunc(v.Joined, ringChange) || slices.ContainsFunc(v.Left, ringChange)
 	awaitsRing := len(a.held) > 0 || a.ring == (RingID{})
@@ -53,12 +56,12 @@ func (a *Assembler) Message(from Member, payload []byte) []Event {
 }
 
 // Ring takes the id of a new ring, and returns the events that have waited for it. All views among them but the last
-// are Transitional.
+// are marked as Transitional, because they are only steps on the way to that one.
 func (a *Assembler) Ring(id RingID) []Event {
 	a.ring = id
 	out := a.held
 	a.held = nil
-	last := -1
+	last := -1 // It is the index of the previous view.
 	for i, ev := range out {
 		if v, is := ev.(View); is {
 			v.Ring = id

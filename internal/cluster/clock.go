@@ -3,17 +3,17 @@ package cluster
 import "time"
 
 const (
-	// clockTolerance is the largest difference between two clocks that counts as none. Our choice: rgmanager cuts its
-	// stamps to a second, and a message needs far less than another one.
+	// clockTolerance is the largest difference between two clocks that counts as none. Our choice: one second because
+	// rgmanager rounds its stamps down to seconds, and an ample one for the delivery of a message.
 	clockTolerance = 2 * time.Second
-	// ShareClockEvery is the longest time for which a member keeps its Clock to itself. Our choice: clocks drift
-	// apart by 0.03 s in that time, and by 25 s while chrony slews one at its highest rate of 1/12.
+	// ShareClockEvery is the longest time between two stamps that a member sends. Our choice: clocks drift apart by
+	// 0.03 s in that time, and by 25 s while chrony slews one at its highest rate of 1/12.
 	ShareClockEvery = 5 * time.Minute
 )
 
-// Clock is one member's reading of the cluster time, in which a group keeps all times that decide something.
-// A step of a node's time of day must not end a timeout early or late.
-// It does no I/O: its owner passes in the readings of the node's clock.
+// Clock is one member's reading of the cluster time. The daemons of a group keep their shared deadlines in that time,
+// so that setting a node's time of day cannot end a timeout early or late. Each message carries the cluster time of
+// its sender, as its "stamp". A Clock does no I/O: its owner passes in the readings of the node's clock.
 //
 //   - It advances by the node's monotonic clock, so setting the time of day does not move it.
 //   - It moves forward to the stamp of each message, so all members keep up with the fastest one.
@@ -38,7 +38,7 @@ type SavedClock struct {
 	At int64 `json:"at,omitempty"`
 }
 
-// Advance takes a reading of the node's clock. It comes first in each step.
+// Advance takes a reading of the node's clock. The owner calls it before it handles an event.
 func (c *Clock) Advance(local time.Time) {
 	now := c.At(local)
 	c.local = local
@@ -51,7 +51,7 @@ func (c *Clock) Now() time.Time { return c.now }
 // At returns the cluster time at a reading of the node's clock.
 func (c *Clock) At(local time.Time) time.Time {
 	if c.local.IsZero() {
-		return local.Round(0)
+		return local.Round(0) // Round(0) strips the monotonic reading, and leaves the time of day.
 	}
 	return c.now.Add(local.Sub(c.local))
 }
@@ -79,8 +79,8 @@ func (c *Clock) Stamp() time.Time {
 // ShareDue reports whether this member should send a message, so that the others get its Stamp.
 func (c *Clock) ShareDue() bool { return c.now.Sub(c.sharedAt) >= ShareClockEvery }
 
-// ShareToo takes the news that another member has shared its clock. If this member's turn is near, it becomes due, so
-// that both messages cost the ring little more than one.
+// ShareToo is called when another member has shared its clock. If half of this member's interval is over, ShareDue
+// becomes true at once. Both messages then travel in the same round of corosync, which costs little more than one.
 func (c *Clock) ShareToo() {
 	if c.now.Sub(c.sharedAt) >= ShareClockEvery/2 {
 		c.sharedAt = time.Time{}
@@ -101,7 +101,7 @@ func (c *Clock) Adopt(stamp time.Time) {
 	}
 }
 
-// UseTimeOfDay sets the cluster time to the time of day. That is what the protocols of release 0.3.0 go by.
+// UseTimeOfDay sets the cluster time to the time of day. It is for a group that uses an older protocol without stamps.
 func (c *Clock) UseTimeOfDay() { c.set(c.local.Round(0)) }
 
 // Save returns what Resume needs. It should reach the disk whenever its Offset has changed.
@@ -128,6 +128,6 @@ func (c *Clock) set(now time.Time) {
 	}
 	c.offset = offset.Round(time.Second)
 	if c.offset.Abs() <= clockTolerance {
-		c.offset = 0
+		c.offset = 0 // The two times agree again, so nothing has to be converted.
 	}
 }

@@ -24,15 +24,15 @@ var (
 	ErrNotRunning = errors.New("the cluster engine is not running")
 	// ErrDenied means that the engine runs and does not talk to this user.
 	ErrDenied = errors.New("the cluster engine refuses this user")
-	// ErrSilent means that the engine runs and did not answer within the limit. It comes
-	// with ErrLost: what was asked has no answer, and nothing more is expected.
+	// ErrSilent means that the engine runs and did not answer within the limit. Such an error also matches ErrLost,
+	// because the connection is given up.
 	ErrSilent = errors.New("no answer from the cluster engine")
 	// ErrNotJoined means that the group was left, or its engine closed.
 	ErrNotJoined = errors.New("not a member of the group")
 	// ErrNotMember means that the node is not a member of the cluster.
 	ErrNotMember = errors.New("node is not a member")
-	// ErrRefused means that the engine does not do it with these values (expected votes
-	// below the present votes, a device that the configuration does not have).
+	// ErrRefused means that the engine has rejected the arguments of a request, such as expected votes below the
+	// present votes, or a device that the configuration does not have.
 	ErrRefused = errors.New("refused by the cluster engine")
 	// ErrWrongRing means that the ring has changed. The caller must act on the new one.
 	ErrWrongRing = errors.New("the membership has changed")
@@ -53,8 +53,8 @@ const (
 // quorum device or for no node.
 type NodeID uint32
 
-// RingID names a membership of the cluster: equal on all of its members,
-// different on the sides of a partition, and growing in Seq.
+// RingID names a ring, which is one membership of the cluster. It is equal on all of its members, and differs
+// between the sides of a partition. Later rings have a higher Seq.
 type RingID struct {
 	Node NodeID // the lowest member
 	Seq  uint64
@@ -131,8 +131,8 @@ type View struct {
 	Group string
 	// Ring is the membership of the cluster in which the view holds.
 	Ring RingID
-	// Members are sorted and have those that joined. The view in which this
-	// process leaves does not have it.
+	// Members is sorted, and includes those in Joined. In the view in which this process leaves, it is no longer among
+	// them.
 	Members      []Member
 	Joined, Left []Change
 	// Transitional says that the next view of the same ring follows at once:
@@ -294,7 +294,7 @@ type NodeStatus struct {
 	// a member or nobody has recorded that.
 	Incarnation uint64
 	// JoinedAt is when it was seen to join: by this node on corosync, by the
-	// hub on the embedded engine. Zero if unknown.
+	// process that orders the messages (the hub) on the embedded engine. It is zero if unknown.
 	JoinedAt time.Time
 }
 

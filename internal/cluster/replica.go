@@ -8,6 +8,11 @@
 //  3. The lowest member with that history, the "donor", sends a snapshot if anybody needs one.
 //  4. The others restore the snapshot, and then apply the commands that have arrived meanwhile. Their old state is
 //     "void", and so are the commands that they sent from it.
+//
+// The engine, such as corosync, delivers messages and views to all members in one order. A "view" lists the members of
+// the group, lowest first. A "ring" is a membership of the nodes, and its sequence number grows with each change.
+// versions.go adds "notes", by which the members agree on a version of the protocol, and the "comparison" of the
+// checksums of their states. A member that does not know the agreed version is "outside", and gets no state.
 
 package cluster
 
@@ -256,7 +261,7 @@ func (r *Replica) viewChange(v View) {
 		delete(r.since, c.Member)
 		failed = failed || c.Reason == Failed
 	}
-	r.compared = nil
+	r.compared = nil // A comparison that is under way ends with its view.
 	if !v.Has(r.self) {
 		r.current = false
 		r.m.Changed(v, false)
@@ -288,6 +293,7 @@ func (r *Replica) viewChange(v View) {
 		r.announce()
 		r.out = append(r.out, r.hello().encode())
 	}
+	// A transitional view is followed by another one at once, so the machine must decide nothing on it.
 	r.m.Changed(v, r.current && !v.Transitional)
 }
 

@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	// maxDepth bounds the nesting of structs and lists. Ours: twice what rgmanager's snapshot needs.
+	// maxDepth bounds the nesting of structs and lists. Our choice: twice what rgmanager's snapshot needs.
 	maxDepth = 16
-	// firstTag is the CBOR tag of Options.Variants[0]. Ours: far from the tags that RFC 8949 defines.
+	// firstTag is the CBOR tag of Options.Variants[0]. Our choice: far from the tags that RFC 8949 defines.
 	firstTag = 61000
-	// These are the numbers of two simple values (RFC 8949, section 3.3).
+	// null and undefined are the numbers of these two simple values of CBOR (RFC 8949, section 3.3).
 	null, undefined = 22, 23
 )
 
@@ -34,7 +34,7 @@ const (
 type Options struct {
 	// MaxText is the longest text in bytes, or 0 for no limit. Append cuts longer ones, and Decode refuses them.
 	MaxText int
-	// MaxList is the most elements that Decode accepts in any list but a []byte. It must be at least 16.
+	// MaxList is the most elements that Decode accepts in any list but a []byte. The CBOR library needs at least 16.
 	MaxList int
 	// Variants has a value of each type that a field of an interface type may hold. The index identifies the type on
 	// the wire, so new ones go to the end.
@@ -89,7 +89,7 @@ type Codec struct {
 	opt Options
 	enc cbor.EncMode
 	dec cbor.DecMode
-	// walkers caches the result of newWalker for each reflect.Type.
+	// walkers caches, for each reflect.Type, the function with which walk visits all parts of such a value.
 	walkers sync.Map
 }
 
@@ -129,9 +129,10 @@ func must(err error) {
 }
 
 // Append appends value to b, as the given version of the protocol has it: long texts are cut, and newer fields are
-// left out. It does not change value, and does not apply the rules.
+// left out. It does not change value, and does not apply the rules. It panics for a type that cannot be encoded.
 func (c *Codec) Append(b []byte, version uint8, value any) []byte {
 	v := reflect.ValueOf(value)
+	// The walk inspect fails if something has to be cut or left out. Only then is the value copied and trimmed.
 	if c.walk(v, pass{inspect, version}) != nil {
 		v = copyOf(v)
 		must(c.walk(v, pass{trim, version}))
@@ -141,9 +142,9 @@ func (c *Codec) Append(b []byte, version uint8, value any) []byte {
 	return append(b, body...)
 }
 
-// Decode reads all of b, which may hold anything, into the zero value that pointer points to. If a field of an
-// interface type holds a *T already, it gets a T. No list in the result contains nil. After an error, the value must
-// not be used.
+// Decode reads all of b, which may hold anything, into the zero value that pointer points to. The caller may choose
+// the type of a field of an interface type by putting a *T there first, and the result then has a T. No list in the
+// result contains nil. After an error, the value must not be used.
 func (c *Codec) Decode(b []byte, version uint8, pointer any) error {
 	if err := c.dec.Unmarshal(b, pointer); err != nil {
 		return err

@@ -8,15 +8,20 @@ import (
 	"time"
 )
 
-// The library knows nothing of our limits, versions and rules. A walk through the value applies them.
+// The CBOR library knows nothing of our limits on texts and times, of the versions of the protocol, or of the rules,
+// which are conditions for all decoded values of one type. A walk through the value applies them. Before a value is
+// encoded, it is inspected, and a copy is trimmed if that has found something. After decoding, it is verified.
 
 // mode says what a walk does.
 type mode uint8
 
 const (
-	inspect mode = iota // report what cannot be sent as it is, and change nothing
-	trim                // cut that off, in copies of all that the value refers to
-	verify              // report that too, and apply the rules to a value that has just been decoded
+	// inspect fails for whatever cannot be sent as it is, and changes nothing.
+	inspect mode = iota
+	// trim cuts off whatever cannot be sent. It first copies all that the value refers to, so the original is intact.
+	trim
+	// verify fails as inspect does, and also applies the rules.
+	verify
 )
 
 // pass is one walk through a value.
@@ -28,6 +33,7 @@ type pass struct {
 // walker walks through values of one type. It is nil if there is nothing to do for that type.
 type walker func(reflect.Value, pass) error
 
+// walk runs the walker for the type of v, which is made on first use.
 func (c *Codec) walk(v reflect.Value, p pass) error {
 	cached, ok := c.walkers.Load(v.Type())
 	if !ok {
@@ -58,6 +64,7 @@ func (c *Codec) newWalker(t reflect.Type) walker {
 	}
 }
 
+// contentWalker returns the walker for a type without its rule. The codec does not support recursive types.
 func (c *Codec) contentWalker(t reflect.Type) walker {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[time.Time]():
@@ -105,7 +112,8 @@ func (c *Codec) walkReference(v reflect.Value, p pass) error {
 	if v.IsNil() {
 		return nil
 	}
-	target := reflect.Indirect(v.Elem()) // The library puts a *T into an interface that held a T.
+	// The library can only decode into an interface that holds a *T. verify replaces that pointer with the T.
+	target := reflect.Indirect(v.Elem())
 	if p.mode == trim {
 		target = copyOf(target)
 	}
@@ -131,7 +139,7 @@ func listWalker(element walker) walker {
 	}
 	return func(v reflect.Value, p pass) error {
 		if p.mode == trim {
-			v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v))
+			v.Set(reflect.AppendSlice(reflect.Zero(v.Type()), v)) // This copies the elements.
 		}
 		for i := range v.Len() {
 			if err := element(v.Index(i), p); err != nil {
@@ -174,7 +182,7 @@ func (c *Codec) fieldWalker(f reflect.StructField) walker {
 		return content
 	}
 	since, err := strconv.Atoi(tag)
-	must(err)
+	must(err) // A bad tag is a mistake in our own declarations, so this panics.
 	return func(v reflect.Value, p pass) error {
 		if int(p.version) >= since {
 			return content.run(v, p)

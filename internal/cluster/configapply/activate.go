@@ -7,6 +7,9 @@
 //
 // A file is either "stored", which means that each member has it as its cluster.conf already, or "proposed", which
 // means that the leader sends it (apply.go). To "keep" a file is to save a checked copy for the later steps.
+//
+// A transaction is one change from its request to its outcome. Its preflight checks beforehand what the change would
+// do. Of the later steps, Take hands the file to the daemons, and Settle waits until they and the services use it.
 
 package configapply
 
@@ -41,6 +44,7 @@ const (
 // cluster runs as before. See ErrAlreadyInForce, ErrInvalid, ErrNotSent and ErrInterrupted. After the failure of a
 // later step, only some members may use the file.
 func (n *Node) Activate(ctx context.Context, o ActivateOptions) error {
+	// Unchecked lets an invalid file pass. It implies Forced, which overrides the preflight and rules out a rollback.
 	r := confchange.Request{Stored: true, Origin: o.Origin, Unchecked: o.Validation != RefuseFaults}
 	r.Origin.Forced = r.Origin.Forced || r.Unchecked
 	r.File, _ = config.Read(n.Env.FS, n.file()) // The transaction says what is wrong with the file.
@@ -186,7 +190,8 @@ func (a *activation) checkJoined(ctx context.Context, local string) error {
 		return nil
 	}
 	for _, peer := range a.quoratePeers(ctx, running, local) {
-		// With a quorum disk, a member can have quorum while this node has none.
+		// With a quorum disk, a member can have quorum while this node has none. running.Node finds each peer, because
+		// only the nodes of running were asked.
 		node, _ := a.before.Node(cluster.NodeID(running.Node(peer.Node).ID))
 		if node.State != cluster.NodeMember {
 			return fmt.Errorf("the cluster has quorum without this node: "+
@@ -276,7 +281,7 @@ func (a *activation) prepareAndLead(ctx context.Context, prepare func() error) e
 	if err != nil {
 		return a.refuse(err)
 	}
-	// Up to Write nothing is in force, so a failure can be undone.
+	// Up to Write nothing is in force, so a failure can be undone. Without that step, reversible is 0.
 	reversible := slices.Index(a.plan.Steps, confchange.Write) + 1
 	if reversible > 0 {
 		err = a.makeReady(ctx, prepare, a.plan.Steps[:reversible])
@@ -343,6 +348,8 @@ func (a *activation) checkStored(ctx context.Context) error {
 	return a.failures(confchange.Check, a.agreed)
 }
 
+// undoAll has all members take back the reversible steps. It only reports a failure, because the caller returns the
+// error that has led here.
 func (a *activation) undoAll(ctx context.Context) {
 	err := a.do(ctx, confchange.Undo, a.nodes...)
 	if err != nil {
@@ -391,7 +398,7 @@ func (a *activation) do(ctx context.Context, step confchange.Step, nodes ...clus
 }
 
 // broadcast gives all members an order whose failure does no harm, and ignores the answers. A member that misses it
-// still has its Pending record, and finishes the change in Supervise.
+// still has its record of the unfinished change (Pending), and completes the change by itself later (Supervise).
 func (a *activation) broadcast(ctx context.Context, order Order) {
 	ctx = context.WithoutCancel(ctx)
 	order.Limit = callLimit
@@ -404,7 +411,8 @@ func (a *activation) broadcast(ctx context.Context, order Order) {
 	a.ask(ctx, order, a.nodes...)
 }
 
-// ask gives an order to nodes at the same time, and returns the answer of each.
+// ask gives an order to nodes at the same time, and returns the answer of each. This node carries out its own order
+// directly, with a.step.
 func (a *activation) ask(ctx context.Context, order Order, nodes ...cluster.NodeID) map[cluster.NodeID]Answer {
 	if !slices.Contains(nodes, a.before.Local) {
 		return a.members.ask(ctx, order, nodes)

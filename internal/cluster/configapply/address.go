@@ -2,6 +2,8 @@
 
 // This file gives a running corosync other addresses for nodes that are off.
 // A reload cannot change an address, so corosync first forgets such a node (Detach), and then learns it again.
+// A "ring" is one of corosync's network links, and a node has one address on each. A "move" is a change of one
+// address.
 
 package configapply
 
@@ -40,15 +42,17 @@ func (op *operation) findMoves(
 	for _, n := range next.Nodes {
 		names = append(names, corosyncconf.RingNames(&n)...)
 	}
-	op.resolveEach(ctx, names) // That asks for all at the same time.
+	op.resolveEach(ctx, names) // This looks all names up in parallel, and op.resolve then has the results.
 	for _, n := range next.Nodes {
 		// A new node has no rings in old, so it cannot move. It still counts as absent, like any node that is not a
 		// member. A member that already runs with next does not see it as new, and all members must get the same list.
 		rings := len(corosyncconf.RingNames(old.NodeByID(n.ID)))
 		used, err := c.Addresses(ctx, uint32(n.ID))
-		if err != nil && !errors.Is(err, corosync.ErrNotExist) { // It lacks a node that is new or was left detached.
+		// ErrNotExist is expected for a node that is new, or that an earlier activation has left detached.
+		if err != nil && !errors.Is(err, corosync.ErrNotExist) {
 			return nil, nil, err
 		}
+		// A ring that the change adds has no old address, so it cannot move.
 		used = used[:min(rings, len(used))]
 		var wanted []string
 		for ring, name := range corosyncconf.RingNames(&n) {
@@ -93,7 +97,8 @@ func (r resolution) has(used netip.Addr, ring int) bool {
 	})
 }
 
-// addressStep does confchange.Detach or confchange.AwaitAddresses.
+// addressStep carries out one of two steps. confchange.AwaitAddresses waits until corosync uses the addresses of conf.
+// confchange.Detach writes a corosync.conf with which corosync forgets the nodes that move.
 func (op *operation) addressStep(ctx context.Context, step confchange.Step, conf *config.Config) error {
 	if step == confchange.AwaitAddresses {
 		ctx, cancel := context.WithTimeout(ctx, loadLimit)

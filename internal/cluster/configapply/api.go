@@ -1,6 +1,10 @@
 //go:build linux
 
-// This file has the operations of the node API through which a change runs.
+// This file has the operations of the node API through which a change of cluster.conf runs.
+//
+// One node, the "leader", takes all members through the steps of a change by sending them "orders". On each node, the
+// work is done by the "worker", which is the root process of ricci. Node.Worker is the connection to it, and is nil in
+// the worker itself.
 
 package configapply
 
@@ -93,8 +97,8 @@ func (n *Node) submit(ctx context.Context, r confchange.Request, o Options) (con
 		}
 	}}
 	worker := n.Worker
-	if r.Resume {
-		pending, _ := ReadPending(n.Env)
+	if r.Resume { // The request is to finish a change whose leader was lost.
+		pending, _ := ReadPending(n.Env) // Without a record, the call names no node.
 		worker = onBehalf{worker, pending.Origin.Node}
 	}
 	outcome, err := LeadChange.Run(ctx, worker, LeadRequest{r, n.variables()}, dialog)
@@ -120,7 +124,8 @@ func (o onBehalf) Call(ctx context.Context, r rpc.Request, progress func(string)
 	return o.worker.Call(ctx, r, progress)
 }
 
-// Lead is the handler of LeadChange. The end of ctx stops it only up to the preflight.
+// Lead is the handler of LeadChange. The end of ctx stops it only up to the preflight. A failure of the change is in
+// the outcome, so that the caller gets both.
 func (n *Node) Lead(ctx context.Context, r LeadRequest) (confchange.Outcome, error) {
 	o := Options{Progress: func(notice Notice) {
 		line, _ := json.Marshal(notice) // It has only a number and a text.
@@ -138,7 +143,8 @@ func (n *Node) Lead(ctx context.Context, r LeadRequest) (confchange.Outcome, err
 
 // Obey has the worker carry out an order that a daemon has received: steps look at disks and start units, which the
 // daemon's sandbox forbids. If none is listening, Obey calls withoutWorker and does the step itself. local is the name
-// of this node. Obey returns soon after the order's limit, also if the step hangs in a system call.
+// of this node. Obey returns soon after the order's limit, also if the step hangs in a system call. The worker itself
+// receives no orders, so n.Worker is not nil.
 func (n *Node) Obey(ctx context.Context, local string, order Order, withoutWorker func()) Answer {
 	ctx, cancel := context.WithTimeout(ctx, order.Limit+answerMargin)
 	defer cancel()
@@ -207,6 +213,7 @@ func (n *Node) variables() map[string]string {
 	return all
 }
 
+// withVariables returns a copy of n that prefers a caller's variables to the environment of this process.
 func (n *Node) withVariables(variables map[string]string) *Node {
 	with := *n
 	with.Env.Getenv = func(name string) string { return cmp.Or(variables[name], n.Env.Getenv(name)) }

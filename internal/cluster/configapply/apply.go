@@ -5,7 +5,10 @@
 // Keep, the member also keeps the file in /run for the later steps. A member replaces its cluster.conf only when its
 // daemons get the new file.
 //
-// The leader is the node on which the change was requested. It sends each step to the members as an "order".
+// The leader is the node on which the change was requested. It sends each step to the members as an "order". A
+// transaction is one requested change. An activation takes the members to one version of the file, so a transaction
+// that rolls back has two. An activation's field before is the state of the cluster at its beginning. A plan is what a
+// member makes of a file: the differences from what it runs, the steps that they need, and its reasons to refuse.
 
 package configapply
 
@@ -30,8 +33,8 @@ import (
 )
 
 // Apply gives doc the next version, and has the cluster change to it. No cluster.conf is written before all members
-// have agreed, so a refusal leaves nothing behind. A doc that says what is in force changes nothing, but completes an
-// activation that was cut off. See ErrOutdated, ErrPendingEdit and ErrInterrupted.
+// have agreed, so a refusal leaves nothing behind. A doc that equals the running configuration changes nothing, but
+// completes an activation that was cut off. See ErrOutdated, ErrPendingEdit and ErrInterrupted.
 func (n *Node) Apply(
 	ctx context.Context, doc *xmldoc.Document, r confchange.Request, progress func(Notice),
 ) (confchange.Outcome, error) {
@@ -55,7 +58,7 @@ func (t *transaction) apply(ctx context.Context) error {
 	}
 	t.outcome.Old = old.Doc.Bytes()
 	a.from = config.Decode(doc).Version
-	if t.request.Base != 0 && t.request.Base != old.Version {
+	if t.request.Base != 0 && t.request.Base != old.Version { // The edit was made on another version.
 		return ErrOutdated
 	}
 	inForceAlready := a.from <= old.Version && !confchange.Differs(old.Doc, doc)
@@ -105,7 +108,8 @@ func (t *transaction) terms() *confchange.Terms {
 	return &confchange.Terms{Wait: cmp.Or(t.request.Wait, DefaultWait)}
 }
 
-// confirm makes sure that all members use the running configuration.
+// confirm handles a request that changes nothing. It makes sure that all members use the running configuration, and
+// completes its activation if any member or its corosync is behind.
 func (t *transaction) confirm(ctx context.Context, a *activation, running *config.Config) (err error) {
 	a.conf = running
 	a.plan, err = a.propose(ctx, confchange.Try)
@@ -275,7 +279,9 @@ func (a Answer) refusal(node string) error {
 	return nil
 }
 
-// proposedFile returns the file that has come with an order, or else the one of this node that has its checksum.
+// proposedFile returns the file that has come with an order. For an order with only a checksum, it looks among the
+// files that this node has: the content before the pending change, which a rollback brings back under a new version,
+// the running configuration, the kept file, and cluster.conf.
 func (n *Node) proposedFile(r StepRequest) (*xmldoc.Document, error) {
 	if r.File != nil {
 		return config.Parse("cluster.conf", r.File)
@@ -321,7 +327,7 @@ func (n *Node) checkProposal(ctx context.Context, p StepRequest) (plan confchang
 	switch {
 	case err != nil:
 		return plan, err
-	case plan.Steps == nil:
+	case plan.Steps == nil: // Plan returns an empty plan if this cluster is not running here.
 		return plan, errors.New(`its corosync is not running this cluster: see "haobox doctor" there`)
 	case ctx.Err() != nil: // A check that has run out of time may have missed something.
 		return plan, ctx.Err()
@@ -361,7 +367,8 @@ func (n *Node) hasPendingEdit(running *config.Config, next *xmldoc.Document) boo
 	return confchange.SaysMore(running.Doc, stored.Doc) && confchange.SaysMore(next, stored.Doc)
 }
 
-// storeProposed makes next this node's cluster.conf, if Apply has brought it.
+// storeProposed makes next this node's cluster.conf, if it has come as a proposal. Otherwise it was read from that
+// file, and there is nothing to store.
 func (n *Node) storeProposed(ctx context.Context, next *config.Config) error {
 	announced, _ := revision.Announced(n.Env.FS)
 	if !announced.Proposed || announced.Version != next.Version {

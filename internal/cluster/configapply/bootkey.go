@@ -124,6 +124,7 @@ func (p *preparation) recallKey(ctx context.Context, conf *config.Config) error 
 	})
 }
 
+// howToGetKey returns the remedy for a lost key. Any other node serves as the example to copy it from.
 func (p *preparation) howToGetKey(ctx context.Context, conf *config.Config) string {
 	const lastResort = `restore a backup, or create a new key with "haobox security key --force"`
 	others := peer.Client{Env: p.Env, Conf: conf}.Others(ctx)
@@ -166,6 +167,7 @@ func (p *preparation) askAboutKeys(
 ) (keyFacts, error) {
 	facts := keyFacts{retired: key.Replaces(other), single: len(conf.Nodes) == 1}
 	local, _ := p.localName(ctx, conf) // The steps that follow deal with a machine that has another name.
+	// recorded and copied are how this node presents itself to the others, with the recorded key and with the file's.
 	recorded := NewPeerState(p.Env, local, conf)
 	copied := describe(local, conf, NewKeys(other, keyIsSecret, conf), lineage.Record{})
 	copied.File = nil // Do not hand out cluster.conf: it is not known yet who has that key.

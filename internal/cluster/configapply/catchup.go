@@ -6,7 +6,10 @@
 //  2. If no running cluster has settled the matter, it also reads the quorum disk, which may know a newer file.
 //  3. If it is outdated and cannot catch up, it stays out of the cluster, and saves the reason as "evidence".
 //
-// A "mark" is the summary of a node's files and keys; see package lineage. verdict.go has the rules.
+// A node's "lineage" is the history of the files and keys with which it has had quorum, and a "mark" is its summary.
+// One mark "supersedes" another if it shows that one to be out of date. The survey collects the replies of the other
+// nodes, and a situation is all that is known for a decision. The verdict (verdict.go) is to take another node's file,
+// to stay out (a refusal), or to go on. It is final if further replies cannot change it.
 
 package configapply
 
@@ -39,7 +42,8 @@ const (
 	choicePath = "/run/haobox/config-from"
 )
 
-// Choose records a choice, until this node has quorum or boots. The zero value withdraws it.
+// Choose records an administrator's decision about whose cluster.conf counts. It lasts until this node has quorum or
+// boots. The zero value withdraws it.
 func (n *Node) Choose(c Choice) error {
 	if c == choice(n.Env) {
 		return nil
@@ -50,7 +54,7 @@ func (n *Node) Choose(c Choice) error {
 
 // choice returns what Choose has recorded, or the zero value.
 func choice(env platform.Env) (c Choice) {
-	text, _ := env.FS.ReadFile(choicePath) // Mostly there is none.
+	text, _ := env.FS.ReadFile(choicePath) // Usually there is none.
 	if json.Unmarshal(text, &c) != nil {
 		return Choice{}
 	}
@@ -64,6 +68,8 @@ type catchUp struct {
 	fromFile bool
 	// others is the number of other nodes in that configuration.
 	others int
+	// state is what this node tells the others. It is atomic because their questions are answered in the background,
+	// while adopt may replace it.
 	state  atomic.Pointer[PeerState]
 	survey *survey
 }
@@ -81,7 +87,7 @@ func (p *preparation) findClusterConfig(
 	}
 	port := PeerPort(conf)
 	listen, patience := listenTogether, p.patience
-	if p.reloading {
+	if p.reloading { // corosync is running, and only needs a new corosync.conf.
 		port = anyPort // A daemon of this node has the usual one.
 		listen, patience = 0, joinPatience
 	} else if c.others == 0 {
@@ -136,6 +142,7 @@ func (c *catchUp) situation() situation {
 	return s
 }
 
+// agreesWith reports whether a reply comes from a trusted node with the same key and the same file as this one.
 func (c *catchUp) agreesWith(r reply) bool {
 	return r.credible() && c.current().Own.Mark.Compare(r.Mark) == lineage.Same
 }
@@ -189,7 +196,9 @@ func (c *catchUp) onlyAgreeingNodesWrite(ctx context.Context, s situation, conf 
 	return s.accountsFor(writers) && ctx.Err() == nil // A watch that was cut short may have missed a writer.
 }
 
-// DiskSupersedes reports whether the mark on the quorum disk shows that a node of conf is out of date.
+// DiskSupersedes reports whether the mark on the quorum disk shows that a node of conf is out of date. The mark may be
+// that of an earlier cluster on the same disk, which Concerns rules out. For that it must recognize the public key,
+// which any cluster without a key file derives from its name.
 func DiskSupersedes(conf *config.Config, disk, own lineage.Mark) bool {
 	public := lineage.Key{Packet: PeerState{conf: conf}.publicKey()}
 	return disk.Concerns(own, public.ID()) && disk.Supersedes(own)

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file collects the facts with which package confchange judges a file.
+// This file collects the facts with which package confchange judges a new cluster.conf. old is the running
+// configuration, and next the new one. corosync.conf is "kept" if the administrator maintains it by hand; otherwise
+// haobox generates it. A victim is a node that fenced has yet to fence.
 
 package configapply
 
@@ -62,6 +64,8 @@ func (n *Node) Plan(ctx context.Context, doc *xmldoc.Document) (plan confchange.
 	if err != nil || len(live.Members) == 0 {
 		return plan, err
 	}
+	// Moves are the addresses that would change, and Absent the nodes of next that are not members. begin only creates
+	// the operation that findMoves is a method of, and takes no lock.
 	live.Moves, live.Absent, err = n.begin(Options{}).findMoves(ctx, old, next, live.Members)
 	if err != nil {
 		return plan, err
@@ -137,7 +141,8 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	live.NoKey = named != nil && localnode.SecretKey(n.Env, next) == nil
 	live.Alone = localnode.StackOf(n.Env).ReloadsAlone()
 	live.Systemd = systemd.Running()
-	if slices.ContainsFunc(old.Nodes, func(node config.Node) bool { return next.Node(node.Name) == nil }) {
+	removesNodes := slices.ContainsFunc(old.Nodes, func(node config.Node) bool { return next.Node(node.Name) == nil })
+	if removesNodes {
 		live.Unfenced, err = n.unfenced(ctx, live.Members)
 	}
 	live.CutOff = !status.Quorate && n.hasLostMembers(ctx)
@@ -161,7 +166,8 @@ func (n *Node) linksAtStake(ctx context.Context, old, next *config.Config, membe
 	return links, nil
 }
 
-// observe is status within AskLimit, for a node whose running configuration is conf.
+// observe returns the status of the cluster within AskLimit. It uses the connection to corosync that an operation has
+// already opened, if there is one. conf is the running configuration.
 func (n *Node) observe(ctx context.Context, conf *config.Config) (cluster.Status, error) {
 	if n.engine != nil {
 		ctx, cancel := context.WithTimeout(ctx, AskLimit)
@@ -224,7 +230,7 @@ func (n *Node) checkAddresses(ctx context.Context, plan *confchange.Plan, old, n
 	for _, node := range next.Nodes {
 		for _, name := range corosyncconf.RingNames(&node) {
 			if slices.Contains(corosyncconf.RingNames(old.Node(node.Name)), name) {
-				continue
+				continue // The name is not new. RingNames accepts the nil of a new node.
 			}
 			found, _ := host.Addresses(ctx, n.Env.Runner, name) // No answer is the same as no address.
 			switch {
@@ -276,7 +282,7 @@ const keptRemedy = "you maintain " + corosyncconf.Path + ": change it on all nod
 func checkKept(plan *confchange.Plan, old, next *config.Config, live confchange.Cluster) {
 	switch {
 	case len(live.Corosync) > 0:
-		plan.Refuse(live.Corosync[0].Text, keptRemedy)
+		plan.Refuse(live.Corosync[0].Text, keptRemedy) // These are differences from corosync, and one is enough.
 	case old.Quorumd == nil && next.Quorumd != nil:
 		plan.Refuse("a quorum disk needs a corosync.conf that is generated from cluster.conf",
 			"remove "+corosyncconf.KeepPath+" on all nodes first")
@@ -287,9 +293,9 @@ func checkKept(plan *confchange.Plan, old, next *config.Config, live confchange.
 func (n *Node) checkCorosync(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
 	const what = "corosync cannot run with this file"
 	o := corosyncconf.Options{Crypto: localnode.Crypto(n.Env)}
-	err := n.forCorosync(ctx, next, &o)
+	err := n.forCorosync(ctx, next, &o) // It completes o with what this machine knows.
 	if err != nil {
-		plan.Refuse(what, err.Error())
+		plan.Refuse(what, err.Error()) // Translate may add a second reason. The test below is skipped.
 	}
 	text, notes := corosyncconf.Translate(next, o)
 	fatal := slices.IndexFunc(notes, func(note corosyncconf.Note) bool { return note.Fatal })

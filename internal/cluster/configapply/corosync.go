@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file makes corosync.conf from a cluster.conf.
+// This file makes corosync.conf from a cluster.conf. The "overrides" are options of "cman_tool join" and environment
+// variables CMAN_..., which replace values of cluster.conf. An option wins over its variable.
 
 package configapply
 
@@ -84,7 +85,8 @@ func (op *operation) translate(
 	return text, nil
 }
 
-// forCorosync is localnode.ForCorosync after a repair of the key, which corosync reads again at each reload.
+// forCorosync lets localnode.ForCorosync fill in o. It first restores the key file from this node's record of the
+// secrets, even if the file has a wholly different key, because corosync reads that file again at each reload.
 func (n *Node) forCorosync(ctx context.Context, conf *config.Config, o *corosyncconf.Options) error {
 	if localnode.ManagesKey(n.Env, conf) {
 		_ = keystore.Store{Env: n.Env, KeyConfirmed: true}.Repair(ctx) // The key is checked next.
@@ -98,7 +100,7 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 	o.KeyFile = cmp.Or(given.KeyFile, getenv("CMAN_KEYFILE"))
 	o.TwoNode = given.TwoNode || getenv("CMAN_2NODE") != ""
 	id := 0
-	for _, n := range []struct {
+	numbers := []struct {
 		to                      *int
 		given, option, variable string
 		most                    int
@@ -107,12 +109,13 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 		{&o.Expected, given.Expected, "e", "CMAN_EXPECTEDVOTES", maxExpected},
 		{&o.Port, given.Port, "p", "CMAN_IP_PORT", maxPort},
 		{&id, given.NodeID, "N", "CMAN_NODEID", maxNodeID},
-	} {
+	}
+	for _, n := range numbers { // 0 stands for an override that is not given.
 		text, source := n.given, "argument to "+n.option
 		if text == "" {
 			text, source = cmp.Or(getenv(n.variable), "0"), n.variable
 		}
-		value, err := strconv.ParseUint(text, 10, 31)
+		value, err := strconv.ParseUint(text, 10, 31) // 31 bits fit into any int.
 		if err != nil {
 			return fmt.Errorf("%s (%s) is not an integer", source, text)
 		}
@@ -123,6 +126,7 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 	}
 	name := cmp.Or(given.ClusterName, getenv("CMAN_CLUSTER_NAME"))
 	node := conf.Node(o.Local)
+	// The daemons take the name and the ID from cluster.conf, so these two overrides may only repeat what it says.
 	idDiffers := id != 0 && node != nil && id != node.ID
 	switch {
 	case len(name) > config.ShortClusterName && name != conf.Name:
@@ -142,8 +146,8 @@ func (op *operation) applyOverrides(conf *config.Config, o *corosyncconf.Options
 	return nil
 }
 
-// keepCorosyncEdit keeps a copy of corosync.conf if a person has changed it. The change counts as undone unless text,
-// which replaces the file, has all the lines that were added.
+// keepCorosyncEdit keeps a copy of corosync.conf if a person has changed it, before text replaces the file. The copy
+// is marked Undone if the person loses something: a setting that they added, and that text lacks.
 func (op *operation) keepCorosyncEdit(ctx context.Context, text []byte) error {
 	edited, generated := localnode.CorosyncEdit(op.Env)
 	if edited == nil || bytes.Equal(edited, text) {

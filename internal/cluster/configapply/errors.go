@@ -10,15 +10,16 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// Scripts and the clients of ricci read these errors, so they keep the words and capitals of cman.
+// Scripts and the clients of ricci read these errors, so they keep the words and capitals of cman, the cluster manager
+// that haobox replaces. That includes the misspelled "retrive".
 //
 //nolint:staticcheck // the capitals are those of cman
 var (
 	// ErrAlreadyInForce means that all members use the file, and that there was nothing to activate.
 	ErrAlreadyInForce = errors.New("Not reloading, " + confchange.NotNewer)
-	// ErrInvalid means that the file has faults. Options.Progress has got them.
+	// ErrInvalid means that the file has faults. They have been reported through Options.Progress.
 	ErrInvalid = errors.New("configuration is not valid")
-	// ErrNotSent means that a member did not get the file. Options.Progress has got the reason.
+	// ErrNotSent means that a member did not get the file. The reason has been reported through Options.Progress.
 	ErrNotSent = errors.New("ccs_sync failed.\nIf you have distributed the config file yourself, " +
 		"try re-running with -S")
 	// ErrAlreadyActive means that corosync is running already.
@@ -33,27 +34,32 @@ var (
 	errLoading         = errors.New("Error loading configuration in corosync/cman")
 )
 
+// These errors have no counterpart in cman.
 var (
 	// ErrOutdated means that somebody else has changed the configuration since it was read.
 	ErrOutdated = rpc.Errorf("outdated", "somebody else has changed the configuration in the meantime")
-	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost.
+	// ErrPendingEdit means that Apply would replace an edit of a node's cluster.conf, which would be lost. Its
+	// text follows the name of that node.
 	ErrPendingEdit = errors.New("has changes in cluster.conf that are not active")
 	// ErrInterrupted means that the caller has stopped waiting.
 	ErrInterrupted = errors.New("interrupted; " + goesOn)
 
+	// errUnknownFile is a member's answer to an order about a file that it does not have.
 	errUnknownFile = errors.New("it does not have that file")
 )
 
+// goesOn ends the message for a user whose command returns before the change has a result.
 const goesOn = "the cluster will finish the change if it has begun, and roll it back if a service does not start: " +
 	`see "haobox config history" for the result, or revert it with "haobox config undo"`
 
-// codes are the errors that keep their identity on the way from the worker, by the Code of a confchange.Outcome
-// or Answer.
+// codes lists the errors that errors.Is must still recognize after they have come from another process: the worker
+// that carries out a change, or another member. Such an error travels as its text and its key in this map.
 var codes = map[string]error{
 	"outdated": ErrOutdated, "in force": ErrAlreadyInForce, "pending edit": ErrPendingEdit, "invalid": ErrInvalid,
 	"not running": cluster.ErrNotRunning, "unknown file": errUnknownFile,
 }
 
+// codeOf returns the key in codes of the error that err wraps, or "" if there is none.
 func codeOf(err error) string {
 	for code, known := range codes {
 		if errors.Is(err, known) {
@@ -68,10 +74,10 @@ func errorOf(o confchange.Outcome) error {
 	if o.Error == "" {
 		return nil
 	}
-	return reportedError{o.Error, codes[o.Code]}
+	return reportedError{text: o.Error, kind: codes[o.Code]}
 }
 
-// reportedError is the error of another process. kind may be nil.
+// reportedError is the error of another process. kind is its entry in codes, or nil.
 type reportedError struct {
 	text string
 	kind error

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file reads and writes the copies of the configuration that a node keeps.
+// This file reads and writes the copies of the configuration that a node keeps. Its own cluster.conf is the one that
+// administrators edit. An activation puts a new version in force: it is saved as NextPath when it has passed its
+// check, and as config.RunningPath and LastPath when the daemons are to use it.
 
 package configapply
 

@@ -19,16 +19,24 @@ import (
 // leaveLimit bounds the wait for the engine to confirm that a groupCaller has left its group. Our choice.
 const leaveLimit = 10 * time.Second
 
+const (
+	// maxQueuedJobs is how many requests may wait in serveGroup. Further ones are dropped.
+	maxQueuedJobs = 16
+	// eventBuffer is how many events may wait for a groupCaller before their delivery blocks.
+	eventBuffer = 64
+)
+
 // errUnanswered means that an exchange ended, by its limit or its context, while answers were missing.
 var errUnanswered = errors.New("not all members answered in time")
 
 // groupJob carries out one request, and sends the answer to the group.
 type groupJob func(cluster.Group)
 
-// serveGroup joins a group and passes each message to accept, which returns a groupJob or nil. It runs the jobs
-// of other nodes one at a time, until stop is called or the engine is gone. stop waits for a running job.
+// serveGroup joins a group and passes each message to accept, which returns a groupJob or nil. accept also sees the
+// messages of this node, but their jobs are dropped. Those of other nodes run one at a time, until stop is called or
+// the engine is gone. stop waits for a running job.
 func serveGroup(e cluster.Engine, group string, accept func(cluster.Message) groupJob) (stop func(), err error) {
-	jobs, ended := make(chan groupJob, 16), make(chan struct{})
+	jobs, ended := make(chan groupJob, maxQueuedJobs), make(chan struct{})
 	end := sync.OnceFunc(func() { close(ended) })
 	g, err := e.Join(group, func(ev cluster.Event) {
 		switch ev := ev.(type) {
@@ -62,7 +70,7 @@ func serveGroup(e cluster.Engine, group string, accept func(cluster.Message) gro
 	return func() {
 		end()
 		worker.Wait()
-		_ = g.Leave()
+		_ = g.Leave() // It fails only if the engine is gone, and the group with it.
 	}, nil
 }
 
@@ -83,7 +91,7 @@ type groupCaller struct {
 // joinGroup joins a group. The groupCaller works until ctx ends or Close is called.
 func joinGroup(ctx context.Context, e cluster.Engine, group string) (*groupCaller, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	events := make(chan cluster.Event, 64)
+	events := make(chan cluster.Event, eventBuffer)
 	g, err := e.Join(group, func(ev cluster.Event) {
 		select {
 		case events <- ev:
@@ -133,7 +141,8 @@ func (c *groupCaller) Exchange(
 	return nil
 }
 
-// Stay drops all events until leave is called, which then does Close.
+// Stay keeps this process in the group without sending requests. It discards the events meanwhile, so that their
+// delivery does not block. leave ends that, and calls Close.
 func (c *groupCaller) Stay() (leave func()) {
 	stop := make(chan struct{})
 	var dropping sync.WaitGroup
@@ -156,7 +165,7 @@ func (c *groupCaller) Stay() (leave func()) {
 // Abandon leaves the group, and does not wait until that is done.
 func (c *groupCaller) Abandon() {
 	c.cancel()
-	_ = c.Leave() // It fails only with the engine.
+	_ = c.Leave() // It fails only if the engine is gone, and the group with it.
 }
 
 // Close leaves the group and waits until that is done, so that this process can join it again.
@@ -182,7 +191,8 @@ func (c *groupCaller) Close() {
 	}
 }
 
-// endsMembership reports whether ev is the last event of this process in the group.
+// endsMembership reports whether ev is the last event of this process in the group. A transitional view is not,
+// because another one follows it at once.
 func (c *groupCaller) endsMembership(ev cluster.Event) bool {
 	switch ev := ev.(type) {
 	case cluster.Lost:

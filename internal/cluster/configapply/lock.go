@@ -1,5 +1,4 @@
-// This file lets one command at a time edit a cluster.conf, so that two
-// people lose nothing.
+// This file lets one command at a time edit a cluster.conf, so that nobody overwrites another's change.
 
 package configapply
 
@@ -22,17 +21,21 @@ const (
 	editLimit = 10 * time.Second
 	// queueLimit bounds the wait for many commands that edit one after the other. Our choice.
 	queueLimit = 5 * time.Minute
-	lockEvery  = 50 * time.Millisecond
+	// lockEvery is the pause between two attempts to get the lock.
+	lockEvery = 50 * time.Millisecond
 )
 
 // Lock waits for exclusive access to the file and keeps it until release is called.
-// A missing file needs no lock. It keeps waiting as long as others replace the file.
+// The lock is a flock(2) on the file itself, so for a missing file it succeeds without locking anything.
+//
+// A new modification time shows that another command has finished its edit, and that the queue is moving. Lock gives
+// up after editLimit without such progress, and after queueLimit in any case.
 func Lock(ctx context.Context, env platform.Env, name string) (release func(), err error) {
-	name = config.Target(env.FS, name)
+	name = config.Target(env.FS, name) // An edit replaces the target of a symlink.
 	path := env.FS.Path(name)
 	began := env.Clock.Now()
-	changed := began
-	var written time.Time
+	progressAt := began
+	var modTime time.Time
 	for {
 		release, err = proc.Hold(path)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -42,10 +45,10 @@ func Lock(ctx context.Context, env platform.Env, name string) (release func(), e
 			return release, err
 		}
 		now := env.Clock.Now()
-		if info, err := env.FS.Stat(name); err == nil && !info.ModTime().Equal(written) {
-			written, changed = info.ModTime(), now
+		if info, err := env.FS.Stat(name); err == nil && !info.ModTime().Equal(modTime) {
+			modTime, progressAt = info.ModTime(), now
 		}
-		if now.Sub(changed) > editLimit {
+		if now.Sub(progressAt) > editLimit {
 			return nil, fmt.Errorf("another command has been editing %s for %v: try again when it has finished",
 				path, phrase.Duration(editLimit))
 		}

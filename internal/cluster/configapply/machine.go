@@ -12,18 +12,21 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 )
 
-// checkMachine refuses a file whose fence devices would switch another machine off for this node. A fault that the
-// running file has too is no reason, so that several nodes can be corrected one by one.
+// checkMachine adds a refusal to plan if, with the file next, fencing this node would switch off another machine. It
+// tolerates a fault that the running file old has too, so that several nodes can be corrected one by one.
 func (n *Node) checkMachine(ctx context.Context, plan *confchange.Plan, old, next *config.Config) {
 	facts := machineid.Load(n.Env.FS)
-	if facts.Machine == (config.Machine{}) {
+	if facts.Machine == (config.Machine{}) { // Nothing is known about this machine.
 		return
 	}
 	local, _ := localnode.LocalName(ctx, n.Env, old) // Without a name there is nothing to compare.
 	before := facts.Judge(old, local)
-	facts.Machine = before.Machine // libvirt's name for it stays true.
-	if v := facts.Judge(next, local); v.Err() != nil && v.Fault != before.Fault {
-		plan.Refuse(v.Fault, `correct the device; to move the node to another machine, run "haobox node stop `+
+	// A KVM guest does not know its own name. Judge has added it from libvirt's reply about the old fence device.
+	// There may be no reply about the new device yet, so carry the name over.
+	facts.Machine = before.Machine
+	after := facts.Judge(next, local)
+	if after.Err() != nil && after.Fault != before.Fault {
+		plan.Refuse(after.Fault, `correct the device; to move the node to another machine, run "haobox node stop `+
 			local+`" first`)
 	}
 }

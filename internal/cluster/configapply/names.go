@@ -42,7 +42,8 @@ func (op *operation) localName(ctx context.Context, conf *config.Config) (string
 	if !found {
 		return "", errNodeNotFound
 	}
-	if address := conf.Node(name).Address; address != "" && !localnode.Resolves(name, machine) {
+	address := conf.Node(name).Address
+	if address != "" && !localnode.Resolves(name, machine) {
 		return "", fmt.Errorf("node %s has the address %s in %s, but this machine does not have it: "+
 			"correct the interfaces", name, address, op.file())
 	}
@@ -60,13 +61,15 @@ type resolution struct {
 	remembered bool
 }
 
-// preferred returns the address that corosync takes. It prefers IPv6: see ip_version in corosync.conf(5).
+// preferred returns the address that corosync takes: the first IPv6 address that is not link-local, or else the first
+// of all. See ip_version in corosync.conf(5). There must be at least one address.
 func (r resolution) preferred() netip.Addr {
 	i := slices.IndexFunc(r.addresses, func(a netip.Addr) bool { return a.Unmap().Is6() && !a.IsLinkLocalUnicast() })
 	return r.addresses[max(0, i)].Unmap()
 }
 
-// resolve looks a name up, once in an operation.
+// resolve looks a name up, and falls back to its last known address. The result is cached for the rest of the
+// operation.
 func (op *operation) resolve(ctx context.Context, name string) resolution {
 	cached, ok := op.resolved.Load(name)
 	if ok {
@@ -83,7 +86,7 @@ func (op *operation) resolve(ctx context.Context, name string) resolution {
 			}
 			address, err := netip.ParseAddr(words[0])
 			if err == nil {
-				r = resolution{[]netip.Addr{address}, true}
+				r = resolution{addresses: []netip.Addr{address}, remembered: true}
 			}
 		}
 	}
@@ -101,9 +104,11 @@ func (op *operation) resolveEach(ctx context.Context, names []string) []resoluti
 	return all
 }
 
-// resolveAll returns the last address of each name that the name service does not know now, and remembers those
-// of all names. It fails if a name has none. corosync could do without that node, but not safely: two nodes that
-// do not hear each other make all form a new membership every two seconds.
+// resolveAll looks up the names of all nodes on all rings, and saves their addresses in addressPath. It returns the
+// last known addresses of only those names that the name service cannot resolve now.
+//
+// It fails if a name has no address at all. corosync could do without that node, but not safely: if two nodes do not
+// hear each other, the whole cluster forms a new membership every two seconds.
 func (op *operation) resolveAll(ctx context.Context, conf *config.Config) (map[string]string, error) {
 	var names []string
 	nodeOf := map[string]string{}

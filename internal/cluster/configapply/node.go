@@ -12,25 +12,27 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Node is this machine's part in a change. Its fields are what that needs from higher subjects, and package
-// applets/internal/assemble fills them in. Its methods keep no state, and are safe for concurrent use.
+// Node is this machine's part in a change of cluster.conf. Its fields lead to the daemons and checks that this package
+// must not import; package applets/internal/assemble fills them in. Its methods keep no state, and are safe for
+// concurrent use.
 //
 // The methods have the rights of the calling process. Plan, Store and Step look at disks, run agents and start
-// units, which a daemon in a sandbox must leave to the worker.
+// units, which a daemon in a sandbox must leave to the worker, which is the root process of ricci.
 type Node struct {
 	Env     platform.Env
 	Daemons Daemons
-	// Worker is this node's API, and nil in the worker itself. Without a worker, it fails with ErrDaemonNotRunning.
+	// Worker is the connection to this node's worker, and is nil in the worker itself. A call fails with
+	// ErrDaemonNotRunning if no worker is running.
 	Worker rpc.Endpoint
-	// QuorumDisk may be nil. A running cluster then takes no file that has a quorum disk.
+	// QuorumDisk may be nil. A running cluster then refuses a cluster.conf that has a quorum disk.
 	QuorumDisk QuorumDisk
 	// Safeguards may be nil. A change is then neither tried nor verified.
 	Safeguards Safeguards
 	// OnStored is called when Store has written conf. previous is the time of the replaced file. It may be nil.
 	OnStored func(conf *config.Config, previous time.Time)
 
-	// engine is set only in the copy of an operation that has the turn. Each connection to corosync costs
-	// milliseconds.
+	// engine is an open connection to corosync, which saves the milliseconds that each new one costs. It is set only
+	// in the copy of Node that an operation uses while it holds the cluster-wide lock for changes (the "turn").
 	engine cluster.Engine
 }
 
@@ -52,10 +54,11 @@ type Daemons interface {
 	// ActiveServices returns the services that may be active on some node, and the version that the cluster manages
 	// them by. That is 0 if rgmanager is not a working member.
 	ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error)
-	// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
+	// Victims returns the nodes that fenced has to fence. joined says whether this node has ever been a working member
+	// of the fence domain.
 	Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error)
-	// SetMaintenance suspends fencing and recovery for at most length, or until end is called. Both leave a person's
-	// decision alone, and succeed without the daemons.
+	// SetMaintenance suspends fencing and recovery for at most length, or until end is called. Neither of the two
+	// overrides a maintenance mode that a person has set, and both succeed if the daemons are not running.
 	SetMaintenance(ctx context.Context, length time.Duration, reason string) (end func() error, err error)
 	// Disk returns what qdiskd sees.
 	Disk(ctx context.Context) (DiskStatus, error)
@@ -148,6 +151,6 @@ const (
 	Info NoticeKind = iota
 	// Finding is a fault that names its own place: a line of a file, or a node.
 	Finding
-	// Stage tells how far the operation is. The old commands do not print it.
+	// Stage tells how far the operation is. The commands from RHEL 6, such as cman_tool, do not print it.
 	Stage
 )

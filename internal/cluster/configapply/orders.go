@@ -1,7 +1,8 @@
 //go:build linux
 
-// This file carries the orders of an activation, and their answers, between the members. They have no secrets, and go
-// through the engine, so they need no key and reach all members or none.
+// This file carries orders and their answers between the members while a new cluster.conf is activated. The node that
+// leads the change orders one step at a time. The messages have no secrets, and go through the cluster engine
+// (corosync), so they need no key and reach all members or none.
 
 package configapply
 
@@ -33,7 +34,8 @@ const (
 	answerMargin = 10 * time.Second
 )
 
-// Order is what the leader of a change asks of a member. Without a step, it asks who listens.
+// Order is what the leader of a change asks of a member. Without a step, it asks who listens. Check, Try, Keep,
+// Expect, TakeOver and End are values of Step.
 type Order struct {
 	Step confchange.Step `json:"step,omitempty"`
 	// Version is the config_version of the new file.
@@ -44,7 +46,8 @@ type Order struct {
 	Origin confchange.Origin `json:"origin,omitzero"`
 	// From is the config_version of the file from which the new one was made, or 0.
 	From int `json:"from,omitempty"`
-	// Terms is nil if the change is pending already.
+	// Terms are what a member needs to finish the change if the leader fails. It is nil if the change is pending
+	// already.
 	Terms *confchange.Terms `json:"terms,omitempty"`
 	// Unchecked lets an invalid file pass (cman_tool -D).
 	Unchecked bool `json:"unchecked,omitempty"`
@@ -70,7 +73,7 @@ type Answer struct {
 	Plan confchange.Plan `json:"plan,omitzero"`
 	// Expects is how many services the member will verify, after Check and Keep.
 	Expects int `json:"expects,omitempty"`
-	// Incomplete says that there may be more.
+	// Incomplete says that the member could not find out all running services, so Expects may be too low.
 	Incomplete bool `json:"incomplete,omitempty"`
 }
 
@@ -103,25 +106,29 @@ func decode(b []byte) (m message, ok bool) {
 	return m, true
 }
 
-// ServeOrders has do called for each order of another node, one at a time, until
-// stop is called or the engine is gone. stop waits for a running call.
+// ServeOrders calls do for each order of another node, one at a time, until stop is called or the engine is gone. stop
+// waits for a running call.
 func ServeOrders(e cluster.Engine, do func(Order) Answer) (stop func(), err error) {
 	return serveGroup(e, group, func(ev cluster.Message) groupJob {
 		m, ok := decode(ev.Payload)
 		if !ok || m.Answer != nil {
-			return nil
+			return nil // It is not an order, so there is nothing to do.
 		}
-		return func(g cluster.Group) {
-			var a Answer
-			if m.Order.Step != "" {
-				if !slices.Contains(m.To, g.Self()) {
-					return
-				}
-				a = do(m.Order)
-			}
-			_ = g.Send(message{Asker: m.Asker, Round: m.Round, Answer: &a}.bytes()) // fails with the engine only
-		}
+		return func(g cluster.Group) { answerOrder(g, m, do) }
 	})
+}
+
+// answerOrder carries out an order that is addressed to this daemon, and sends the answer. An order without a step
+// only asks who listens, so every daemon gives it an empty answer.
+func answerOrder(g cluster.Group, m message, do func(Order) Answer) {
+	var a Answer
+	if m.Order.Step != "" {
+		if !slices.Contains(m.To, g.Self()) {
+			return
+		}
+		a = do(m.Order)
+	}
+	_ = g.Send(message{Asker: m.Asker, Round: m.Round, Answer: &a}.bytes()) // It fails only if the engine does.
 }
 
 // members talks to one daemon on each of the other members.
@@ -130,12 +137,13 @@ type members struct {
 	daemons map[cluster.NodeID]cluster.Member
 }
 
-// rounds numbers the orders of this process. It must not take a late answer for that to a new order.
+// rounds numbers the orders of this process, so that a late answer is not mistaken for the answer to a newer order.
 var rounds atomic.Int64
 
 // callMembers finds out which nodes listen. It fails if one is in the group and does not answer.
 func callMembers(ctx context.Context, caller *groupCaller) (*members, error) {
 	m := &members{caller: caller, daemons: map[cluster.NodeID]cluster.Member{}}
+	// unknown reports whether a daemon in the group is on another node, and that node has not answered yet.
 	unknown := func(x cluster.Member) bool { return x.Node != caller.Self().Node && !m.listens(x.Node) }
 	err := m.exchange(ctx, message{Order: Order{Limit: callLimit}},
 		func(from cluster.Member, _ Answer) {
@@ -170,6 +178,7 @@ func (m *members) ask(
 	for _, id := range nodes {
 		order.To = append(order.To, m.daemons[id])
 	}
+	// owes reports whether an answer is still to come. A daemon that has left the group will send none.
 	owes := func(x cluster.Member) bool {
 		_, answered := answers[x.Node]
 		return !answered && slices.Contains(m.caller.Members, x)
@@ -189,6 +198,7 @@ func (m *members) ask(
 func (m *members) exchange(
 	ctx context.Context, order message, onAnswer func(cluster.Member, Answer), done func() bool,
 ) error {
+	// A member gives up on its step after one margin. The second leaves time for its answer to arrive.
 	limit := order.Order.Limit + 2*answerMargin
 	order.Asker, order.Round = m.caller.Self(), int(rounds.Add(1))
 	text := order.bytes()

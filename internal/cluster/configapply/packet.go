@@ -68,7 +68,7 @@ type Packet struct {
 	Sum []byte `json:"h,omitempty"`
 	// NodeID is the sender's id, or 0 if it does not know that.
 	NodeID int `json:"i,omitempty"`
-	// Mark has the history of its configuration. An answer with a part of the file has none.
+	// Mark has the history of the sender's configuration. An answer with a part of the file has none.
 	Mark lineage.Mark `json:"m,omitzero"`
 	// Outdated says that the sender has evidence that the cluster uses a newer file or key than its own.
 	Outdated bool `json:"x,omitempty"`
@@ -111,13 +111,14 @@ func (k Key) aead() cipher.AEAD {
 
 // Keys holds the keys that a node needs to ask and answer.
 type Keys struct {
+	// Packet encrypts whole packets.
 	Packet Key
-	// Files has one key that lets others read cluster.conf. Where corosync's own
-	// key is not secret, there is one for each password in the file instead: the
-	// asker must know one of them, and learns no other password otherwise.
+	// Files are the keys that entitle an asker to read cluster.conf. Normally the only one is Packet. If corosync's
+	// key is public, there is one for each password in the file instead, so that a stranger learns no password.
+	// Files is never empty. Any of them opens the file, and the first also signs vouchers and checksums.
 	Files []Key
-	// noTransfer says that the file's passwords have become named secrets, and that no key has taken
-	// their place. Anybody could make Files then, so the file is neither given nor taken.
+	// noTransfer says that the file is neither sent nor accepted. That is so if corosync's key is public, and the
+	// file only names secrets instead of containing passwords, because anybody could make Files then.
 	noTransfer bool
 	// private says that a stranger cannot make Files.
 	private bool
@@ -136,8 +137,8 @@ const (
 )
 
 // NewKeys makes the keys of a node. secret is false if corosync's key is only made from the cluster's name.
-func NewKeys(corosync []byte, secret bool, conf *config.Config) Keys {
-	k := Keys{Packet: localnode.DeriveKey(corosync)}
+func NewKeys(corosyncKey []byte, secret bool, conf *config.Config) Keys {
+	k := Keys{Packet: localnode.DeriveKey(corosyncKey)}
 	if !secret {
 		for _, p := range localnode.PasswordKeys(k.Packet, conf) {
 			k.Files = append(k.Files, p)
@@ -182,7 +183,7 @@ func (k Keys) Sum(file []byte) []byte {
 	return mac.Sum(nil)[:macSize]
 }
 
-// Seal makes the packet of a message, and pads it with blanks to PacketSize. The limits of lineage.Mark and chunkSize
+// Seal encrypts a message, and pads it with blanks to PacketSize. The limits of lineage.Mark and chunkSize
 // are chosen so that a message fits, which TestSeal_Size checks. Open would drop a longer packet.
 func (k Keys) Seal(m Packet) []byte {
 	m.Format = packetFormat
@@ -225,14 +226,14 @@ func decodePacket(b []byte) (m Packet, ok bool) {
 	return m, true
 }
 
-// Ask is the question for a part of the file, with the i-th key.
+// Ask turns m into the question for the part of the file at offset. Its proof is made with Files[i].
 func (k Keys) Ask(m Packet, i, offset int) Packet {
 	m.Answer, m.Proof, m.Offset = false, k.Files[i].prove(m.ID), offset
 	return m
 }
 
 // Reply makes the answer to q. own describes this node. If q has a valid proof, the answer has the wanted part of
-// file. If q has no proof, it has the checksum of file.
+// file. If q has no proof, it has the checksum of file. With a wrong proof, it has neither.
 func (k Keys) Reply(q, own Packet, file []byte) Packet {
 	own.Answer, own.ID = true, q.ID
 	if q.Proof == nil {

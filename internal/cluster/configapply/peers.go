@@ -2,6 +2,9 @@
 
 // This file has the UDP socket on which nodes ask each other for their cluster.conf. It works without corosync, so a
 // node can ask before it joins. Lost packets are not reported: the asker repeats each question until its time is up.
+//
+// A node has two kinds of keys (Keys). One encrypts the packets. The others, Keys.Files, protect the content of
+// cluster.conf, which has passwords. A stranger is a sender whose packets no known key opens.
 
 package configapply
 
@@ -32,14 +35,16 @@ const (
 	strangerPause = 100 * time.Millisecond
 	// anyPort makes OpenPeers use a free port. That is enough for a process that only asks.
 	anyPort = 0
-	// corosyncPort is the one of cman(5) and corosync.conf(5).
+	// corosyncPort is the default of cman(5) and corosync.conf(5).
 	corosyncPort = 5405
+	// answerBacklog is how many answers can wait for the asker. Further ones are dropped.
+	answerBacklog = 64
 )
 
 // PeerPort is the UDP port for configurations: the one below corosync's, which cman
 // used as well, so that firewalls for clusters have it open.
 func PeerPort(cfg *config.Config) int {
-	if cfg.Cman.Port > 1 {
+	if cfg.Cman.Port > 1 { // Otherwise there is no port below it.
 		return cfg.Cman.Port - 1
 	}
 	return corosyncPort - 1
@@ -54,7 +59,7 @@ func KeysOf(env platform.Env, cfg *config.Config) Keys {
 // corosyncKeyOf returns corosync's key, and whether it is secret. Without a readable key file, that is the public key
 // which is made from the cluster's name. A node that has lost its key gets a random one instead.
 func corosyncKeyOf(env platform.Env, cfg *config.Config) (key []byte, secret bool) {
-	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{})
+	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{}) // It may be configured, or the default.
 	key, err := secrets.ReadFile(env.FS, name)
 	if errors.Is(err, secrets.ErrLost) {
 		return unknownKey(), true
@@ -83,7 +88,7 @@ func OpenPeers(port int, state func() PeerState, onQuestion func(Packet)) (*Peer
 	if err != nil {
 		return nil, fmt.Errorf("serve configuration requests: %w", err)
 	}
-	p := &Peers{conn: conn, state: state, onQuestion: onQuestion, answers: make(chan Packet, 64)}
+	p := &Peers{conn: conn, state: state, onQuestion: onQuestion, answers: make(chan Packet, answerBacklog)}
 	p.callers = make(chan netip.AddrPort, maxCallers)
 	p.receiver.Go(p.receive)
 	return p, nil
@@ -95,43 +100,45 @@ func (p *Peers) Close() {
 	p.receiver.Wait()
 }
 
+// receive reads packets until the port is closed. It answers questions, and queues answers for the asker.
 func (p *Peers) receive() {
-	b := make([]byte, PacketSize+1)
-	k := p.state()
+	buf := make([]byte, PacketSize+1) // The extra byte exposes a packet that is too long, which open refuses.
+	state := p.state()
 	var refreshedAt time.Time
 	for {
-		n, from, err := p.conn.ReadFromUDPAddrPort(b)
+		n, from, err := p.conn.ReadFromUDPAddrPort(buf)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
 		if err != nil {
 			continue // an ICMP error of an earlier packet
 		}
-		m, key, ok := k.open(b[:n])
-		// The state is read again for each packet with this node's key. Strangers must not make it do so at will.
-		hasOwnKey := ok && !m.otherKey
+		packet, key, ok := state.open(buf[:n])
+		// The file or the key may have changed, so the state is read again for each packet with this node's key. For
+		// all others that is limited, so that strangers cannot cause the work at will.
+		hasOwnKey := ok && !packet.otherKey
 		if hasOwnKey || time.Since(refreshedAt) >= strangerPause {
-			k, refreshedAt = p.state(), time.Now()
-			m, key, ok = k.open(b[:n])
+			state, refreshedAt = p.state(), time.Now()
+			packet, key, ok = state.open(buf[:n])
 		}
 		if !ok {
 			continue
 		}
-		if m.Answer {
+		if packet.Answer {
 			select {
-			case p.answers <- m:
+			case p.answers <- packet:
 			default: // The node will be asked again.
 			}
 			continue
 		}
-		if answer := k.answer(m, key); answer != nil {
+		if answer := state.answer(packet, key); answer != nil {
 			_, _ = p.conn.WriteToUDPAddrPort(answer, from)
 		}
-		if m.Call && len(p.callers) < cap(p.callers) {
+		if packet.Call && len(p.callers) < cap(p.callers) { // Only this goroutine sends, so it cannot block.
 			p.callers <- netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 		}
 		if p.onQuestion != nil {
-			p.onQuestion(m)
+			p.onQuestion(packet)
 		}
 	}
 }
@@ -171,7 +178,7 @@ func (p *Peers) fetchConf(ctx context.Context, clock platform.Clock, from netip.
 	return p.fetch(ctx, clock, from, Packet{})
 }
 
-// fetchLineage gets the encoded lineage.Record of a node.
+// fetchLineage gets the encoded lineage.Record of a node: the files and keys with which it has had quorum.
 func (p *Peers) fetchLineage(ctx context.Context, clock platform.Clock, from netip.AddrPort) ([]byte, error) {
 	return p.fetch(ctx, clock, from, Packet{Lineage: true})
 }
@@ -179,19 +186,19 @@ func (p *Peers) fetchLineage(ctx context.Context, clock platform.Clock, from net
 // fetch gets a file part by part. Of wanted, only the field Lineage counts. The other node sends a part only to an
 // asker who proves one of its keys for files, so fetch tries each of ours, and begins again with the next.
 func (p *Peers) fetch(ctx context.Context, clock platform.Clock, from netip.AddrPort, wanted Packet) ([]byte, error) {
-	k := p.state()
+	state := p.state()
 	deadline, stop := clock.After(fetchLimit)
 	defer stop()
 	var file []byte
-	for i := 0; i < len(k.Keys.Files); {
-		q := k.Own
-		q.ID, q.Lineage = rand.Uint64(), wanted.Lineage
-		q = k.Keys.Ask(q, i, len(file))
-		_, _ = p.conn.WriteToUDPAddrPort(k.Keys.Seal(q), from) // One that is lost is repeated.
-		var m Packet
+	for keyIndex := 0; keyIndex < len(state.Keys.Files); {
+		question := state.Own // Each packet begins as the description of its sender.
+		question.ID, question.Lineage = rand.Uint64(), wanted.Lineage
+		question = state.Keys.Ask(question, keyIndex, len(file))
+		_, _ = p.conn.WriteToUDPAddrPort(state.Keys.Seal(question), from) // One that is lost is repeated.
+		var answer Packet
 		answered := false
 		err := p.round(ctx, clock, deadline, func(a Packet) bool {
-			m, answered = a, a.ID == q.ID
+			answer, answered = a, a.ID == question.ID
 			return answered
 		})
 		if err != nil {
@@ -200,12 +207,12 @@ func (p *Peers) fetch(ctx context.Context, clock platform.Clock, from netip.Addr
 		if !answered {
 			continue
 		}
-		switch part, ok := k.Keys.Part(m, i); {
+		switch part, ok := state.Keys.Part(answer, keyIndex); {
 		case !ok:
-			i, file = i+1, nil
-		case m.Offset == len(file):
+			keyIndex, file = keyIndex+1, nil
+		case answer.Offset == len(file): // After any other part, the question is repeated until the deadline.
 			file = append(file, part...)
-			if len(file) == m.Size {
+			if len(file) == answer.Size {
 				return file, nil
 			}
 		}

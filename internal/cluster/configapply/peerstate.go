@@ -6,6 +6,9 @@
 //   - With a "retired" key, which the cluster has replaced, it learns that, and the version of the file.
 //   - With the "public" key, which is made from the cluster's name, it only learns that this node is running, whether
 //     it has quorum, and whether the asker is still one of the nodes.
+//
+// A "mark" says where in the cluster's history a node is: which file and key it uses, and which ones came before.
+// Nodes compare their marks to find out who is outdated. A node whose key is "lost" uses a random one in its place.
 
 package configapply
 
@@ -31,10 +34,11 @@ type PeerState struct {
 	// File is the text of the configuration that Own describes.
 	File []byte
 
-	// conf is that configuration. If it is nil, the node talks only with those who have its key.
+	// conf is that configuration, decoded. If it is nil, the node talks only with those who have its key.
 	conf *config.Config
 	// record is the history of the files and keys with which this node has had quorum. Own.Mark is its summary.
-	record  lineage.Record
+	record lineage.Record
+	// members are the present members of the cluster, as far as this node knows them.
 	members []cluster.NodeID
 	// wrongMachine is what this node runs on, if that is not the machine of its node. Its questions report that.
 	wrongMachine config.Machine
@@ -55,6 +59,7 @@ func describe(name string, conf *config.Config, keys Keys, record lineage.Record
 		Node: name, Version: conf.Version, Mark: record.Mark(lineage.FileOf(conf), keys.recorded()),
 		BigEndian: binary.NativeEndian.Uint16([]byte{0, 1}) == 1,
 	}
+	// Evidence is a newer mark that this node has seen earlier. It counts until the node has caught up with it.
 	own.Outdated = record.Evidence != nil && record.Evidence.Mark.Supersedes(own.Mark)
 	if node := conf.Node(name); node != nil {
 		own.NodeID = node.ID
@@ -76,7 +81,7 @@ func (s PeerState) publicKey() Key {
 }
 
 // questions returns the packets that ask one machine: one with this node's key, and one with the public key for a
-// machine that lacks ours. The second tells only the ID of our key. call invites the machine to ask back. It goes
+// machine that lacks ours. The second tells only the ID of our key. call invites the machine to ask back, and goes
 // into the packet with the public key, which every machine of the cluster can read.
 func (s PeerState) questions(id uint64, call bool) [][]byte {
 	q, public := s.Own, Keys{Packet: s.publicKey()}
@@ -87,11 +92,12 @@ func (s PeerState) questions(id uint64, call bool) [][]byte {
 		q.Call = call
 		return [][]byte{s.Keys.Seal(q)}
 	}
-	open := Packet{ID: id, Call: call, Mark: lineage.Mark{Key: s.Keys.recorded().ID()}}
-	return [][]byte{s.Keys.Seal(q), public.Seal(open)}
+	publicQuestion := Packet{ID: id, Call: call, Mark: lineage.Mark{Key: s.Keys.recorded().ID()}}
+	return [][]byte{s.Keys.Seal(q), public.Seal(publicQuestion)}
 }
 
-// open decrypts a packet with this node's key, a retired one or the public one, and returns that key too.
+// open decrypts a packet with this node's key, a retired one or the public one, and returns that key too. It notes in
+// the packet which kind of key it was.
 func (s PeerState) open(packet []byte) (m Packet, key lineage.Key, ok bool) {
 	if len(packet) != PacketSize {
 		return m, key, false
@@ -114,12 +120,20 @@ func (s PeerState) answer(q Packet, key lineage.Key) []byte {
 		own, file := s.Own, s.File
 		own.Unlisted = s.lacks(q)
 		if own.Unlisted {
-			q.Proof = nil // The file may have passwords that were changed because of that machine.
-		} else if q.Lineage {
+			// Without the asker's proof, Reply sends no part of the file. The file may have passwords that were
+			// changed to lock that machine out.
+			q.Proof = nil
+		} else if q.Lineage { // The asker wants the history instead of cluster.conf.
 			file = s.record.Encode()
 		}
 		return s.Keys.Seal(s.Keys.Reply(q, own, file))
 	}
+	return s.answerWithOtherKey(q, key)
+}
+
+// answerWithOtherKey answers a question that came with a retired key or the public one, or returns nil. The answer is
+// sealed with that key. Its voucher shows that the sender knows the secret that goes with the key.
+func (s PeerState) answerWithOtherKey(q Packet, key lineage.Key) []byte {
 	mark := lineage.Mark{Key: s.Keys.recorded().ID()}
 	if q.Mark.Key == mark.Key {
 		return nil // The asker has sent the same question with this node's key, and that one gets the answer.
@@ -130,8 +144,9 @@ func (s PeerState) answer(q Packet, key lineage.Key) []byte {
 	if q.retiredKey {
 		mark.Retired = []lineage.KeyID{key.ID()}
 	}
-	// The asker may need a newer file as well as the new key.
-	if file := s.Own.Mark.File; q.retiredKey && s.Own.Mark.Had(file) {
+	// The asker may need a newer file as well as the new key. Ours is named only if it has been active with quorum.
+	file := s.Own.Mark.File
+	if q.retiredKey && s.Own.Mark.Had(file) {
 		mark.File, mark.History = file, []lineage.File{file}
 	}
 	return Keys{Packet: key.Packet}.Seal(Packet{
@@ -164,7 +179,7 @@ func noteQuorum(record *lineage.Record, conf *config.Config, key lineage.Key, ve
 	mayBeDamaged := retires && !verified
 	record.Add(conf, key, PeerPort(conf))
 	if Key(key.Packet).isLost() || mayBeDamaged {
-		record.Keys = known
+		record.Keys = known // This takes back the key that Add has added, and keeps the configuration.
 	}
 }
 

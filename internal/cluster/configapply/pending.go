@@ -3,6 +3,9 @@
 // This file lets each member finish a change of cluster.conf whose leader is gone. A member writes a Pending record
 // when it agrees to the change, and removes it when the change has a result. As long as the record exists, the
 // member's daemons try every few seconds to take the lock that a leader holds. Whoever gets it finishes the change.
+//
+// The leader is the process that carries a change out. It first activates the new file on all members, in steps. Then
+// it verifies the services: it waits until they run, and otherwise rolls the change back.
 
 package configapply
 
@@ -39,17 +42,19 @@ type Pending struct {
 	// Old is the file that a rollback brings back.
 	Old []byte `json:"old"`
 	// Steps are those of the activation. They are nil once this node has done them all.
-	Steps    []confchange.Step `json:"steps,omitempty"`
-	Services []Expectation     `json:"services,omitempty"`
+	Steps []confchange.Step `json:"steps,omitempty"`
+	// Services are those that must run after the change. It is nil if there is nothing to verify.
+	Services []Expectation `json:"services,omitempty"`
 	// Incomplete says that this node could not find out all the services that were running.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// TakesOver says that units are stopped or disabled for it.
+	// TakesOver says that the change stops or disables systemd units, which a rollback must restore.
 	TakesOver bool `json:"takes_over,omitempty"`
 	// Written is when this record was last written.
 	Written uptime.Stamp `json:"written,omitzero"`
 }
 
-// ReadPending returns the change that is under way on this node, if there is one.
+// ReadPending returns the change that is under way on this node, if there is one. A record that cannot be read counts
+// as none. So does one that is older than pendingLimit plus the default time for verifying the services.
 func ReadPending(env platform.Env) (p Pending, found bool) {
 	info, err := env.FS.Stat(pendingPath)
 	if err != nil {
@@ -66,7 +71,7 @@ func ReadPending(env platform.Env) (p Pending, found bool) {
 }
 
 // recordPending writes the Pending record for a change that this node has checked. It refuses while the previous
-// change is still being verified. terms is nil if the change is pending already.
+// change is still being verified. terms say how to verify the change, and are nil if it is pending already.
 func (n *Node) recordPending(
 	ctx context.Context, next *config.Config, steps []confchange.Step, by confchange.Origin, terms *confchange.Terms,
 ) error {
@@ -75,7 +80,7 @@ func (n *Node) recordPending(
 	}
 	old, _ := n.loadRunning() // It is nil if no daemon has run yet.
 	if old == nil || old.Version >= next.Version {
-		return nil
+		return nil // There is no older version to roll back to.
 	}
 	last, found := ReadPending(n.Env)
 	stillVerifying := found && last.Version == old.Version && last.Services != nil
@@ -84,8 +89,9 @@ func (n *Node) recordPending(
 	}
 	p := Pending{Version: next.Version, Origin: by, Terms: *terms, Old: old.Doc.Bytes(), Steps: steps}
 	if n.Safeguards != nil {
+		// An error only means that the list may be incomplete. The leader then adds the missing services.
 		services, err := n.Safeguards.Expect(ctx, n.Env, old, next)
-		p.Services, p.Incomplete = services, err != nil // The leader names the others: see expectServices.
+		p.Services, p.Incomplete = services, err != nil
 	}
 	// The check must follow Expect. If an administrator freezes a service between the two, the check refuses the
 	// change. In the other order, that service would be neither refused nor verified.
@@ -160,10 +166,11 @@ func (n *Node) recordResult(end Order) {
 	}
 }
 
-// withdraw takes back what this node has kept for a version that has not come into force here.
+// withdraw removes the proposed file that this node has kept. It also ends the change, unless its version has come
+// into force here.
 func (n *Node) withdraw(version int) {
 	n.dropNext()
-	running, _ := n.loadRunning()
+	running, _ := n.loadRunning() // It is nil if no daemon has run yet.
 	if running == nil || running.Version < version {
 		n.endPending(version)
 	}
@@ -172,7 +179,8 @@ func (n *Node) withdraw(version int) {
 // Supervise returns when no change is pending on this node, or ctx ends. If the leader of the change has gone, it has
 // the change finished. report gets the result of that, if there is something to say.
 func (n *Node) Supervise(ctx context.Context, report func(line string)) {
-	last := ""
+	opts := Options{Progress: func(notice Notice) { report(notice.Text) }}
+	lastError := "" // The same error is reported only once in a row.
 	for {
 		_, found := ReadPending(n.Env)
 		if !found || n.Env.Clock.Sleep(ctx, resumePause+rand.N(resumePause/2)) != nil {
@@ -182,11 +190,11 @@ func (n *Node) Supervise(ctx context.Context, report func(line string)) {
 		if !found {
 			return
 		}
-		_, err := n.submit(ctx, confchange.Request{Resume: true}, Options{Progress: func(n Notice) { report(n.Text) }})
+		_, err := n.submit(ctx, confchange.Request{Resume: true}, opts)
 		failed := err != nil && ctx.Err() == nil
-		if failed && err.Error() != last {
-			last = err.Error()
-			report("finish the last change: " + last)
+		if failed && err.Error() != lastError {
+			lastError = err.Error()
+			report("finish the last change: " + lastError)
 		}
 	}
 }

@@ -63,6 +63,8 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	}
 	old, err := n.Env.FS.ReadFile(corosyncconf.Path)
 	foreign := err == nil && corosyncconf.Foreign(old)
+	// A node whose corosync.conf somebody else has written needs no preparation, unless it is marked as keeping that
+	// file, as it is after haobox has taken over an existing cluster.
 	if foreign && !localnode.KeepsCorosyncConf(n.Env) {
 		p.infof(`%s was not generated from cluster.conf and is left alone; "cman_tool join" replaces it`,
 			corosyncconf.Path)
@@ -78,6 +80,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	if err != nil {
 		return localnode.CannotConnect(n.Env, err)
 	}
+	// The connection has only served to find out that corosync is running.
 	c.Close()
 	if n.runsSample(ctx) {
 		return p.replaceSample(ctx)
@@ -89,6 +92,7 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	if status.Quorate && stayout.Current(n.Env.FS) == nil {
 		return nil
 	}
+	// corosync is running, but lacks quorum or should be out. Catch up with the others, and have it reload.
 	p.reloading = true
 	before, _ := n.loadRunning() // It is nil if no daemon has run yet.
 	err = p.run(ctx)
@@ -102,8 +106,8 @@ func (n *Node) PrepareBoot(ctx context.Context, o Options) error {
 	return n.followQdevice(ctx, before)
 }
 
-// PrepareJoin is PrepareBoot for a person who waits, and starts corosync afterwards. It refuses a broken
-// cluster.conf. The error is ErrAlreadyActive if corosync runs any cluster but the sample of its package.
+// PrepareJoin is like PrepareBoot, for a command that starts corosync afterwards while a person waits. It refuses a
+// broken cluster.conf. The error is ErrAlreadyActive if corosync runs any cluster but the sample of its package.
 func (n *Node) PrepareJoin(ctx context.Context, o Options) error {
 	p := &preparation{operation: n.begin(o), patience: joinPatience}
 	c, err := localnode.DialCorosync(ctx)
@@ -157,8 +161,8 @@ func (p *preparation) run(ctx context.Context) error {
 	return err
 }
 
-// recordFailure makes any other failure at a boot a reason to stay out, so that it is shown, sent and tried again like
-// the rest. corosync.conf stays, because nothing shows that it is wrong.
+// recordFailure records a failure at a boot as a reason to stay out, although it is not a *stayout.Reason. It is then
+// reported and tried again like those. corosync.conf stays, because nothing shows that it is wrong.
 func (p *preparation) recordFailure(failure error) {
 	if _, err := p.Env.FS.Lstat(p.file()); err != nil {
 		return // This machine has no cluster.
@@ -183,15 +187,15 @@ func (p *preparation) stayOut(ctx context.Context, err error) error {
 		return err
 	}
 	wasIn := !stayout.HasBegun(p.Env.FS)
-	failed := stayout.Begin(p.Env.FS, reason)
+	stayErr := stayout.Begin(p.Env.FS, reason)
 	// corosync is running, and has to end. A restart stops the daemons in order. The start then repeats the
 	// preparation, which keeps the node out unless it can catch up.
 	if p.reloading && wasIn {
 		const restart = true
-		failed = errors.Join(failed, localnode.EndCorosync(ctx, p.Env, restart))
+		stayErr = errors.Join(stayErr, localnode.EndCorosync(ctx, p.Env, restart))
 	}
-	if failed != nil {
-		p.infof("warning: keep this node out of the cluster: %v", failed)
+	if stayErr != nil {
+		p.infof("warning: keep this node out of the cluster: %v", stayErr)
 	}
 	return err
 }
@@ -218,9 +222,9 @@ func (p *preparation) configure(ctx context.Context) error {
 	}
 	if conf != own {
 		local, err = p.findAgain(ctx, own.Node(local), conf)
-	}
-	if err != nil {
-		return &stayout.Reason{Text: err.Error(), Remedy: wipeRemedy}
+		if err != nil {
+			return &stayout.Reason{Text: err.Error(), Remedy: wipeRemedy}
+		}
 	}
 	err = machineid.Check(p.Env.FS, conf, local).Err()
 	if err != nil {
@@ -237,9 +241,9 @@ func (p *preparation) configure(ctx context.Context) error {
 	}
 	if !p.keepsCorosync {
 		err = p.writeCorosync(ctx, conf, local, crypto)
-	}
-	if err != nil {
-		return err
+		if err != nil {
+			return err
+		}
 	}
 	logging := conf.Logging("corosync")
 	if logging.ToLogfile {
@@ -248,8 +252,8 @@ func (p *preparation) configure(ctx context.Context) error {
 			return fmt.Errorf("create corosync's log directory: %w", err)
 		}
 	}
-	// qdiskd will read the newer mark on the disk again, possibly while the other nodes are silent. Record the
-	// decision, so that it does not keep the node out then.
+	// The quorum disk still names a newer configuration, and qdiskd will read that again, possibly while the other
+	// nodes are silent. Record the decision to overrule the disk, so that qdiskd does not keep the node out then.
 	if p.diskOverruled {
 		err = p.Choose(Choice{From: local, Overrule: true})
 	}
@@ -257,7 +261,8 @@ func (p *preparation) configure(ctx context.Context) error {
 	return cmp.Or(err, saveErr)
 }
 
-// findAgain returns the name of this machine in the file of the others. was is its node in its own file, or nil.
+// findAgain returns the name of this machine in conf, the file of the other nodes. was is its node in its own file, or
+// nil. If conf lacks that name, it accepts only a renamed node with the same ID.
 func (p *preparation) findAgain(ctx context.Context, was *config.Node, conf *config.Config) (string, error) {
 	local, err := p.localName(ctx, conf)
 	if was == nil || conf.Node(was.Name) != nil {

@@ -1,6 +1,8 @@
 //go:build linux
 
-// This file adds, changes and removes the quorum device on the network.
+// This file adds, changes and removes the quorum device on the network. corosync-qdevice runs on each node, and gets
+// its votes from the server corosync-qnetd. It logs in there with a certificate, which it reads from a "store" (an NSS
+// database) on its node.
 
 package configapply
 
@@ -40,6 +42,7 @@ func (n *Node) checkQdevice(ctx context.Context, plan *confchange.Plan, old, nex
 	if config.SameQdevice(old.Qdevice, next.Qdevice) || !localnode.KeepsCorosyncConf(n.Env) {
 		return
 	}
+	// The administrator maintains corosync.conf, so the change cannot write it. corosync must match already.
 	running, err := engine.Running(ctx, corosync.Config{Limit: AskLimit})
 	if err != nil {
 		plan.Refuse("cannot query corosync about its quorum device", err.Error())
@@ -51,7 +54,8 @@ func (n *Node) checkQdevice(ctx context.Context, plan *confchange.Plan, old, nex
 	}
 }
 
-// qdeviceStep is a member's part in a change of the quorum device.
+// qdeviceStep is a member's part in a change of the quorum device. step is StopQdevice, InstallCertificate or
+// StartQdevice.
 func (n *Node) qdeviceStep(ctx context.Context, step confchange.Step, conf *config.Config) error {
 	switch step {
 	case confchange.StopQdevice:
@@ -63,6 +67,7 @@ func (n *Node) qdeviceStep(ctx context.Context, step confchange.Step, conf *conf
 		n.systemctl(ctx, "disable")
 		return qnetd.Install(ctx, n.Env, conf)
 	}
+	// The step is StartQdevice.
 	err := n.restartQdevice(ctx)
 	if err != nil {
 		return err
@@ -97,7 +102,7 @@ func (n *Node) awaitVote(ctx context.Context) error {
 	defer cancel()
 	return await(ctx, n.Env.Clock, func() string {
 		status, err := localnode.Status(ctx, n.Env)
-		local, _ := status.Node(status.Local)
+		local, _ := status.Node(status.Local) // A missing node is the zero value, which has no vote.
 		if err != nil || !local.DeviceVote {
 			return "the quorum device is not voting"
 		}
@@ -105,7 +110,8 @@ func (n *Node) awaitVote(ctx context.Context) error {
 	})
 }
 
-// undoQdevice takes back the steps before Write.
+// undoQdevice takes back StopQdevice and InstallCertificate when an activation is abandoned. It installs the
+// certificate of the running configuration again, and starts corosync-qdevice if that configuration has a device.
 func (n *Node) undoQdevice(ctx context.Context, running, next *config.Config) error {
 	if config.SameQdevice(running.Qdevice, next.Qdevice) || !n.managesQdevice() {
 		return nil
@@ -145,7 +151,7 @@ func (n *Node) CatchUpOnCertificate(ctx context.Context) error {
 	_, err := n.Env.FS.Stat(NextPath)
 	changing := err == nil
 	if changing || !localnode.OnCorosync(n.Env) {
-		return nil // The steps of the change see to it.
+		return nil // A change that is under way installs the certificate itself, and only corosync needs one.
 	}
 	conf, err := n.loadRunning()
 	if err != nil || qnetd.Matches(n.Env.FS, conf) {
@@ -190,6 +196,8 @@ func (t *transaction) rollBackQdevice(ctx context.Context, failure error) error 
 	failure = reasonOf(failure)
 	t.infof("changing the quorum device failed; rolling back")
 	err := t.activateOld(ctx, "")
+	// An incomplete activation has failed after its last step that can be undone. So it counts as a rollback, and
+	// verifyRollback passes its error on.
 	_, incomplete := errors.AsType[*IncompleteError](err)
 	if err != nil && !incomplete {
 		t.end(ctx, "not rolled back: "+failure.Error())
@@ -204,7 +212,8 @@ func (t *transaction) rollBackQdevice(ctx context.Context, failure error) error 
 	return fmt.Errorf("%v; the change was rolled back", failure)
 }
 
-// reasonOf returns err without the words of cman that an IncompleteError has.
+// reasonOf returns the cause of an IncompleteError, without the prefix "Error loading configuration in corosync/cman"
+// of its text. It returns any other error, or nil, as it is.
 func reasonOf(err error) error {
 	if incomplete, is := errors.AsType[*IncompleteError](err); is {
 		return incomplete.Reason

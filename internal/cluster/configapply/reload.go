@@ -35,8 +35,8 @@ func (n *Node) ReloadCorosync(ctx context.Context) error {
 	return n.reload(ctx, running, running, nil)
 }
 
-// reload is ReloadCorosync as one of the steps from old to next. It counts the members again, because one may have
-// left since the plan.
+// reload reloads corosync as part of a change from old to next, whose plan has the given steps. Without a change, old
+// and next are the same, and steps is nil. It counts the members again, because one may have left since the plan.
 func (n *Node) reload(ctx context.Context, old, next *config.Config, steps []confchange.Step) error {
 	err := n.checkReload(ctx, old, next, steps)
 	if err != nil {
@@ -65,7 +65,9 @@ func (n *Node) checkReload(ctx context.Context, old, next *config.Config, steps 
 // votesOf returns the members and the quorum of a cluster that is running with conf.
 func votesOf(status cluster.Status, conf *config.Config) confchange.Cluster {
 	live := confchange.Cluster{Quorate: status.Quorate, Needed: status.Needed, DiskAlive: status.DeviceVotes > 0}
-	if conf.Qdevice != nil { // corosync-qdevice is also alive without corosync-qnetd.
+	// DiskAlive also stands for corosync-qdevice. That daemon is alive even without its server, corosync-qnetd, so
+	// what counts is whether it gives this node its vote. A node that is not listed has none.
+	if conf.Qdevice != nil {
 		local, _ := status.Node(status.Local)
 		live.DiskAlive = local.DeviceVote
 	}

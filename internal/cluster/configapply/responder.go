@@ -7,6 +7,9 @@
 //  2. While this node has quorum, it adds the present cluster.conf and key to the node's history (lineage.Record).
 //  3. It "calls" the nodes that are missing: it asks them, and invites them to ask back. If their answers show that
 //     this node is the outdated one, this node catches up, or "stays out": it leaves until its checks pass.
+//
+// Each packet has the sender's "mark" (lineage.Mark), which names its present and earlier files and keys. Comparing
+// two marks shows whether one node is behind the other, or whether their histories have diverged.
 
 package configapply
 
@@ -67,11 +70,13 @@ type Responder struct {
 	quorate bool
 	members []cluster.NodeID
 	// met has all nodes that have been members since this daemon started.
-	met       map[cluster.NodeID]bool
+	met map[cluster.NodeID]bool
+	// outsiders has the time of the last question of each.
 	outsiders map[Outsider]time.Time
 	// wrongMachine is the callback of OnWrongMachine, or nil.
 	wrongMachine func(node string, m config.Machine)
 
+	// cache has the last result of refreshState. Its lock is held during I/O, and is taken before mu.
 	cache struct {
 		sync.Mutex
 		inputs responderInputs
@@ -155,6 +160,7 @@ func (r *Responder) onEvent(ev cluster.Event) {
 	r.Refresh()
 }
 
+// onQuestion notes what the question of another node reveals about its sender. Peers sends the answer.
 func (r *Responder) onQuestion(q Packet) {
 	if q.Call {
 		wake(r.callDue)
@@ -163,6 +169,8 @@ func (r *Responder) onQuestion(q Packet) {
 	outsider, isOutsider := state.outsider(q)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// A sender fills in Machine only if it runs on the wrong one. That is believed if it has our key and is one of our
+	// nodes.
 	onWrongMachine := !q.otherKey && q.Machine != (config.Machine{}) && state.conf.Node(q.Node) != nil
 	if onWrongMachine && r.wrongMachine != nil {
 		r.wrongMachine(q.Node, q.Machine)
@@ -171,6 +179,7 @@ func (r *Responder) onQuestion(q Packet) {
 		return
 	}
 	maps.DeleteFunc(r.outsiders, func(o Outsider, _ time.Time) bool { return o.Node == q.Node })
+	// The senders choose their names, so the size of the map needs a limit.
 	if len(r.outsiders) < maxCallers {
 		r.outsiders[outsider] = r.node.Env.Clock.Now()
 	}
@@ -212,7 +221,7 @@ func (r *Responder) refreshState() PeerState {
 	r.mu.Lock()
 	inputs, members := responderInputs{conf: conf, quorate: r.quorate}, r.members
 	r.mu.Unlock()
-	keyFile, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
+	keyFile, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{}) // It may be the default one.
 	if info, err := env.FS.Stat(keyFile); err == nil {
 		inputs.keySize, inputs.keyModified = info.Size(), info.ModTime().UnixNano()
 	}
@@ -266,6 +275,7 @@ func (r *Responder) keepCalling(ctx context.Context) {
 			op, resolvedAt = r.node.begin(r.options), clock.Now()
 		}
 		nodes, stranded, complete := op.missingPeers(ctx, r.refreshState())
+		// callers is a channel with the nodes that have invited this one to ask them. The survey reads it.
 		if complete && len(r.peers.callers) == 0 {
 			select {
 			case <-ctx.Done():
@@ -276,8 +286,9 @@ func (r *Responder) keepCalling(ctx context.Context) {
 		s := r.peers.survey(clock, nodes)
 		s.ask(stranded...)
 		// Each collect gathers answers for askEvery, so this loop is also the pause until the next call.
+		neverDone := func() bool { return false }
 		for range callEvery / askEvery {
-			_ = s.collect(ctx, nil, func() bool { return false }) // It fails only when ctx ends.
+			_ = s.collect(ctx, nil, neverDone) // It fails only when ctx ends.
 		}
 		if len(s.replies) > 0 && ctx.Err() == nil {
 			r.react(ctx, s.all())
@@ -292,6 +303,7 @@ func (op *operation) missingPeers(
 	ctx context.Context, state PeerState,
 ) (nodes map[string]netip.AddrPort, stranded []netip.AddrPort, complete bool) {
 	conf := state.conf
+	// A former address needs no call if a present member has that host.
 	former := slices.DeleteFunc(state.record.Stranded(conf, PeerPort(conf)), func(e lineage.Endpoint) bool {
 		return slices.ContainsFunc(conf.Nodes, func(n config.Node) bool {
 			return n.Host() == e.Host && state.hasMember(n.Name)
@@ -335,7 +347,7 @@ func (r *Responder) react(ctx context.Context, replies []reply) {
 	v := s.decide()
 	// v.take is the node whose file this node should fetch, and v.refusal a reason to stay out.
 	keepsOwnFile := v.take == nil && v.refusal == nil
-	if keepsOwnFile || stayout.HasBegun(env.FS) {
+	if keepsOwnFile || stayout.HasBegun(env.FS) { // In the second case, this node stays out already.
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, reactLimit)
@@ -367,8 +379,8 @@ func (s PeerState) canReloadFrom(r reply) bool {
 // have been members since this daemon started, and staged is the key that this node is about to install.
 func (s PeerState) heeds(r reply, met map[cluster.NodeID]bool, staged lineage.KeyID) bool {
 	hadKey := slices.ContainsFunc(s.record.Keys, func(k lineage.Key) bool { return k.ID() == r.Mark.Key })
-	// A sender that our file does not list, and that has proved no secret, could be anybody. A present member gets its
-	// changes through corosync, together with this node.
+	// A sender that our file does not list, and that is not trusted (it has proved no secret), could be anybody. A
+	// present member gets its changes through corosync, together with this node.
 	stranger := !r.trusted && !r.listed
 	if stranger || s.hasMember(r.name) {
 		return false

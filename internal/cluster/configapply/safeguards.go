@@ -11,18 +11,22 @@ import (
 )
 
 // Safeguards look at the services and the fence devices before and after a change.
-// Package admin/config/safeguard has them.
+// Package admin/config/safeguard implements them.
+//
+// A "change" brings a new cluster.conf or a new secret into force. A new service may replace units of systemd that run
+// its application outside the cluster. Those units are then "taken over": they are stopped and disabled.
 type Safeguards interface {
 	// Preflight tries on the nodes what a change adds or alters. It changes nothing.
 	Preflight(ctx context.Context, env platform.Env, c Candidate) Findings
 	// Forecast says what a change would do to the services now. It changes nothing.
 	Forecast(ctx context.Context, env platform.Env, old, next *config.Config) confchange.Forecast
-	// TakeOver does the steps that Preflight has found, and returns those that are done.
+	// TakeOver stops and disables the units in Findings.Steps, and returns the steps that are done.
 	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
 	// GiveBack undoes on all members what TakeOver has done for a version, and returns the steps that are done.
 	GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error)
-	// Expect returns the services that run now, and that a change could take down, and the new ones with a health
-	// check. An error means that there may be more, because an rgmanager is starting or does not answer.
+	// Expect returns the services to verify after a change: the running ones that it could take down, and the new ones
+	// with a health check. After an error the list may be incomplete, because an rgmanager is starting or does not
+	// answer.
 	Expect(ctx context.Context, env platform.Env, old, next *config.Config) ([]Expectation, error)
 	// Stop stops those services that cannot change while they run. Verify starts them again.
 	Stop(ctx context.Context, env platform.Env, v Verification) error
@@ -32,13 +36,13 @@ type Safeguards interface {
 
 // Candidate is a change that is not made yet.
 type Candidate struct {
-	// Old is in force. New is the same if only a secret changes.
+	// Old is the configuration in force. New equals it if only a secret changes.
 	Old, New *config.Config
 	// Secret is zero unless a secret changes.
 	Secret secrets.Change
-	// Data says which files count where the change adds a mount.
+	// Data is the user's choice of whose files to use, if the change mounts a shared disk over a folder.
 	Data confchange.DataChoice
-	// KeepEnabled makes TakeOver only stop the units.
+	// KeepEnabled makes TakeOver stop the units without disabling them.
 	KeepEnabled bool
 	// Force makes a warning of each problem.
 	Force bool
@@ -56,7 +60,7 @@ type Findings struct {
 	Steps []string
 	// Added are the new services that get units. After Steps or a copy, the change is rolled back unless they run.
 	Added []Expectation
-	// Handover may be nil.
+	// Handover moves the data of the new services. It may be nil.
 	Handover Handover
 }
 
@@ -92,7 +96,7 @@ type Baseline struct {
 	Partial bool `json:"partial,omitempty"`
 	// Unhealthy says that it was not serving, so that its health says nothing about the change.
 	Unhealthy bool `json:"unhealthy,omitempty"`
-	// Reached says that other nodes reached its address, and have to afterwards.
+	// Reached says that other nodes could reach its address. They must then also reach it after the change.
 	Reached bool `json:"reached,omitempty"`
 	// Disabled says that it did not run. A person had disabled it, and the change removes it.
 	Disabled bool `json:"disabled,omitempty"`
@@ -138,7 +142,7 @@ type Verification struct {
 type Verdict struct {
 	// Down is the short name of a service that does not run, or "". Reason says why.
 	Down, Reason string
-	// Held says that Down may be running, but the cluster has been told to leave it alone.
+	// Held says that Down may be running, but was frozen, or maintenance mode was turned on.
 	Held bool
 	// Unknown is why there is no verdict, or nil. It wraps ErrDaemonNotRunning if this node has no rgmanager.
 	Unknown error

@@ -5,6 +5,9 @@
 //
 // The node asks all nodes that its old configurations list. It also listens on corosync's ports, because a running
 // corosync keeps sending to each of its nodes. The senders that it hears there are the "callers".
+//
+// An answer is "foreign" if its sender has another key than the one that was tried. The embedded engine stands in for
+// corosync where that is not used, and has no network ports.
 
 package configapply
 
@@ -59,14 +62,14 @@ type Found struct {
 
 // Search looks for running nodes of a cluster, while that is stopped on this node. It asks all nodes that the configs
 // know, and listens on corosync's ports for nodes that they do not know. It fails if it hears a node that does not
-// answer. It changes nothing.
+// answer. It changes nothing. configs must not be empty.
 func (n *Node) Search(ctx context.Context, configs []KnownConfig) (Found, error) {
 	if !localnode.StackOf(n.Env).HasNetwork() {
 		return Found{}, n.searchEmbedded(ctx, configs[0].Conf)
 	}
 	patience, ports := listenLimit, []int{}
 	for _, tried := range configs {
-		patience = max(patience, tried.Conf.Totem.Token/2)
+		patience = max(patience, tried.Conf.Totem.Token/2) // That is time for two calls of corosync.
 		ports = append(ports, corosyncconf.Ports(tried.Conf)...)
 	}
 	slices.Sort(ports)
@@ -99,10 +102,13 @@ func (n *Node) searchEmbedded(ctx context.Context, conf *config.Config) error {
 // searchAnswer is the answer of a node.
 type searchAnswer struct {
 	reply
+	// tried is the configuration with whose key the node was asked, and peers the socket that uses this key.
 	tried KnownConfig
 	peers *Peers
 }
 
+// search asks the nodes with all configs in parallel, each with its own key. All of them stop after patience, or as
+// soon as one has found a node with quorum.
 func (op *operation) search(
 	ctx context.Context, configs []KnownConfig, callers *callers, patience time.Duration,
 ) (Found, error) {
@@ -119,13 +125,14 @@ func (op *operation) search(
 			asking.Wait()
 			return Found{}, err
 		}
-		defer peers.Close()
+		defer peers.Close() // It must stay open after the loop, because conclude fetches the file through it.
 		s := peers.survey(op.Env.Clock, op.peerAddresses(ctx, tried.Conf, ""))
 		hasQuorum := func() bool {
 			return slices.ContainsFunc(s.all(), func(r reply) bool { return r.State == Quorate && !r.foreign })
 		}
+		callersSoFar := func() []netip.AddrPort { return callers.at(PeerPort(tried.Conf)) }
 		asking.Go(func() {
-			s.run(waiting, patience, func() []netip.AddrPort { return callers.at(PeerPort(tried.Conf)) }, hasQuorum)
+			s.run(waiting, patience, callersSoFar, hasQuorum)
 			if hasQuorum() {
 				enough()
 			}
@@ -145,7 +152,8 @@ func (op *operation) search(
 	return op.conclude(ctx, answers, callers.all())
 }
 
-// staysOut reports whether an answer comes from a node that is kept out of the cluster, which may be this machine.
+// staysOut reports whether an answer comes from a node that has not started corosync and is no sign of a running
+// cluster: it knows that its files are outdated, or it is this machine itself.
 func (r reply) staysOut() bool {
 	if r.State != Starting {
 		return false
@@ -178,7 +186,9 @@ func (op *operation) conclude(
 	fetchFailed := err != nil && ctx.Err() == nil
 	corosyncRuns := len(callers) > 0 || slices.ContainsFunc(answers, hasStarted)
 	if fetchFailed && !corosyncRuns {
-		return found, nil // A node that stays out is silent between its attempts.
+		// Only nodes that are trying to start have answered, and those are silent between their attempts. No cluster
+		// is running, so the failed fetch is no error.
+		return found, nil
 	}
 	var doc *xmldoc.Document
 	if err == nil {
@@ -211,7 +221,8 @@ type callers struct {
 	heard []netip.Addr
 }
 
-// listenForCallers listens on each address by itself, because the sample cluster has the port on the loopback.
+// listenForCallers binds each address by itself. The wildcard address could be in use, because the sample cluster that
+// Debian starts with corosync has the port on the loopback interface.
 func listenForCallers(addresses []netip.Addr, ports []int) (*callers, error) {
 	c := &callers{}
 	for _, a := range addresses {
@@ -233,7 +244,7 @@ func listenForCallers(addresses []netip.Addr, ports []int) (*callers, error) {
 
 func (c *callers) read(conn *net.UDPConn) {
 	for {
-		_, from, err := conn.ReadFromUDPAddrPort(make([]byte, 1))
+		_, from, err := conn.ReadFromUDPAddrPort(make([]byte, 1)) // Only the sender matters.
 		if err != nil {
 			return
 		}
@@ -251,7 +262,7 @@ func (c *callers) all() []netip.Addr {
 	return slices.Clone(c.heard)
 }
 
-// at returns a port of each caller.
+// at returns the address of each caller, with the given port.
 func (c *callers) at(port int) (all []netip.AddrPort) {
 	for _, a := range c.all() {
 		all = append(all, netip.AddrPortFrom(a, uint16(port)))

@@ -23,7 +23,8 @@ import (
 
 // RecordChange is a change of the record of keys and secrets.
 type RecordChange struct {
-	// By, Command and Forced go into the history. Without Command, Commit writes the lines itself.
+	// By is the user who asks, Command what they have typed, and Forced says that they gave --force. All three go into
+	// the history. If Command is "", Commit must add its own lines to the history.
 	By, Command string
 	Forced      bool
 	// Urgent commits before it asks anybody, without the turn and without a preflight. It is for changes of trust: the
@@ -38,7 +39,8 @@ type RecordChange struct {
 
 // ChangeRecord waits for its turn, catches up with the members, runs the preflight, makes the change, and gives it to
 // the members. It needs neither quorum nor fencing, because a new password may be what these are waiting for.
-// On a node that is not a member, it only commits, and the survey is nil. The others follow when that node joins.
+// The survey says what each node has afterwards. A node that is not a member only commits, and the survey is nil. The
+// others get the change when that node joins.
 func (n *Node) ChangeRecord(ctx context.Context, c RecordChange) (keystore.Survey, error) {
 	if c.Urgent {
 		return n.changeAtOnce(context.WithoutCancel(ctx), c)
@@ -60,15 +62,16 @@ func (n *Node) ChangeRecord(ctx context.Context, c RecordChange) (keystore.Surve
 	if err != nil {
 		return nil, err
 	}
+	// The first exchange catches up with the members, so that the change is made on the newest record.
 	_, err = store.Exchange(ctx, running)
 	if err == nil && c.Preflight != nil {
 		err = c.Preflight(running)
 	}
-	status, _ := op.status(ctx) // Quorum only breaks ties.
+	status, _ := op.status(ctx) // After an error, the node counts as not quorate. That only breaks ties.
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	ctx = context.WithoutCancel(ctx)
+	ctx = context.WithoutCancel(ctx) // Once the change is committed, an interrupt must not keep it from the members.
 	if err := n.commitRecord(ctx, c, status.Quorate); err != nil {
 		return nil, err
 	}
@@ -97,7 +100,9 @@ const withoutQuorum = false
 // commitRecord makes the change on this node. quorate is recorded with it, to break a tie with another node's change.
 func (n *Node) commitRecord(ctx context.Context, c RecordChange, quorate bool) error {
 	store := keystore.Store{Env: n.Env}
-	if conf, err := localnode.RunningConfig(n.Env); err == nil { // Secrets may come before cluster.conf.
+	// Enter drops the entries that are left from another cluster. It is skipped without a running configuration,
+	// because a secret may be set before the node has one.
+	if conf, err := localnode.RunningConfig(n.Env); err == nil {
 		if err := store.Enter(ctx, conf.Name); err != nil {
 			return err
 		}
@@ -127,7 +132,8 @@ func (n *Node) MemberConfig(ctx context.Context) (*config.Config, error) {
 	return n.loadRunning()
 }
 
-// ChangeSecret is ChangeRecord for a named secret or a fence file. The fence devices that use it try the new value.
+// ChangeSecret is ChangeRecord for a named secret or a fence file. Its preflight tries the new value on the fence
+// devices that use it.
 func (n *Node) ChangeSecret(ctx context.Context, c secrets.Change) (keystore.Survey, error) {
 	if err := c.Check(); err != nil {
 		return nil, err
@@ -141,6 +147,8 @@ func (n *Node) ChangeSecret(ctx context.Context, c secrets.Change) (keystore.Sur
 	})
 }
 
+// trySecret fails if the running configuration would not work with the new value. A removal has no value to try, and
+// without Safeguards this node tries no change.
 func (n *Node) trySecret(ctx context.Context, running *config.Config, c secrets.Change) error {
 	if n.Safeguards == nil || c.Remove {
 		return nil

@@ -26,15 +26,17 @@ import (
 type SendOptions struct {
 	// File is the file to send. Without it, that is this node's cluster.conf.
 	File string
-	// Hosts get the file. If it is empty, all nodes of the file get it, except for one whose own file it is.
+	// Hosts get the file. If it is empty, all nodes that the file names get it. This node is left out if
+	// the file is its own cluster.conf.
 	Hosts []string
 	// Strict refuses a file with warnings, and not only one with faults.
 	Strict bool
 	// RequireAll sends nothing unless all hosts answer.
 	RequireAll bool
-	// Transport reaches the hosts that are no members, or whose node API does not answer.
+	// Transport reaches the hosts that are not members, or whose node API does not answer.
 	Transport TransportFactory
-	// Warn, unless it is nil, gets each problem of the preflight.
+	// Warn, unless it is nil, gets each problem that would keep the file from being activated. These do not keep it
+	// from being sent.
 	Warn func(line string)
 }
 
@@ -72,6 +74,7 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 		hosts = slices.DeleteFunc(NodeNames(conf), func(name string) bool { return name == local })
 	}
 	transport := n.membersFirst(ctx, o.Transport(config.NameOf(doc)))
+	// First each host says whether its running cluster could accept the file. One refusal stops everything.
 	checked := CheckOn(ctx, transport, hosts, doc)
 	err = checked.Refusal()
 	if err != nil {
@@ -88,7 +91,8 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 	}
 	hosts = checked.Reached()
 	stored, errs := StoreOn(ctx, transport, hosts, doc)
-	return Sent{strconv.Itoa(config.VersionOf(doc)), stored}, errors.Join(append(checked.Errors, errs...)...)
+	sent := Sent{Version: strconv.Itoa(config.VersionOf(doc)), Hosts: stored}
+	return sent, errors.Join(append(checked.Errors, errs...)...)
 }
 
 // memberTransport is the Transport that reaches this node and its fellow members over the node API, which needs no
@@ -99,17 +103,20 @@ type memberTransport struct {
 	fallback Transport
 }
 
-// membersFirst returns the Transport that uses fallback only where the node API does not do.
+// membersFirst returns a Transport that prefers the node API. It uses fallback for hosts that are not members, and for
+// those whose node API does not answer.
 func (n *Node) membersFirst(ctx context.Context, fallback Transport) Transport {
 	running, err := n.loadRunning()
 	if err != nil {
 		return fallback // Only root can read it.
 	}
 	status, _ := n.status(ctx) // A stopped node has no fellow members.
+	// Without a name, local is "", which matches no host.
 	local, _ := localnode.LocalName(ctx, n.Env, running)
 	t := memberTransport{client: n.peerClient(running, status), members: []string{local}, fallback: fallback}
+	isMember := slices.Contains(status.Members(), status.Local)
 	for _, node := range status.Nodes {
-		if node.State == cluster.NodeMember && slices.Contains(status.Members(), status.Local) {
+		if isMember && node.State == cluster.NodeMember {
 			t.members = append(t.members, node.Name)
 		}
 	}
@@ -127,6 +134,7 @@ func (t memberTransport) Store(ctx context.Context, host string, doc *xmldoc.Doc
 	return err
 }
 
+// sendFile calls op with doc on a member. It calls fallback instead if host is not a member, or does not answer.
 func sendFile[Out any](
 	ctx context.Context, t memberTransport, op rpc.Operation[FileRequest, Out], host string, doc *xmldoc.Document,
 	fallback func() (Out, error),

@@ -22,17 +22,21 @@ import (
 // checkServices refuses a change whose effect on a service would have to wait. Every member makes this check, so a
 // member whose rgmanager does not answer can leave it to the others.
 func (n *Node) checkServices(ctx context.Context, old, next *config.Config, forced bool) error {
-	if confchange.SameElement(old, next, "rm") {
+	if confchange.SameElement(old, next, "rm") { // All services are defined in <rm>.
 		return nil
 	}
 	_, active, _ := n.Daemons.ActiveServices(ctx) // The leader refuses what it cannot verify: see expectServices.
-	if !slices.ContainsFunc(active, func(s confchange.Service) bool { return s.Hold != "" || s.StaleDisk }) {
+	// Hold says why the cluster cannot restart a service now. StaleDisk says that the service still uses a disk which
+	// an earlier change has taken from it.
+	mayBlockChange := func(s confchange.Service) bool { return s.Hold != "" || s.StaleDisk }
+	if !slices.ContainsFunc(active, mayBlockChange) {
 		return nil
 	}
 	return n.compareServices(ctx, old, next).Check(active, forced)
 }
 
-// safeguarded returns the running configuration, if the safeguards can compare next with it. Otherwise it returns nil.
+// safeguarded returns the running configuration, so that the safeguards (the checks and forecasts for services) can
+// compare next with it. It returns nil if there are no safeguards, or no readable configuration of the same cluster.
 func (n *Node) safeguarded(next *config.Config) *config.Config {
 	if n.Safeguards == nil {
 		return nil
@@ -58,8 +62,10 @@ func (n *Node) Forecast(ctx context.Context, next *config.Config) confchange.For
 var errReload = errors.New(`a reload reaches only this node, and could not roll back the change: use ` +
 	`"haobox config apply" or "cman_tool version -r"`)
 
-// checkAlone returns why a daemon must not take a file by itself, or nil. member says that this node is in a running
-// cluster. On the embedded engine, a reload stands in for "cman_tool version -r".
+// checkAlone returns why a daemon must not reload a file by itself, without the other members, or nil. member says
+// that this node is in a running cluster. A member on corosync may only catch up with a version that the cluster
+// already has. On the embedded engine, a reload stands in for "cman_tool version -r", so only its effect on services
+// counts.
 func (n *Node) checkAlone(ctx context.Context, old, next *config.Config, member bool) error {
 	var refusal error
 	if member && !localnode.StackOf(n.Env).ReloadsAlone() {
@@ -68,6 +74,7 @@ func (n *Node) checkAlone(ctx context.Context, old, next *config.Config, member 
 	if refusal == nil && confchange.SameElement(old, next, "rm") {
 		return nil
 	}
+	// version is the config_version by which the cluster manages its services.
 	version, active, err := n.Daemons.ActiveServices(ctx)
 	switch {
 	case err != nil && !errors.Is(err, ErrDaemonNotRunning):
@@ -83,6 +90,8 @@ func (n *Node) checkAlone(ctx context.Context, old, next *config.Config, member 
 	return cmp.Or(n.compareServices(ctx, old, next).CheckAlone(active), refusal)
 }
 
+// compareServices compares the services of two configurations. It loads the resource types that next uses, unless old
+// has one that is not among them.
 func (n *Node) compareServices(ctx context.Context, old, next *config.Config) confchange.ServiceChange {
 	rules := localnode.Rules(ctx, n.Env, next.Doc, nil)
 	if len(config.UnknownTypes(old.Doc, rules)) > 0 { // The change removes the last resource of a type.
@@ -91,7 +100,8 @@ func (n *Node) compareServices(ctx context.Context, old, next *config.Config) co
 	return confchange.CompareServices(old, next, rules)
 }
 
-// stopDonors stops the services whose disk the activation may give to another service. Force does not skip that.
+// stopDonors stops the services whose disk the activation may give to another service. The nodes switch to the new
+// file at different times, so both services could otherwise mount the disk. Force does not skip this step.
 func (t *transaction) stopDonors(ctx context.Context, a *activation) error {
 	if a.old == nil || t.Safeguards == nil {
 		return nil

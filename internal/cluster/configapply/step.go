@@ -3,6 +3,9 @@
 // This file is a member's part in the activation of a new cluster.conf. The leading node sends one order for each
 // step, and the member answers when that step is done. The first step checks the file and keeps it in NextPath. The
 // later steps use that copy, so an edit of cluster.conf in between changes nothing.
+//
+// A Node is this member, and an operation is a Node with the options of one call. The running configuration is the one
+// that the daemons use. Pending is the member's record of the change that is under way.
 
 package configapply
 
@@ -40,7 +43,7 @@ func (n *Node) step(ctx context.Context, r StepRequest, overrides Overrides) (an
 	ctx, cancel := context.WithTimeout(ctx, r.Limit)
 	defer cancel()
 	op := n.begin(Options{Overrides: overrides})
-	if r.Unchecked {
+	if r.Unchecked { // This is cman_tool -D.
 		op.Validation = IgnoreFaults
 	}
 	var err error
@@ -63,8 +66,10 @@ func (n *Node) step(ctx context.Context, r StepRequest, overrides Overrides) (an
 	if err != nil {
 		answer.Error, answer.Code = err.Error(), codeOf(err)
 	}
-	if p, _ := ReadPending(n.Env); p.Version == r.Version {
-		answer.Expects, answer.Incomplete = len(p.Services), p.Incomplete
+	// Each answer tells the leader how many services this member will verify. Without a record, pending is zero.
+	pending, _ := ReadPending(n.Env)
+	if pending.Version == r.Version {
+		answer.Expects, answer.Incomplete = len(pending.Services), pending.Incomplete
 	}
 	return answer
 }
@@ -72,7 +77,8 @@ func (n *Node) step(ctx context.Context, r StepRequest, overrides Overrides) (an
 // sum identifies a file, and tells nothing about its passwords.
 func (n *Node) sum(conf *config.Config) []byte { return KeysOf(n.Env, conf).Sum(config.Dump(conf.Doc)) }
 
-// checkOwn checks that this node has the file of the order, and can take it.
+// checkOwn is the first step if the member already has the file, as with "cman_tool version -r". It checks that this
+// node's cluster.conf is the file of the order, and that the node can activate it. It then keeps the file.
 func (op *operation) checkOwn(ctx context.Context, order Order) error {
 	const remedy = `copy the file there, or leave out -S`
 	conf, err := op.loadOwn()
@@ -198,9 +204,11 @@ func (n *Node) handToDaemons(ctx context.Context, old, next *config.Config) erro
 	if old == nil || !confchange.MasterWinsEnds(old.Quorumd, next.Quorumd) {
 		return storeErr
 	}
-	// Until now only the disk's master had its votes. This node needs them too before corosync raises the quorum.
+	// The change turns master_wins off. Until now only the disk's master had its votes. This node needs them too
+	// before corosync raises the quorum.
 	err = await(ctx, n.Env.Clock, func() string {
 		disk, err := n.Daemons.Disk(ctx)
+		// Without a qdiskd there is nothing to wait for. After any other error, the wait goes on.
 		if !errors.Is(err, ErrDaemonNotRunning) && !disk.Voting {
 			return "qdiskd is not voting"
 		}
@@ -314,7 +322,8 @@ func (n *Node) unsettled(ctx context.Context, conf *config.Config) string {
 	return ""
 }
 
-// await waits until missing returns "", or ctx ends.
+// await waits until missing returns "", or ctx ends. The error has the last text from before ctx ended, because a
+// later one may only describe the cancellation.
 func await(ctx context.Context, clock platform.Clock, missing func() string) error {
 	last := "no answer"
 	pause := func(waited time.Duration) time.Duration { return min(max(waited/4, firstPause), pollEvery) }

@@ -1,5 +1,8 @@
 // This file writes the cluster.conf of this node, without activating it. Apply also writes that file: it first
 // "proposes" a new one to all members, which store it once all have agreed. Store refuses in between.
+//
+// The "running" configuration is the one that the daemons have loaded, which may be older than cluster.conf. A "plan"
+// says whether the running cluster can change over to a file, and a "preflight" whether that file would work.
 
 package configapply
 
@@ -35,7 +38,7 @@ type StoreOptions struct {
 	ChangeCluster bool
 }
 
-// file is the cluster.conf of this node.
+// file is the cluster.conf that this node reads. That is config.Path, unless the environment names another file.
 func (n *Node) file() string { return localnode.File(n.Env) }
 
 // Store writes doc to config.Path and keeps the old file beside it. It refuses a file that would keep this node
@@ -62,7 +65,7 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 				`"ccs -i --setconf" replaces it with that of %.40q`, own.Name, next.Name)
 		}
 	}
-	plan, err := n.Plan(ctx, doc)
+	plan, err := n.Plan(ctx, doc) // plan.Err says why the running cluster would refuse the change.
 	err = cmp.Or(err, plan.Err(), ctx.Err())
 	if err != nil {
 		return fmt.Errorf("the running cluster cannot accept this cluster.conf: %w", err)
@@ -74,7 +77,7 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 	return n.replace(next)
 }
 
-// checkNoProposal fails while Apply is about to replace cluster.conf.
+// checkNoProposal fails while Apply is about to replace cluster.conf. Apply announces its proposal in a file.
 func (n *Node) checkNoProposal() error {
 	announced, at := revision.Announced(n.Env.FS)
 	if announced.Proposed && announced.Made.Age(n.Env.FS, at, n.Env.Clock.Now()) < proposalLimit {
@@ -151,9 +154,9 @@ func (n *Node) checkUsable(ctx context.Context, text []byte) error {
 	return nil
 }
 
-// keepOld copies cluster.conf to cluster.conf.old, unless it equals text. It returns the time of the file, which
-// is zero if there is none. A file that cannot be read gets no copy. That is no error, because a node with such a file
-// cannot join, and must be able to get a new one.
+// keepOld copies cluster.conf to cluster.conf.old, unless it equals text. It returns the modification time of the
+// file, which is zero if there is none. A file that cannot be read gets no copy. That is no error, because a node with
+// such a file cannot join, and must be able to get a new one.
 func (n *Node) keepOld(text []byte) (time.Time, error) {
 	file := config.Target(n.Env.FS, config.Path)
 	info, err := n.Env.FS.Stat(file)
@@ -207,7 +210,7 @@ func (n *Node) CheckEdit(ctx context.Context, file string, doc *xmldoc.Document,
 	return n.checkNoProposal()
 }
 
-// Unactivatable goes before each problem of the preflight in a command that only stores the file.
+// Unactivatable is the prefix of the warning for each problem that the preflight finds in a file that is only stored.
 const Unactivatable = "warning: this cannot be activated as it is: "
 
 func sameFile(files platform.FS, a, b string) bool {

@@ -4,6 +4,10 @@
 // status" all use it. A survey repeats a question to the nodes of a cluster.conf, and keeps the last reply of each. A
 // question may also be a "call", which invites its receiver to ask back. That is how a node with an outdated file
 // hears of nodes that its file does not list.
+//
+// "The file" is cluster.conf, and "the key" is the cluster's shared key. A packet's Mark summarizes the files and keys
+// with which its sender has had quorum. A verdict says what this node does next: it fetches the file of the node in
+// verdict.take, stays out of the cluster, or goes on with its own file.
 
 package configapply
 
@@ -47,12 +51,15 @@ type survey struct {
 	// nodes has the addresses of the listed nodes that are to be asked, by name.
 	nodes map[string]netip.AddrPort
 	// ids has the id of the question to each address, so that an answer shows where it comes from.
-	ids     map[netip.AddrPort]uint64
+	ids map[netip.AddrPort]uint64
+	// replies has the answer that counts for each sender, by reply.name.
 	replies map[string]reply
 }
 
 func (p *Peers) survey(clock platform.Clock, nodes map[string]netip.AddrPort) *survey {
-	return &survey{p, clock, nodes, map[netip.AddrPort]uint64{}, map[string]reply{}}
+	return &survey{
+		peers: p, clock: clock, nodes: nodes, ids: map[netip.AddrPort]uint64{}, replies: map[string]reply{},
+	}
 }
 
 // all returns the last answer of each node, the best first.
@@ -65,7 +72,7 @@ func (s *survey) ask(more ...netip.AddrPort) {
 	// Only the targets so far get a call. The callers get a plain question, or two machines would call each other
 	// forever.
 	called := len(targets)
-	for range len(s.peers.callers) {
+	for range len(s.peers.callers) { // Take only the addresses that are in the channel now.
 		if from := <-s.peers.callers; !slices.Contains(targets, from) {
 			targets = append(targets, from)
 		}
@@ -78,7 +85,8 @@ func (s *survey) ask(more ...netip.AddrPort) {
 	}
 }
 
-// collect takes answers until enough returns true or it is time to ask again. The error is that of Peers.round.
+// collect takes answers until enough returns true or it is time to ask again. It returns errTimeUp at the deadline,
+// and the error of ctx when that ends.
 func (s *survey) collect(ctx context.Context, deadline <-chan time.Time, enough func() bool) error {
 	return s.peers.round(ctx, s.clock, deadline, func(m Packet) bool {
 		for from, id := range s.ids {
@@ -94,6 +102,7 @@ func (s *survey) collect(ctx context.Context, deadline <-chan time.Time, enough 
 func (s *survey) add(from netip.AddrPort, m Packet) {
 	keys := s.peers.state().Keys
 	r := reply{Packet: m, from: from, name: from.Addr().String(), trusted: keys.vouchFor(m)}
+	// The sender has another key if it has used one for the packet (otherKey), or if its Mark names one.
 	namesOtherKey := m.Mark.Key != 0 && m.Mark.Key != keys.recorded().ID()
 	r.foreign = m.otherKey || namesOtherKey
 	// A sender that has proved a secret is believed when it says which node it is.
@@ -120,13 +129,15 @@ func (s *survey) add(from netip.AddrPort, m Packet) {
 func (s *survey) run(ctx context.Context, patience time.Duration, more func() []netip.AddrPort, enough func() bool) {
 	deadline, stop := s.clock.After(patience)
 	defer stop()
-	for err := error(nil); err == nil && !enough(); {
+	for !enough() {
 		var addresses []netip.AddrPort
 		if more != nil {
 			addresses = more()
 		}
 		s.ask(addresses...)
-		err = s.collect(ctx, deadline, enough)
+		if err := s.collect(ctx, deadline, enough); err != nil {
+			return
+		}
 	}
 }
 
@@ -195,6 +206,7 @@ func (s *survey) fetchFile(ctx context.Context, r reply, onFile func([]byte, rep
 	return nil
 }
 
+// checkByteOrder returns an error if this node must stay out because a node with another byte order was there first.
 func (s *survey) checkByteOrder() error {
 	own := s.peers.state().Own
 	for _, r := range s.all() {

@@ -4,6 +4,10 @@
 // systemd already runs, a "takeover" stops and disables its units, so that only the cluster starts them. If the
 // service gets a new disk, the application's files are copied first. If the change is rolled back, the units are given
 // back: they get the state that they had before.
+//
+// A transaction is one change, on the node that leads it. Its activation sends orders to the members. Each member
+// keeps a Pending record of the change, so that it can finish or undo it if the leader fails. t.note(prefix, lines...)
+// adds lines to the result that the user sees.
 
 package configapply
 
@@ -27,7 +31,7 @@ func (t *transaction) takeOver(ctx context.Context, a *activation, c Candidate) 
 	}
 	t.announceTakeover(ctx, a)
 	done, err := t.Safeguards.TakeOver(ctx, t.Env, c)
-	t.note("", done...)
+	t.note("", done...) // Even with an error, done has the steps that were completed.
 	return err
 }
 
@@ -43,7 +47,7 @@ func (t *transaction) announceTakeover(ctx context.Context, a *activation) {
 
 // checkConsent refuses a change that would copy files before the user has been asked.
 func (t *transaction) checkConsent() error {
-	if t.handover == nil || t.handover.Offers() == nil {
+	if t.handover == nil || t.handover.Offers() == nil { // Offers describes the copies that need consent.
 		return nil
 	}
 	if t.request.Check {
@@ -59,13 +63,13 @@ func (t *transaction) checkConsent() error {
 }
 
 // copyData stops the applications, and copies their files to the new disks. The units stay enabled meanwhile, so a
-// node that reboots runs its application as before. If the context caller ends, that interrupts only the copy, and no
+// node that reboots runs its application as before. The end of callerCtx interrupts only the copy, and never an
 // order to the members. t.handover must not be nil.
-func (t *transaction) copyData(caller context.Context, a *activation, old *config.Config) error {
+func (t *transaction) copyData(callerCtx context.Context, a *activation, old *config.Config) error {
 	if !t.handover.Copies() {
 		return nil
 	}
-	ctx := context.WithoutCancel(caller)
+	ctx := context.WithoutCancel(callerCtx)
 	t.announceTakeover(ctx, a)
 	if err := t.stopApplications(ctx, a, Candidate{Old: old, KeepEnabled: true}); err != nil {
 		return err
@@ -79,11 +83,11 @@ func (t *transaction) copyData(caller context.Context, a *activation, old *confi
 			t.announceTakeover(ctx, a)
 		}
 	})
-	done, err := t.handover.Copy(caller, func(line string) { t.notify(Stage, line) })
+	done, err := t.handover.Copy(callerCtx, func(line string) { t.notify(Stage, line) })
 	stop()
 	renewal.Wait()
 	t.note("", done...)
-	return cmp.Or(err, caller.Err())
+	return cmp.Or(err, callerCtx.Err())
 }
 
 // addTakeover notes in the record of a change that units are taken over. added are the new services that replace
@@ -117,7 +121,7 @@ func (t *transaction) giveBack(ctx context.Context) error {
 func (t *transaction) verifyRollback(ctx context.Context, incomplete error) (Verdict, error) {
 	v := t.verify(ctx, withOldConfig)
 	err := cmp.Or(v.err(), incomplete)
-	newServicesMayRun := v.Unknown != nil || incomplete != nil
+	newServicesMayRun := v.Unknown != nil || incomplete != nil // In both cases, err is not nil.
 	if t.pending.TakesOver && newServicesMayRun {
 		return v, fmt.Errorf("%w; the units of the new resources stay stopped and disabled", err)
 	}

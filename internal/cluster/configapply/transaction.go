@@ -13,6 +13,9 @@
 // The "safeguards" do the work on services and units in steps 3 to 5. A process that has none skips that work. A
 // "forced" change goes on despite the problems that they find, and is never rolled back. A "donor" is a service whose
 // disk the change may give to another service.
+//
+// Three types are nested. An operation is one call of this package's API, a transaction is one change, and an
+// activation takes the members to one version. So a transaction that rolls back has two activations.
 
 package configapply
 
@@ -73,7 +76,7 @@ func (op *operation) transact(ctx context.Context, r confchange.Request) (confch
 	}
 	t := &transaction{operation: op, request: r}
 	switch {
-	case r.Stored:
+	case r.Stored: // The file is already the cluster.conf of all members.
 		err = t.activateStored(ctx)
 	case !r.Resume:
 		err = t.apply(ctx)
@@ -93,7 +96,7 @@ func (t *transaction) newActivation(ctx context.Context) (a *activation, err err
 	a = &activation{operation: t.operation}
 	a.old, _ = t.loadRunning() // It is nil if no daemon has run yet.
 	a.before, err = t.status(ctx)
-	local, _ := a.before.Node(a.before.Local)
+	local, _ := a.before.Node(a.before.Local) // After an error, the name is "".
 	a.origin = t.request.Origin
 	a.origin.Time, a.origin.Node = t.Env.Clock.Now().UTC(), local.Name
 	return a, err
@@ -156,7 +159,7 @@ func (t *transaction) carryOut(caller context.Context, a *activation, old *confi
 		if left := errors.Join(t.restore(ctx), t.giveBack(ctx)); left != nil {
 			return errors.Join(err, left)
 		}
-		return err // inPlainWords does not look into a joined error.
+		return err // It stays bare, because inPlainWords rewords only an error that is not joined.
 	}
 	t.outcome.Activated = true
 	return t.conclude(ctx, a, err)
@@ -166,6 +169,7 @@ func (t *transaction) carryOut(caller context.Context, a *activation, old *confi
 // afterwards, copies data, and stops what must not run during the change.
 func (t *transaction) prepare(caller context.Context, a *activation, old *config.Config) error {
 	ctx := context.WithoutCancel(caller)
+	// This node has written its record when it agreed. A record of another version is not about this change.
 	p, found := ReadPending(t.Env)
 	if found && p.Version == a.conf.Version {
 		t.pending = p
@@ -217,6 +221,7 @@ func (t *transaction) expectServices(ctx context.Context, a *activation, old *co
 		}
 		t.pending.expect(services)
 	}
+	// Each member has said, when it agreed, how many services it expects. Send ours if a record may lack some.
 	knowsFewer := func(x Answer) bool { return x.Expects < len(t.pending.Services) }
 	if t.pending.Incomplete || slices.ContainsFunc(slices.Collect(maps.Values(a.agreed)), knowsFewer) {
 		order := a.order(confchange.Expect)
@@ -226,6 +231,7 @@ func (t *transaction) expectServices(ctx context.Context, a *activation, old *co
 	return nil
 }
 
+// verification describes the services of this change for the safeguards. restore is withNewConfig or withOldConfig.
 func (t *transaction) verification(restore bool) Verification {
 	return Verification{
 		Services: t.pending.Services, Limit: t.pending.Wait, Restore: restore, Forced: t.pending.Origin.Forced,
@@ -233,6 +239,7 @@ func (t *transaction) verification(restore bool) Verification {
 	}
 }
 
+// verify waits until the expected services run, or one has failed. The zero Verdict means success.
 func (t *transaction) verify(ctx context.Context, restore bool) Verdict {
 	if t.pending.Services == nil || t.Safeguards == nil {
 		return Verdict{}
@@ -261,6 +268,7 @@ func (v Verdict) err() error {
 // conclude verifies a change that is in force, rolls it back if need be, and tells all members the result.
 // activationErr is not nil if one of the irreversible steps has failed on some member.
 func (t *transaction) conclude(ctx context.Context, a *activation, activationErr error) error {
+	// onlyUnsettled says that all steps have worked, and only the final wait for daemons and services has failed.
 	stepFailed := activationErr != nil && !a.onlyUnsettled
 	qdeviceFailed := stepFailed && a.plan.ChangesQdevice()
 	if qdeviceFailed && t.mayRollBack() {
@@ -311,7 +319,7 @@ func (t *transaction) actOnVerdict(
 // rollBack brings the old file into force as the next version, and waits until the services run with it.
 func (t *transaction) rollBack(ctx context.Context, v Verdict) (result string, err error) {
 	what := v.Down + " failed to start"
-	if v.Held {
+	if v.Held { // The service may be running, but the cluster has been told to leave it alone.
 		what = v.Down + " cannot be verified"
 	}
 	t.infof("%s; rolling back the change", what)
@@ -368,6 +376,7 @@ func (t *transaction) activateOld(ctx context.Context, down string) error {
 		// The donors come last, because one of them may have started again meanwhile.
 		return t.stopDonors(ctx, a)
 	}
+	// All members check and keep the old file first, as they did the new one.
 	return a.keepAndThen(ctx, func() error { return a.prepareAndLead(ctx, stopServices) })
 }
 
@@ -400,7 +409,7 @@ func (op *operation) resume(ctx context.Context) {
 	if !a.before.Quorate && running.Version >= p.Version {
 		return // The part of the cluster that has quorum does it.
 	}
-	old, err := config.Parse("the last configuration", p.Old)
+	old, err := config.Parse("the last configuration", p.Old) // Without the old file, there was no rollback.
 	isRollback := running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc)
 	switch {
 	case running.Version < p.Version:
@@ -452,6 +461,7 @@ func (n *Node) Preflight(ctx context.Context, next *config.Config) Findings {
 	if old == nil {
 		return Findings{}
 	}
+	// These two calls only test whether fenced or rgmanager is running.
 	_, _, err := n.Daemons.Victims(ctx)
 	if errors.Is(err, ErrDaemonNotRunning) {
 		_, _, err = n.Daemons.Changeover(ctx)

@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Transport reaches a node by its name, and has it call a method of its Node. ricci is one, and the node
-// API is another. The methods are called for several hosts at the same time.
+// Transport reaches a node by its name, and has it call a method of its Node. There is one for ricci's
+// protocol, and one for the node API. The methods are called for several hosts at the same time.
 type Transport interface {
 	// Plan calls Node.Plan.
 	Plan(ctx context.Context, host string, doc *xmldoc.Document) (confchange.Plan, error)
@@ -54,7 +54,8 @@ func CheckOn(ctx context.Context, t Transport, hosts []string, doc *xmldoc.Docum
 	return v
 }
 
-// Refusal returns why hosts refuse the file, or nil if none does.
+// Refusal returns why hosts refuse the file, or nil if none does. Each reason is given once. Even if each host accepts
+// the file, it is refused when they disagree on the new address of a node (CheckMoves).
 func (v CheckResults) Refusal() error {
 	var reasons, texts []string
 	for i, plan := range v.Plans {

@@ -32,8 +32,8 @@ var errTurnTaken = errors.New("another change is in progress")
 // leading holds a value while this process has the turn, or asks for it.
 var leading = make(chan struct{}, 1)
 
-// AwaitActivation waits until this process leads no change, or ctx ends. The worker calls it before it ends, so that
-// the other members need not finish the change.
+// AwaitActivation waits until this process leads no change, or ctx ends. ricci's worker process calls it before
+// it exits, so that the other members need not finish the change.
 func AwaitActivation(ctx context.Context) error {
 	select {
 	case leading <- struct{}{}:

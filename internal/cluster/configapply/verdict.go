@@ -10,6 +10,7 @@
 // The sender of a reply is "listed" if this node's file has it, and says Unlisted if its own file lacks this node. It
 // is "trusted" if it has proved a secret or answers from a listed address with our key, and "foreign" if it has
 // another key. It is "credible" if it is trusted and not foreign. Mark.Had says that a file was once in force there.
+// A "peer" is listed and not foreign. A sender says Outdated if it has evidence against its own file.
 
 package configapply
 
@@ -141,7 +142,7 @@ func (s situation) follows(r reply) bool {
 	case r.State == Quorate:
 		listEachOther := r.listed && !r.Unlisted
 		return relation != lineage.Ahead || listEachOther
-	case s.choice.From == r.name:
+	case s.choice.From == r.name: // A person has chosen that node's file.
 		return relation != lineage.Same
 	default:
 		hasNewerFile := relation == lineage.Behind && !r.Outdated
@@ -165,6 +166,7 @@ func (s situation) withoutLeader() verdict {
 			doubted = doubted || r.Outdated // It has our file, so its evidence may apply to this node too.
 		}
 	}
+	// Neither agree nor peers counts this node. A node that nobody agrees with is never a majority.
 	majority := agree > 0 && 2*(agree+1) > s.peers+1
 	if s.outdated() {
 		outvoted := s.evidence.Tie && majority
@@ -206,6 +208,7 @@ func (s situation) yields(r reply) bool {
 	if r.Mark.ReplacedKeyOf(s.own.Mark) {
 		return true
 	}
+	// The sender's file is newer, ours was in force there before it, and the newer one has been in force with quorum.
 	descends := s.relation(r) == lineage.Behind && r.Mark.Had(s.own.Mark.File) && r.Mark.Had(r.Mark.File)
 	cannotMeet := r.Unlisted || !r.listed
 	return descends && cannotMeet

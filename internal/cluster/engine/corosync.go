@@ -48,7 +48,7 @@ type corosyncEngine struct {
 	// ctx ends with Close.
 	ctx context.Context
 	end context.CancelFunc
-	// seen are the memberships that recordJoins has not written down yet.
+	// seen are the memberships that recordJoins has not processed yet.
 	seen chan cluster.Membership
 
 	groupMu sync.Mutex
@@ -60,8 +60,7 @@ type corosyncEngine struct {
 // answers nothing. Our choice.
 const maxSeen = 64
 
-// instances makes the process ids that name memberships: corosync takes any
-// number, and two joins of one process to a group must differ.
+// instances counts the joins of this process, so that Join can give each one a different id.
 var instances atomic.Uint32
 
 // OpenCorosync connects to the corosync daemon of this node. Without one it
@@ -174,8 +173,8 @@ func (e *corosyncEngine) watchQuorum() {
 			e.watches.end(asLost(err), lost)
 			return
 		}
-		e.watches.publish(ev) // first: a quorum disk's vote waits for it
-		if m, is := ev.(cluster.Membership); is {
+		e.watches.publish(ev) // This comes first, because the vote of a quorum disk waits for the new ring.
+		if m, ok := ev.(cluster.Membership); ok {
 			select {
 			case e.seen <- m:
 			default: // Only the time of a join is lost, which cman_tool shows.
@@ -184,8 +183,8 @@ func (e *corosyncEngine) watchQuorum() {
 	}
 }
 
-// recordJoins writes memberships down, however long corosync takes: it answers no
-// such request while its membership changes.
+// recordJoins stores the time of each node's join in corosync's cmap, for cman_tool. It has a goroutine of its own,
+// because corosync answers no such request while its membership changes.
 func (e *corosyncEngine) recordJoins() {
 	for {
 		select {
@@ -217,10 +216,10 @@ type cpgGroup struct {
 	quiet atomic.Bool // Close was called: deliver nothing
 
 	mu      sync.Mutex
-	out     [][]byte
-	waiting int // bytes in out
+	out     [][]byte // the messages that transmit has yet to send
+	waiting int      // bytes in out
 	leaving bool
-	err     error
+	err     error // why the membership has ended, or nil
 	wake    chan struct{}
 }
 
@@ -243,8 +242,8 @@ func (e *corosyncEngine) Join(name string, deliver func(cluster.Event)) (cluster
 	// corosync names a group's member by a "process id", which may be any number. Ours must differ for each join. Its
 	// lower bits are the real process id. The upper bits count the joins. They include the ring's number, because a
 	// daemon often gets the same process id after a reboot.
-	members, _, _ := e.watches.state() // if the engine is gone, the join fails
-	pid := (instances.Add(1)+uint32(members.Ring.Seq))<<pidBits | uint32(os.Getpid())
+	membership, _, _ := e.watches.state() // If the engine is gone, conn.Join fails below.
+	pid := (instances.Add(1)+uint32(membership.Ring.Seq))<<pidBits | uint32(os.Getpid())
 	g := &cpgGroup{name: name, self: cluster.Member{Node: e.local.ID, Instance: pid}, conn: conn, deliver: deliver,
 		ended: make(chan struct{}), wake: make(chan struct{}, 1)}
 	if err := conn.Join(ctx, name, pid); err != nil {
@@ -381,8 +380,9 @@ func (g *cpgGroup) receive() {
 			out = a.Ring(ringID(ev.ID))
 		}
 		for _, ev := range out {
-			v, is := ev.(cluster.View)
-			over := is && !v.Has(g.self) && !v.Transitional
+			// A view without this process is the last event, unless it is transitional: then another follows at once.
+			view, isView := ev.(cluster.View)
+			over := isView && !view.Has(g.self) && !view.Transitional
 			if over {
 				// This must precede the delivery, because the receiver may join the group again at once.
 				g.finish(cluster.ErrNotJoined)

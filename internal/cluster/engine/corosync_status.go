@@ -19,8 +19,9 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// joinedKey holds when a node was seen to join ("SEQ UNIXTIME"); corosync
-// itself does not tell. The key vanishes with the daemon, as it should.
+// joinedKey, followed by a node's ID, is a key in cmap that says when that node was seen to join, because corosync
+// does not tell. Its value is the sequence number of the ring and the Unix time. It vanishes when corosync ends, as it
+// should.
 const joinedKey = "haobox.joined."
 
 // recordJoin writes down when nodes joined, for cman_tool. Failures have no
@@ -32,12 +33,14 @@ func (e *corosyncEngine) recordJoin(ctx context.Context, m cluster.Membership) {
 	}
 	for _, id := range m.Members {
 		key := joinedKey + strconv.FormatUint(uint64(id), 10)
-		if _, err := cmap.Get(ctx, key); errors.Is(err, corosync.ErrNotExist) || slices.Contains(m.Joined, id) {
+		_, err := cmap.Get(ctx, key)
+		unrecorded := errors.Is(err, corosync.ErrNotExist) // Its join was missed, so the present time has to do.
+		if unrecorded || slices.Contains(m.Joined, id) {
 			_ = cmap.Set(ctx, key, corosync.Text(fmt.Sprintf("%d %d", m.Ring.Seq, time.Now().Unix())))
 		}
 	}
 	for _, id := range m.Left {
-		if !slices.Contains(m.Members, id) {
+		if !slices.Contains(m.Members, id) { // A node can leave and come back within one change.
 			_ = cmap.Delete(ctx, joinedKey+strconv.FormatUint(uint64(id), 10))
 		}
 	}
@@ -71,7 +74,7 @@ func (e *corosyncEngine) nodeList(ctx context.Context) ([]cluster.NodeStatus, er
 	}
 	var out []cluster.NodeStatus
 	for _, k := range keys {
-		at, found := strings.CutSuffix(k, ".nodeid")
+		prefix, found := strings.CutSuffix(k, ".nodeid")
 		if !found {
 			continue
 		}
@@ -79,15 +82,15 @@ func (e *corosyncEngine) nodeList(ctx context.Context) ([]cluster.NodeStatus, er
 		if err != nil {
 			return nil, err
 		}
-		n := unlisted(cluster.NodeID(id))
-		n.Name, err = cmap.String(ctx, at+".name")
+		n := unlisted(cluster.NodeID(id)) // This supplies the defaults: not a member, and one vote.
+		n.Name, err = cmap.String(ctx, prefix+".name")
 		if errors.Is(err, corosync.ErrNotExist) {
-			n.Name, err = cmap.String(ctx, at+".ring0_addr")
+			n.Name, err = cmap.String(ctx, prefix+".ring0_addr")
 		}
 		if err != nil {
 			return nil, err
 		}
-		if v, err := cmap.Uint(ctx, at+".quorum_votes"); err == nil { // The key is optional, with the default 1.
+		if v, err := cmap.Uint(ctx, prefix+".quorum_votes"); err == nil { // The key is optional, with the default 1.
 			n.Votes = int(v)
 		}
 		out = append(out, n)
@@ -143,7 +146,7 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 			nodes = append(nodes, unlisted(id))
 		}
 	}
-	v, err := e.addTotals(ctx, &st)
+	votequorum, err := e.addTotals(ctx, &st)
 	if err != nil {
 		return st, err
 	}
@@ -152,14 +155,14 @@ func (e *corosyncEngine) status(ctx context.Context, m cluster.Membership, q clu
 			ns.State = cluster.NodeMember
 			joinedAt(ctx, cmap, &ns)
 		}
-		if err := addVotes(ctx, v, &ns); err != nil {
+		if err := addVotes(ctx, votequorum, &ns); err != nil {
 			return st, err
 		}
-		all, err := ctl.Addresses(ctx, uint32(ns.ID))
+		addresses, err := ctl.Addresses(ctx, uint32(ns.ID))
 		if err != nil && !isDaemonAnswer(err) {
 			return st, err
 		}
-		for _, a := range all {
+		for _, a := range addresses {
 			ns.Addresses = append(ns.Addresses, a.Unmap().String())
 		}
 		st.Nodes = append(st.Nodes, ns)
@@ -221,8 +224,8 @@ func addIdentity(ctx context.Context, cmap *corosync.CMap, st *cluster.Status) (
 	return nil
 }
 
-// isDaemonAnswer reports whether an error is an answer of the daemon: it knows nothing
-// of a node that it has not seen yet. Anything else is the end of the connection.
+// isDaemonAnswer reports whether corosync itself has returned an error, as it does for a node that it has not seen
+// yet. Such an error only leaves a detail unknown. Any other error means that the connection has ended.
 func isDaemonAnswer(err error) bool {
 	var code corosync.Error
 	return errors.As(err, &code)

@@ -19,7 +19,7 @@ import (
 )
 
 // domainKey holds the nodes of the fence domain for the next fenced of this node. It
-// vanishes with corosync, as it should.
+// vanishes when corosync ends, so only a restart of fenced alone finds it.
 const domainKey = "haobox.domain"
 
 // SaveDomain writes down who is in the fence domain or failed in it.
@@ -36,7 +36,7 @@ func SaveDomain(ctx context.Context, cfg corosync.Config, ids []cluster.NodeID) 
 	return translate(c.Set(ctx, domainKey, corosync.Text(string(text))))
 }
 
-// LoadDomain returns what SaveDomain wrote; nothing if there was no fenced yet.
+// LoadDomain returns what SaveDomain wrote, or nil if it has not been called since corosync started.
 func LoadDomain(ctx context.Context, cfg corosync.Config) (ids []cluster.NodeID, err error) {
 	c, err := corosync.DialCMap(ctx, cfg)
 	if err != nil {
@@ -49,7 +49,8 @@ func LoadDomain(ctx context.Context, cfg corosync.Config) (ids []cluster.NodeID,
 	} else if err != nil {
 		return nil, translate(err)
 	}
-	return ids, json.Unmarshal([]byte(text), &ids)
+	err = json.Unmarshal([]byte(text), &ids)
+	return ids, err
 }
 
 // InDomain reports whether what SaveDomain wrote has this node.

@@ -38,14 +38,17 @@ func Wait(
 	}
 }
 
-// watches are the functions that Watch was given, and the events that a new one
-// gets first.
+// watches are the subscribers of an engine: the functions that were given to cluster.Engine.Watch.
 type watches struct {
-	mu         sync.Mutex
-	all        []*watch
+	// mu guards the fields below. It is never held while an event is delivered.
+	mu sync.Mutex
+	// all is only appended to or replaced by a copy, so publish can go through it without the lock.
+	all []*watch
+	// membership and quorum are the last such events, which a new watch gets first.
 	membership cluster.Membership
 	quorum     cluster.Quorum
-	endedBy    error
+	// endedBy says why the engine has ended. It is nil until then.
+	endedBy error
 }
 
 // watch is one function that Watch was given. Its lock is held while deliver runs.
@@ -67,7 +70,7 @@ func (w *watch) notify(ev cluster.Event) {
 // a running call of deliver, so deliver must not call it.
 func (s *watches) add(deliver func(cluster.Event)) (func(), error) {
 	w := &watch{deliver: deliver}
-	w.mu.Lock() // later events wait for the first two
+	w.mu.Lock() // Later events wait until the present membership and quorum are delivered.
 	defer w.mu.Unlock()
 	s.mu.Lock()
 	if s.endedBy != nil {
@@ -77,22 +80,25 @@ func (s *watches) add(deliver func(cluster.Event)) (func(), error) {
 	s.all = append(s.all, w)
 	m, q := s.membership, s.quorum
 	s.mu.Unlock()
-	m.Joined, m.Left = nil, nil
+	m.Joined, m.Left = nil, nil // That change happened before this watch began.
 	deliver(m)
 	deliver(q)
-	return func() {
-		w.mu.Lock()
-		w.stopped = true
-		w.mu.Unlock()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for i, o := range s.all {
-			if o == w {
-				s.all = append(s.all[:i:i], s.all[i+1:]...)
-				return
-			}
+	return func() { s.remove(w) }, nil
+}
+
+// remove ends one watch. Its function is not called after remove has returned.
+func (s *watches) remove(w *watch) {
+	w.mu.Lock()
+	w.stopped = true
+	w.mu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i, o := range s.all {
+		if o == w {
+			s.all = append(s.all[:i:i], s.all[i+1:]...) // The capped slice leaves the old array as it is.
+			return
 		}
-	}, nil
+	}
 }
 
 // publish keeps and delivers an event.
@@ -139,5 +145,5 @@ func (s *watches) state() (cluster.Membership, cluster.Quorum, error) {
 	return s.membership, s.quorum, s.endedBy
 }
 
-// asLost returns cluster.ErrLost with a reason.
+// asLost returns cluster.ErrLost with the text of err as its reason. It does not wrap err.
 func asLost(err error) error { return fmt.Errorf("%w (%v)", cluster.ErrLost, err) }

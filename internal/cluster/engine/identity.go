@@ -13,8 +13,8 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// acceptedKey exists when a daemon has found that this corosync fits cluster.conf. It vanishes
-// with corosync, as it should.
+// acceptedKey is a key in cmap, the in-memory database of corosync. It exists once a daemon has found that the running
+// corosync matches cluster.conf. It is lost when corosync ends, so the next corosync is checked again.
 const acceptedKey = "haobox.accepted"
 
 // Accept writes down that the corosync of this node fits cluster.conf.
@@ -27,7 +27,8 @@ func Accept(ctx context.Context, cfg corosync.Config) error {
 	return translate(c.Set(ctx, acceptedKey, corosync.Text("yes")))
 }
 
-// Identity returns which cluster the corosync of this node belongs to, and whether Accept was called.
+// Identity returns the name of the cluster and the list of nodes that the corosync of this node uses, and whether
+// Accept has been called since that corosync started.
 func Identity(ctx context.Context, cfg corosync.Config) (id corosyncconf.Identity, accepted bool, err error) {
 	c, err := corosync.DialCMap(ctx, cfg)
 	if err != nil {
@@ -42,7 +43,8 @@ func Identity(ctx context.Context, cfg corosync.Config) (id corosyncconf.Identit
 	return id, err == nil && mark != "", translate(err)
 }
 
-// steadyIdentity reads until two readings agree, because a reload between two questions mixes two lists of nodes.
+// steadyIdentity reads the identity until two readings in a row agree. Each key is a request of its own, so a reload
+// of corosync during a reading mixes two lists of nodes. After the first reading, it tries statusTries more.
 func steadyIdentity(ctx context.Context, c *corosync.CMap) (id corosyncconf.Identity, err error) {
 	for i := range statusTries + 1 {
 		before := id
@@ -76,6 +78,7 @@ func readIdentity(ctx context.Context, c *corosync.CMap) (id corosyncconf.Identi
 	if err != nil {
 		return id, err
 	}
+	// Each key has the form nodelist.node.ENTRY.KEY. index has the position in id.Nodes of each ENTRY.
 	index := map[string]int{}
 	for _, k := range keys {
 		entry, key, _ := strings.Cut(strings.TrimPrefix(k, list), ".")
@@ -83,7 +86,7 @@ func readIdentity(ctx context.Context, c *corosync.CMap) (id corosyncconf.Identi
 			index[entry] = len(id.Nodes)
 			id.Nodes = append(id.Nodes, corosyncconf.Node{})
 		}
-		value, err := optional(ctx, c, k)
+		value, err := optional(ctx, c, k) // A reload may have removed the key since it was listed.
 		if err != nil {
 			return id, err
 		}

@@ -20,8 +20,8 @@ import (
 	"github.com/haobox/haobox/platform/localbus"
 )
 
-// LocalConfig describes the embedded engine. All processes of the machine use
-// the same, but for Node.
+// LocalConfig describes the embedded engine. All processes of the machine use the same values, except for Node and
+// Observe.
 type LocalConfig struct {
 	// Dir holds the socket, for instance /run/haobox/local.
 	Dir string
@@ -107,6 +107,7 @@ func OpenLocal(ctx context.Context, cfg LocalConfig) (cluster.Engine, error) {
 	return e, nil
 }
 
+// translateLocal turns an error of the bus into one of package cluster. An unknown one means that the engine is lost.
 func translateLocal(err error) error {
 	is := func(target error) bool { return errors.Is(err, target) }
 	switch {
@@ -143,7 +144,7 @@ func (e *localEngine) run(ctx context.Context) {
 			e.shutDown(translateLocal(err), lost)
 			return
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil { // Next returns the queued events first, and then an error.
 			continue
 		}
 		switch ev := ev.(type) {
@@ -239,7 +240,7 @@ func localChanges(all []localbus.Change) (out []cluster.Change) {
 
 // publishRing tells the watches of a new membership, which is called a ring, and of its quorum.
 func (e *localEngine) publishRing(r localbus.Ring) {
-	before, _, _ := e.watches.state()
+	before, _, _ := e.watches.state() // There is no error until shutDown, after which no ring is published.
 	m := cluster.Membership{Ring: localRing(r.ID)}
 	// With a new hub, the other nodes have left and joined again.
 	rejoins := func(id cluster.NodeID) bool { return r.NewHub && id != e.local.ID }
@@ -303,7 +304,8 @@ func (e *localEngine) count(m cluster.Membership) (c voteCount) {
 	return c
 }
 
-// recount tells of quorum, if it changed or the ring is a new one.
+// recount publishes the quorum if it has changed, or if the ring is new. While it is undecided, the next change of the
+// device leads to another recount.
 func (e *localEngine) recount() {
 	m, q, _ := e.watches.state()
 	c := e.count(m)
@@ -362,7 +364,7 @@ func (g *busGroup) Leave() error {
 	return translateLocal(g.e.bus.Leave(g.name))
 }
 
-// Kill ends a node's processes' engines. The reason is not passed on.
+// Kill ends the engines of all processes of a node. The reason is not passed on.
 func (e *localEngine) Kill(ctx context.Context, node cluster.NodeID, _ string) error {
 	return translateLocal(e.bus.Kill(ctx, uint32(node)))
 }
@@ -414,7 +416,7 @@ func (e *localEngine) Status(context.Context) (cluster.Status, error) {
 // fillJoin sets when and in which ring a node has joined, as the hub says. The caller holds e.mu.
 func (e *localEngine) fillJoin(ns *cluster.NodeStatus) {
 	for _, n := range e.nodes {
-		if cluster.NodeID(n.ID) == ns.ID && n.At != 0 {
+		if cluster.NodeID(n.ID) == ns.ID && n.At != 0 { // At is a Unix time, and Since the number of a ring.
 			ns.JoinedAt, ns.Incarnation = time.Unix(n.At, 0), n.Since
 		}
 	}

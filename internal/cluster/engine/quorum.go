@@ -11,17 +11,18 @@ import (
 )
 
 const (
-	// replayWindow is for how long after the first word on a ring's quorum corosync may be replaying old votes.
-	// replayGap is the longest time between two of those. Both are our choice: it takes milliseconds in all.
+	// replayWindow is how long corosync may be replaying old votes after the first quorum event of a new ring.
+	// replayGap is the longest time between two replayed votes. Both are our choice: a replay takes milliseconds.
 	replayWindow = time.Second
 	replayGap    = 50 * time.Millisecond
 )
 
 // quorumReader reads the events of corosync's quorum service, and leaves out the changes that only replay the past.
 //
-// While the ring stands still, corosync queues each change of a quorum device's vote. It forms the new ring with the
-// present vote, and then applies the queued ones in turn (findings/corosync-replays-old-votes.sh). A vote that was
-// withdrawn and cast again would thus stop all services, and the reverse would give quorum to the wrong side.
+// The ring is corosync's membership. While it is being formed again, corosync queues each change of a quorum device's
+// vote. It forms the new ring with the present vote, and then applies the queued ones in turn
+// (findings/corosync-replays-old-votes.sh). A vote that was withdrawn and cast again would thus stop all services, and
+// the reverse would give quorum to the wrong side.
 type quorumReader struct {
 	next func(context.Context) (corosync.QuorumEvent, error)
 	// last is the last quorum that read has returned, and formedAt is when it returned the first one of that ring.
@@ -36,11 +37,11 @@ func (r *quorumReader) read() (cluster.Event, error) {
 	for {
 		ev, err := r.take(context.Background())
 		q, isQuorum := ev.(cluster.Quorum)
-		if !isQuorum {
+		if !isQuorum { // After an error, ev is nil.
 			return ev, err
 		}
 		if r.mayBeReplayed(q) && r.isUndone() {
-			continue
+			continue // Neither the change nor its reversal is reported.
 		}
 		if q.Ring != r.last.Ring {
 			r.formedAt = time.Now()
@@ -56,11 +57,13 @@ func (r *quorumReader) mayBeReplayed(q cluster.Quorum) bool {
 	return changed && time.Since(r.formedAt) < replayWindow
 }
 
-// isUndone reports whether an event follows at once that restores the last quorum. It keeps any other one for read.
+// isUndone reports whether the next event comes within replayGap and restores the last quorum. It consumes such an
+// event, and keeps any other one for read.
 func (r *quorumReader) isUndone() bool {
 	ctx, cancel := context.WithTimeout(context.Background(), replayGap)
 	defer cancel()
-	ev, _ := r.take(ctx) // The end of the connection is reported again.
+	// The error is either the timeout or a lost connection, which the next call reports again. ev is nil then.
+	ev, _ := r.take(ctx)
 	if ev == cluster.Event(r.last) {
 		return true
 	}
@@ -68,6 +71,7 @@ func (r *quorumReader) isUndone() bool {
 	return false
 }
 
+// take returns the event that isUndone has kept, or else waits for a new one.
 func (r *quorumReader) take(ctx context.Context) (cluster.Event, error) {
 	if ev := r.ahead; ev != nil {
 		r.ahead = nil

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// service is a connection to one of the daemon's services.
+// service is a connection to one of corosync's services. Err returns nil until the connection has ended.
 type service interface {
 	Err() error
 	Close() error
@@ -23,12 +23,12 @@ type service interface {
 type redialer[C service] struct {
 	cfg     corosync.Config
 	dial    func(context.Context, corosync.Config) (C, error)
-	dialing chan struct{} // held by the one who dials
+	dialing chan struct{} // a lock for dialling; it is a channel so that a context can end the wait
 
 	mu     sync.Mutex // guards the fields below
 	conn   C
-	have   bool
-	closed bool
+	have   bool // conn is set, although it may have ended
+	closed bool // close has been called
 }
 
 func newRedialer[C service](cfg corosync.Config, dial func(context.Context, corosync.Config) (C, error)) *redialer[C] {
@@ -51,6 +51,7 @@ func (r *redialer[C]) get(ctx context.Context) (C, error) {
 		return none, ctx.Err()
 	}
 	defer func() { <-r.dialing }()
+	// Another caller may have dialled while this one was waiting.
 	if c, ok, err := r.current(); ok || err != nil {
 		return c, err
 	}
@@ -74,7 +75,7 @@ func (r *redialer[C]) get(ctx context.Context) (C, error) {
 	return c, nil
 }
 
-// do calls f with a connection, and translates the error.
+// do calls f with a connection, and translates an error of package corosync into one of package cluster.
 func (r *redialer[C]) do(ctx context.Context, f func(C) error) error {
 	c, err := r.get(ctx)
 	if err == nil {
@@ -83,6 +84,7 @@ func (r *redialer[C]) do(ctx context.Context, f func(C) error) error {
 	return translate(err)
 }
 
+// current returns the stored connection, and whether it is still open. It fails after close.
 func (r *redialer[C]) current() (c C, ok bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

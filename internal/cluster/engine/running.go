@@ -13,7 +13,7 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// Running returns the values that the corosync of this node runs with.
+// Running returns the settings that the corosync of this node runs with, from its key-value store (cmap).
 func Running(ctx context.Context, cfg corosync.Config) (corosyncconf.Running, error) {
 	c, err := corosync.DialCMap(ctx, cfg)
 	if err != nil {
@@ -55,7 +55,8 @@ func NewConfigCache(cfg corosync.Config) *ConfigCache {
 	return &ConfigCache{cmap: newRedialer(cfg, dialTracking)}
 }
 
-// dialTracking returns a connection that tracks all keys in a ConfigCache.
+// dialTracking returns a connection on which corosync reports each change of the keys that a ConfigCache holds. That
+// includes runtime.members, because the identity says which nodes are members.
 func dialTracking(ctx context.Context, cfg corosync.Config) (*corosync.CMap, error) {
 	c, err := corosync.DialCMap(ctx, cfg)
 	if err != nil {
@@ -139,8 +140,8 @@ func (l Links) State(ctx context.Context, node, link int) (LinkState, error) {
 		}
 		return nil
 	})
-	// knet counts each attempt to send a ping, and needs many while another node has stopped its corosync:
-	// findings/knet-counts-a-retried-ping-twice.sh.
+	// knet counts each retry of a ping as another packet, and retries often while the other node has stopped its
+	// corosync. So the retries are subtracted. findings/knet-counts-a-retried-ping-twice.sh shows this.
 	attempts, retries := values["tx_ping_packets"], values["tx_ping_retries"]
 	pings := attempts - min(retries, attempts)
 	return LinkState{Connected: values["connected"] != 0, Pings: pings, Pongs: values["rx_pong_packets"]}, err

@@ -52,12 +52,12 @@ type Factory func(t *testing.T, o Options) *Cluster
 
 // Run runs all tests on an engine.
 func Run(t *testing.T, parallel bool, f Factory) {
-	can := f(t, Options{})
+	can := f(t, Options{}) // This starts no node, and only shows which faults the engine supports.
 	for _, tc := range []struct {
-		name string
-		o    Options
-		need bool
-		run  func(t *testing.T, c *Cluster)
+		name     string
+		o        Options
+		possible bool
+		run      func(t *testing.T, c *Cluster)
 	}{
 		{"AgreedOrder", Options{Nodes: 3}, true, agreedOrder},
 		{"BigMessages", Options{Nodes: 2}, true, bigMessages},
@@ -75,7 +75,7 @@ func Run(t *testing.T, parallel bool, f Factory) {
 		{"Frozen", Options{Nodes: 3}, can.Freeze != nil, frozen},
 		{"Partition", Options{Nodes: 3}, can.Cut != nil, partition},
 	} {
-		if !tc.need {
+		if !tc.possible {
 			continue
 		}
 		t.Run(tc.name, func(t *testing.T) {
@@ -94,7 +94,8 @@ type recorder struct {
 	name   string
 	engine cluster.Engine
 	group  cluster.Group
-	hook   func(cluster.Event)
+	// hook gets each event while mu is held. It may be nil.
+	hook func(cluster.Event)
 
 	mu  sync.Mutex
 	log []cluster.Event
@@ -113,11 +114,11 @@ func (c *Cluster) engine(t *testing.T, id cluster.NodeID) cluster.Engine {
 	return e
 }
 
-// three joins a group on nodes 1 to 3 and waits until they see each other.
-func (c *Cluster) three(t *testing.T, group string) []*recorder {
+// joinThree joins a group on nodes 1 to 3 and waits until they see each other.
+func (c *Cluster) joinThree(t *testing.T, group string) []*recorder {
 	t.Helper()
 	all := []*recorder{c.open(t, 1, group), c.open(t, 2, group), c.open(t, 3, group)}
-	c.members(3, all...)
+	c.awaitMembers(3, all...)
 	return all
 }
 
@@ -151,8 +152,8 @@ func (r *recorder) deliver(ev cluster.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	kept := ev
-	if m, is := ev.(cluster.Message); is && len(m.Payload) > 4096 {
-		m.Payload = digest(m.Payload) // keep what is recorded small
+	if m, is := ev.(cluster.Message); is && len(m.Payload) > maxKept {
+		m.Payload = digest(m.Payload)
 		kept = m
 	}
 	r.log = append(r.log, kept)
@@ -163,6 +164,9 @@ func (r *recorder) deliver(ev cluster.Event) {
 		r.hook(ev)
 	}
 }
+
+// maxKept is the size of the largest payload that is recorded as it is.
+const maxKept = 4096
 
 // digest stands for a big payload: its length and its checksum.
 func digest(payload []byte) []byte {
@@ -210,8 +214,8 @@ func (r *recorder) send(payload []byte) {
 	}
 }
 
-// members waits until the view of all recorders has n members.
-func (c *Cluster) members(n int, all ...*recorder) {
+// awaitMembers waits until the view of all recorders has n members.
+func (c *Cluster) awaitMembers(n int, all ...*recorder) {
 	c.Until(fmt.Sprintf("a view of %d members", n), func() bool {
 		for _, r := range all {
 			if v := r.view(); len(v.Members) != n || v.Transitional {
@@ -222,8 +226,8 @@ func (c *Cluster) members(n int, all ...*recorder) {
 	})
 }
 
-// delivered waits until all have n messages.
-func (c *Cluster) delivered(n int, all ...*recorder) {
+// awaitMessages waits until all have n messages.
+func (c *Cluster) awaitMessages(n int, all ...*recorder) {
 	c.Until(fmt.Sprintf("%d messages", n), func() bool {
 		return !slices.ContainsFunc(all, func(r *recorder) bool { return len(r.messages()) < n })
 	})
@@ -231,12 +235,12 @@ func (c *Cluster) delivered(n int, all ...*recorder) {
 
 // segment is what came between a view and the next.
 type segment struct {
-	key, next string
+	key, next string // These name the two views. next is "" for the last segment.
 	messages  []string
 }
 
-// key names a view alike on all its members. Members that merge see different
-// changes for the same view.
+// key names a view alike on all its members. It leaves out the changes Failed and Merged, because the sides of a merge
+// see different ones for the same view.
 func key(v cluster.View) string {
 	k := fmt.Sprintf("%v %v", v.Ring, v.Members)
 	for _, c := range slices.Concat(v.Joined, v.Left) {
@@ -247,70 +251,81 @@ func key(v cluster.View) string {
 	return k
 }
 
-// check holds what was recorded against the promises of the engine.
+// check fails the test if what was recorded breaks a promise of the engine: first for each member, then for each pair.
 func check(t *testing.T, all ...*recorder) {
 	t.Helper()
 	segments := make([][]segment, len(all))
 	for i, r := range all {
-		var prev cluster.View
-		lost := false
-		for n, ev := range r.events() {
-			if lost {
-				t.Errorf("%s: event %d after Lost: %T", r.name, n, ev)
-			}
-			switch ev := ev.(type) {
-			case cluster.Lost:
-				lost = true
-			case cluster.Message:
-				if !prev.Has(ev.From) {
-					t.Errorf("%s: message %q of %v, not a member of %v", r.name, ev.Payload, ev.From, prev.Members)
-				}
-				s := &segments[i][len(segments[i])-1]
-				s.messages = append(s.messages, fmt.Sprintf("%v %x", ev.From, ev.Payload))
-			case cluster.View:
-				want := slices.Clone(prev.Members)
-				for _, c := range ev.Left {
-					at := slices.Index(want, c.Member)
-					if at < 0 && prev.Group != "" {
-						t.Errorf("%s: %v left without being there", r.name, c.Member)
-						continue
-					}
-					if at >= 0 {
-						want = slices.Delete(want, at, at+1)
-					}
-				}
-				for _, c := range ev.Joined {
-					want = append(want, c.Member)
-				}
-				slices.SortFunc(want, cluster.Member.Compare)
-				// The first view has those that were there before.
-				if prev.Group != "" && !slices.Equal(want, ev.Members) {
-					t.Errorf("%s: view %v after %v with joined %v, left %v",
-						r.name, ev.Members, prev.Members, ev.Joined, ev.Left)
-				}
-				if !slices.IsSortedFunc(ev.Members, cluster.Member.Compare) {
-					t.Errorf("%s: view not sorted: %v", r.name, ev.Members)
-				}
-				if prev.Group == "" && !slices.ContainsFunc(ev.Joined, func(c cluster.Change) bool {
-					return c.Member == r.group.Self()
-				}) {
-					t.Errorf("%s: first view without the own join: %+v", r.name, ev)
-				}
-				if ev.Ring.Seq < prev.Ring.Seq {
-					t.Errorf("%s: ring %v after %v", r.name, ev.Ring, prev.Ring)
-				}
-				if n := len(segments[i]); n > 0 {
-					segments[i][n-1].next = key(ev)
-				}
-				segments[i] = append(segments[i], segment{key: key(ev)})
-				prev = ev
-			}
-		}
+		segments[i] = checkEvents(t, r)
 	}
 	for i := range all {
 		for j := range i {
 			agree(t, all[i].name, all[j].name, segments[i], segments[j])
 		}
+	}
+}
+
+// checkEvents checks the events of one member, which must begin with a view. It returns them as segments.
+func checkEvents(t *testing.T, r *recorder) (segments []segment) {
+	t.Helper()
+	var prev cluster.View
+	lost := false
+	for n, ev := range r.events() {
+		if lost {
+			t.Errorf("%s: event %d after Lost: %T", r.name, n, ev)
+		}
+		switch ev := ev.(type) {
+		case cluster.Lost:
+			lost = true
+		case cluster.Message:
+			if !prev.Has(ev.From) {
+				t.Errorf("%s: message %q of %v, not a member of %v", r.name, ev.Payload, ev.From, prev.Members)
+			}
+			s := &segments[len(segments)-1]
+			s.messages = append(s.messages, fmt.Sprintf("%v %x", ev.From, ev.Payload))
+		case cluster.View:
+			checkView(t, r, prev, ev)
+			if len(segments) > 0 {
+				segments[len(segments)-1].next = key(ev)
+			}
+			segments = append(segments, segment{key: key(ev)})
+			prev = ev
+		}
+	}
+	return segments
+}
+
+// checkView checks that a view follows from the previous one, which is the zero View if there was none.
+func checkView(t *testing.T, r *recorder, prev, v cluster.View) {
+	t.Helper()
+	isFirst := prev.Group == ""
+	want := slices.Clone(prev.Members)
+	for _, c := range v.Left {
+		at := slices.Index(want, c.Member)
+		switch {
+		case at >= 0:
+			want = slices.Delete(want, at, at+1)
+		case !isFirst:
+			t.Errorf("%s: %v left without being there", r.name, c.Member)
+		}
+	}
+	for _, c := range v.Joined {
+		want = append(want, c.Member)
+	}
+	slices.SortFunc(want, cluster.Member.Compare)
+	// The first view also has the members that were there before, without listing them as joined.
+	if !isFirst && !slices.Equal(want, v.Members) {
+		t.Errorf("%s: view %v after %v with joined %v, left %v", r.name, v.Members, prev.Members, v.Joined, v.Left)
+	}
+	if !slices.IsSortedFunc(v.Members, cluster.Member.Compare) {
+		t.Errorf("%s: view not sorted: %v", r.name, v.Members)
+	}
+	isSelf := func(c cluster.Change) bool { return c.Member == r.group.Self() }
+	if isFirst && !slices.ContainsFunc(v.Joined, isSelf) {
+		t.Errorf("%s: first view without the own join: %+v", r.name, v)
+	}
+	if v.Ring.Seq < prev.Ring.Seq {
+		t.Errorf("%s: ring %v after %v", r.name, v.Ring, prev.Ring)
 	}
 }
 
@@ -345,13 +360,13 @@ func agreedOrder(t *testing.T, c *Cluster) {
 	if each == 0 {
 		each = 5000
 	}
-	all := c.three(t, "haobox:order")
+	all := c.joinThree(t, "haobox:order")
 	var wg sync.WaitGroup
 	for i, r := range all {
 		send := func() {
 			for k := range each {
 				msg := binary.BigEndian.AppendUint32(nil, uint32(k))
-				r.send(append(msg, bytes.Repeat([]byte{byte(i)}, k%700)...))
+				r.send(append(msg, bytes.Repeat([]byte{byte(i)}, k%700)...)) // The filler only varies the size.
 			}
 		}
 		if c.Messages != 0 {
@@ -361,7 +376,7 @@ func agreedOrder(t *testing.T, c *Cluster) {
 		}
 	}
 	wg.Wait()
-	c.delivered(3*each, all...)
+	c.awaitMessages(3*each, all...)
 	next := map[cluster.NodeID]uint32{}
 	for _, m := range all[0].messages() {
 		if k := binary.BigEndian.Uint32(m.Payload); k != next[m.From.Node] {
@@ -374,18 +389,18 @@ func agreedOrder(t *testing.T, c *Cluster) {
 
 func bigMessages(t *testing.T, c *Cluster) {
 	a, b := c.open(t, 1, "haobox:big"), c.open(t, 2, "haobox:big")
-	c.members(2, a, b)
+	c.awaitMembers(2, a, b)
 	var want []string
 	for i, size := range []int{0, 1, 1 << 20, 5_000_000, 1} {
 		msg := bytes.Repeat([]byte{byte(i + 1)}, size)
-		if size <= 4096 {
+		if size <= maxKept {
 			want = append(want, string(msg))
 		} else {
 			want = append(want, string(digest(msg)))
 		}
 		a.send(msg)
 	}
-	c.delivered(len(want), a, b)
+	c.awaitMessages(len(want), a, b)
 	for _, r := range []*recorder{a, b} {
 		var got []string
 		for _, m := range r.messages() {
@@ -419,24 +434,24 @@ func wantReasons(t *testing.T, all []cluster.Change, want string) {
 
 func joinAndLeave(t *testing.T, c *Cluster) {
 	a := c.open(t, 1, "haobox:come")
-	c.members(1, a)
+	c.awaitMembers(1, a)
 	other := c.open(t, 2, "haobox:other")
 	b := c.open(t, 2, "haobox:come")
-	c.members(2, a, b)
+	c.awaitMembers(2, a, b)
 	d := c.open(t, 3, "haobox:come")
-	c.members(3, a, b, d)
+	c.awaitMembers(3, a, b, d)
 	wantReasons(t, a.view().Joined, "3 joined,")
 	b.send([]byte("last words"))
 	if err := b.group.Leave(); err != nil {
 		t.Fatal(err)
 	}
-	c.members(2, a, d)
+	c.awaitMembers(2, a, d)
 	wantReasons(t, a.view().Left, "2 left,")
 	c.Until("the leaver's last view", func() bool { return len(b.view().Left) == 1 && !b.view().Has(b.group.Self()) })
 	if err := b.group.Send([]byte("late")); err == nil {
 		t.Error("a message after Leave was taken")
 	}
-	// Back again on the same engine, as another life.
+	// A second join on the same engine must make a new member.
 	again := &recorder{t: t, name: "node 2 again", engine: b.engine}
 	g, err := b.engine.Join("haobox:come", again.deliver)
 	if err != nil {
@@ -445,12 +460,12 @@ func joinAndLeave(t *testing.T, c *Cluster) {
 	again.mu.Lock()
 	again.group = g
 	again.mu.Unlock()
-	c.members(3, a, d, again)
+	c.awaitMembers(3, a, d, again)
 	if g.Self() == b.group.Self() {
 		t.Error("two lives with the same name")
 	}
 	d.engine.Close()
-	c.members(2, a, again)
+	c.awaitMembers(2, a, again)
 	if got := reasons(a.view().Left); got != "3 left," && got != "3 died," {
 		t.Errorf("closed engine: left %q", got)
 	}
@@ -462,12 +477,12 @@ func joinAndLeave(t *testing.T, c *Cluster) {
 
 func processDies(t *testing.T, c *Cluster) {
 	a, b := c.open(t, 1, "haobox:die"), c.open(t, 2, "haobox:die")
-	c.members(2, a, b)
+	c.awaitMembers(2, a, b)
 	c.End(b.engine)
-	c.members(1, a)
+	c.awaitMembers(1, a)
 	wantReasons(t, a.view().Left, "2 died,")
 	a.send([]byte("alone"))
-	c.delivered(1, a)
+	c.awaitMessages(1, a)
 	check(t, a)
 }
 
@@ -510,8 +525,8 @@ func (w *watcher) state() (m cluster.Membership, q cluster.Quorum, lost bool) {
 	return m, q, lost
 }
 
-// quorum waits for a membership of n with quorum as of the same ring.
-func (c *Cluster) quorum(n int, quorate bool, all ...*watcher) {
+// awaitQuorum waits for a membership of n with quorum as of the same ring.
+func (c *Cluster) awaitQuorum(n int, quorate bool, all ...*watcher) {
 	c.Until(fmt.Sprintf("%d members, quorate %v", n, quorate), func() bool {
 		for _, w := range all {
 			m, q, _ := w.state()
@@ -553,7 +568,7 @@ func checkNode(t *testing.T, n cluster.NodeStatus, id cluster.NodeID, ring clust
 func watchOnly(t *testing.T, c *Cluster) {
 	e := c.engine(t, 1)
 	w := c.watch(t, e)
-	c.quorum(2, true, w)
+	c.awaitQuorum(2, true, w)
 	st, err := e.Status(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -579,7 +594,7 @@ func watchOnly(t *testing.T, c *Cluster) {
 func status(t *testing.T, c *Cluster) {
 	e := c.engine(t, 2)
 	w := c.watch(t, e)
-	c.quorum(3, true, w)
+	c.awaitQuorum(3, true, w)
 	look := func(members int) (st cluster.Status) {
 		t.Helper()
 		c.Until(fmt.Sprintf("a status with %d members", members), func() bool {
@@ -612,12 +627,12 @@ func status(t *testing.T, c *Cluster) {
 		return
 	}
 	c.Kill(3)
-	c.quorum(2, true, w)
+	c.awaitQuorum(2, true, w)
 	if st := look(2); st.Nodes[0].Incarnation != before.Nodes[0].Incarnation || st.Nodes[2].State != cluster.NodeDead {
 		t.Errorf("after a failure: %+v", st.Nodes)
 	}
 	c.Start(3)
-	c.quorum(3, true, w)
+	c.awaitQuorum(3, true, w)
 	if st := look(3); st.Nodes[2].Incarnation <= before.Ring.Seq ||
 		st.Nodes[0].Incarnation != before.Nodes[0].Incarnation {
 		t.Errorf("after it came back: %+v, before %+v", st.Nodes, before.Nodes)
@@ -629,7 +644,7 @@ func misuse(t *testing.T, c *Cluster) {
 		t.Error("a node that does not exist was opened")
 	}
 	a := c.open(t, 1, "haobox:misuse")
-	c.members(1, a)
+	c.awaitMembers(1, a)
 	if _, err := a.engine.Join("haobox:misuse", func(cluster.Event) {}); err == nil {
 		t.Error("joined a group twice")
 	}
@@ -654,44 +669,44 @@ func misuse(t *testing.T, c *Cluster) {
 }
 
 func nodeFails(t *testing.T, c *Cluster) {
-	all := c.three(t, "haobox:fail")
+	all := c.joinThree(t, "haobox:fail")
 	w := c.watch(t, all[0].engine)
-	c.quorum(3, true, w)
+	c.awaitQuorum(3, true, w)
 	c.Kill(3)
 	c.Until("Lost on the failed node", all[2].lost)
-	c.members(2, all[0], all[1])
+	c.awaitMembers(2, all[0], all[1])
 	wantReasons(t, all[0].view().Left, "3 failed,")
 	if err := all[2].group.Send([]byte("x")); err == nil {
 		t.Error("a message without an engine was taken")
 	}
-	c.quorum(2, true, w)
+	c.awaitQuorum(2, true, w)
 	if m, _, _ := w.state(); !cmp.Equal(m.Left, []cluster.NodeID{3}) || m.Ring != all[0].view().Ring {
 		t.Errorf("membership %+v, view of ring %v", m, all[0].view().Ring)
 	}
 	c.Start(3)
-	c.quorum(3, true, w)
+	c.awaitQuorum(3, true, w)
 	back := c.open(t, 3, "haobox:fail")
-	c.members(3, all[0], all[1], back)
+	c.awaitMembers(3, all[0], all[1], back)
 	wantReasons(t, all[0].view().Joined, "3 joined,")
 	check(t, append(all, back)...)
 }
 
 func failsUnderLoad(t *testing.T, c *Cluster) {
-	all := c.three(t, "haobox:load")
+	all := c.joinThree(t, "haobox:load")
 	const batch = 200
 	for k := range batch {
 		for _, r := range all {
 			r.send(fmt.Appendf(nil, "%s %d", r.name, k))
 		}
 	}
-	c.delivered(batch/4, all[0])
+	c.awaitMessages(batch/4, all[0])
 	c.Kill(3)
 	for k := range batch {
 		for _, r := range all[:2] {
 			r.send(fmt.Appendf(nil, "%s late %d", r.name, k))
 		}
 	}
-	c.members(2, all[0], all[1])
+	c.awaitMembers(2, all[0], all[1])
 	count := func(r *recorder) int {
 		n := 0
 		for _, m := range r.messages() {
@@ -702,15 +717,16 @@ func failsUnderLoad(t *testing.T, c *Cluster) {
 		return n
 	}
 	c.Until("all messages of the survivors", func() bool {
+		// Each of the two survivors has sent two batches.
 		return count(all[0]) == 4*batch && count(all[1]) == 4*batch
 	})
 	check(t, all...)
 }
 
 func nodeStops(t *testing.T, c *Cluster) {
-	all := c.three(t, "haobox:stop")
+	all := c.joinThree(t, "haobox:stop")
 	c.Stop(2)
-	c.members(2, all[0], all[2])
+	c.awaitMembers(2, all[0], all[2])
 	wantReasons(t, all[0].view().Left, "2 died,")
 	c.Until("Lost on the stopped node", all[1].lost)
 	check(t, all...)
@@ -719,13 +735,13 @@ func nodeStops(t *testing.T, c *Cluster) {
 func quorumLost(t *testing.T, c *Cluster) {
 	a := c.open(t, 1, "haobox:quorum")
 	w := c.watch(t, a.engine)
-	c.quorum(3, true, w)
+	c.awaitQuorum(3, true, w)
 	c.Kill(2)
-	c.quorum(2, true, w)
+	c.awaitQuorum(2, true, w)
 	c.Kill(3)
-	c.quorum(1, false, w)
+	c.awaitQuorum(1, false, w)
 	c.Start(2)
-	c.quorum(2, true, w)
+	c.awaitQuorum(2, true, w)
 	rings := map[cluster.RingID]bool{}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -742,9 +758,9 @@ func quorumLost(t *testing.T, c *Cluster) {
 func twoNode(t *testing.T, c *Cluster) {
 	e := c.engine(t, 1)
 	w := c.watch(t, e)
-	c.quorum(2, true, w)
+	c.awaitQuorum(2, true, w)
 	c.Kill(2)
-	c.quorum(1, true, w)
+	c.awaitQuorum(1, true, w)
 	st, err := e.Status(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -757,14 +773,14 @@ func twoNode(t *testing.T, c *Cluster) {
 
 // frozen checks that a node that was declared failed comes back, and is told so.
 func frozen(t *testing.T, c *Cluster) {
-	all := c.three(t, "haobox:frozen")
+	all := c.joinThree(t, "haobox:frozen")
 	c.Freeze(1)
-	c.members(2, all[1], all[2])
+	c.awaitMembers(2, all[1], all[2])
 	all[1].send([]byte("while you were away"))
-	c.delivered(1, all[1], all[2])
+	c.awaitMessages(1, all[1], all[2])
 	c.Thaw(1)
-	c.members(3, all[1], all[2])
-	// Its last view had three members, too.
+	c.awaitMembers(3, all[1], all[2])
+	// The frozen node's last view had three members too, so only the ring shows that it has caught up.
 	c.Until("the frozen node has the view of the others", func() bool {
 		return all[0].view().Ring == all[1].view().Ring && !all[0].view().Transitional
 	})
@@ -779,18 +795,20 @@ func frozen(t *testing.T, c *Cluster) {
 		t.Errorf("the frozen node saw %q leave", left)
 	}
 	all[0].send([]byte("back"))
-	c.delivered(1, all[0])
+	c.awaitMessages(1, all[0])
 	check(t, all...)
 }
 
 // machine is a replicated list: a hash of all commands in their order, and
 // their number.
 type machine struct {
-	replica          *cluster.Replica
-	sum              [32]byte
-	count            int
+	replica *cluster.Replica
+	sum     [32]byte
+	count   int
+	// restored counts the snapshots that it has got, and voided those of them that replaced a state of its own.
 	restored, voided int
-	current          bool
+	// current says that its state is that of the group.
+	current bool
 }
 
 func (m *machine) Apply(from cluster.Member, command []byte) {
@@ -825,7 +843,8 @@ func (c *Cluster) replica(t *testing.T, id cluster.NodeID) *replicated {
 	p := &replicated{recorder: &recorder{}, m: &machine{}}
 	p.hook = p.step
 	c.join(t, p.recorder, id, "haobox:state")
-	// Quorum comes from another source; Step is for one at a time.
+	// The replica also needs the events about quorum, which only a watch delivers. The lock keeps them from running
+	// Step at the same time as the events of the group.
 	if _, err := p.engine.Watch(func(ev cluster.Event) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -868,8 +887,8 @@ func (p *replicated) state() (machine, bool) {
 	return *p.m, p.m.current
 }
 
-// same waits until all have the same current state with n commands.
-func (c *Cluster) same(n int, all ...*replicated) {
+// awaitSameState waits until all have the same current state with n commands.
+func (c *Cluster) awaitSameState(n int, all ...*replicated) {
 	c.Until(fmt.Sprintf("the same state of %d commands", n), func() bool {
 		first, _ := all[0].state()
 		for _, p := range all {
@@ -885,23 +904,23 @@ func (c *Cluster) same(n int, all ...*replicated) {
 
 func stateTransfer(t *testing.T, c *Cluster) {
 	a := c.replica(t, 1)
-	c.same(0, a)
+	c.awaitSameState(0, a)
 	for i := range 50 {
 		a.command(fmt.Sprint("early ", i))
 	}
-	c.same(50, a)
+	c.awaitSameState(50, a)
 	// Commands go on while others join.
 	b := c.replica(t, 2)
 	for i := range 50 {
 		a.command(fmt.Sprint("during ", i))
 	}
-	c.same(100, a, b)
+	c.awaitSameState(100, a, b)
 	d := c.replica(t, 3)
 	for i := range 50 {
 		b.command(fmt.Sprint("more ", i))
 		a.command(fmt.Sprint("and ", i))
 	}
-	c.same(200, a, b, d)
+	c.awaitSameState(200, a, b, d)
 	if m, _ := d.state(); m.restored != 1 || m.voided != 0 {
 		t.Errorf("restored %d times, voided %d", m.restored, m.voided)
 	}
@@ -909,9 +928,9 @@ func stateTransfer(t *testing.T, c *Cluster) {
 	if err := a.group.Leave(); err != nil {
 		t.Error(err)
 	}
-	c.members(2, b.recorder, d.recorder)
+	c.awaitMembers(2, b.recorder, d.recorder)
 	d.command("after")
-	c.same(201, b, d)
+	c.awaitSameState(201, b, d)
 	if m, _ := b.state(); m.restored != 1 {
 		t.Errorf("restored %d times", m.restored)
 	}
@@ -920,22 +939,22 @@ func stateTransfer(t *testing.T, c *Cluster) {
 // partition checks that the side with quorum is right, and the other takes its state.
 func partition(t *testing.T, c *Cluster) {
 	a, b, d := c.replica(t, 1), c.replica(t, 2), c.replica(t, 3)
-	c.same(0, a, b, d)
+	c.awaitSameState(0, a, b, d)
 	a.command("together")
-	c.same(1, a, b, d)
+	c.awaitSameState(1, a, b, d)
 	w := c.watch(t, b.engine)
 	c.Cut(1)
-	c.members(1, a.recorder)
-	c.members(2, b.recorder, d.recorder)
-	c.quorum(2, true, w)
+	c.awaitMembers(1, a.recorder)
+	c.awaitMembers(2, b.recorder, d.recorder)
+	c.awaitQuorum(2, true, w)
 	a.command("stale one")
 	a.command("stale two")
 	b.command("right")
-	c.same(2, b, d)
+	c.awaitSameState(2, b, d)
 	c.Until("the stale side's own commands", func() bool { m, _ := a.state(); return m.count == 3 })
 	c.Heal(1)
-	c.members(3, a.recorder, b.recorder, d.recorder)
-	c.same(2, a, b, d)
+	c.awaitMembers(3, a.recorder, b.recorder, d.recorder)
+	c.awaitSameState(2, a, b, d)
 	if m, _ := a.state(); m.voided != 1 {
 		t.Errorf("the stale side was told %d times", m.voided)
 	}
@@ -943,5 +962,5 @@ func partition(t *testing.T, c *Cluster) {
 		t.Errorf("the right side was restored %d times", m.restored)
 	}
 	a.command("again together")
-	c.same(3, a, b, d)
+	c.awaitSameState(3, a, b, d)
 }

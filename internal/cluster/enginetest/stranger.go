@@ -7,9 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Stranger is a process in a group of replicas whose state and commands are of
-// another kind than the others': that of another version. Safe for concurrent
-// use.
+// Stranger plays a process of another release in a group of replicas. It follows the replication protocol, but the
+// test chooses its snapshot and its commands, and it ignores those of the others. It is safe for concurrent use.
 type Stranger struct {
 	t        testing.TB
 	group    cluster.Group
@@ -20,9 +19,10 @@ type Stranger struct {
 	replica *cluster.Replica
 	// early are events from before there was a replica.
 	early []cluster.Event
+	// ended says that it has left the group, or lost the engine.
 	ended bool
-	// compared says that the replica has just asked for a checksum.
-	compared bool
+	// askedForSum says that the replica has called Sum in the present step, because the members compare their states.
+	askedForSum bool
 }
 
 // NewStranger joins a group. snapshot is what it gives to members that take over its state.
@@ -67,15 +67,17 @@ func (s *Stranger) event(ev cluster.Event) {
 	s.step(ev)
 }
 
-// step needs the lock.
+// step gives an event to the replica, and sends what that returns. The caller holds s.mu.
 func (s *Stranger) step(ev cluster.Event) {
 	if _, lost := ev.(cluster.Lost); lost {
 		s.ended = true
 		return
 	}
 	send, err := s.replica.Step(ev)
-	if s.compared { // it gives no answer, so that no state is replaced for differing from its own
-		s.compared, send = false, nil
+	// The stranger withholds its checksum, so that the comparison never ends. Otherwise a member's state might be
+	// replaced for differing from the stranger's.
+	if s.askedForSum {
+		s.askedForSum, send = false, nil
 	}
 	for _, b := range send {
 		if err == nil {
@@ -87,8 +89,7 @@ func (s *Stranger) step(ev cluster.Event) {
 	}
 }
 
-// Members is how many processes are in the group, 0 while its state is not that of
-// the others.
+// Members returns how many processes are in the group, or 0 while the stranger's replica is not up to date.
 func (s *Stranger) Members() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -133,7 +134,8 @@ func (stateOf) Refused() []byte                  { return nil }
 func (stateOf) Agreed(cluster.Agreement)         {}
 func (stateOf) Differed([]cluster.Member)        {}
 
+// Sum is called from within step, so s.mu is held.
 func (m stateOf) Sum() uint64 {
-	m.s.compared = true
+	m.s.askedForSum = true
 	return 0
 }

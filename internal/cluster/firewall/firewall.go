@@ -50,7 +50,7 @@ func With(ctx context.Context, env platform.Env, do func(*firewalld.Conn)) error
 	return c.Err()
 }
 
-// Link is an address in a network of this machine.
+// Link is a way into this machine: one of its networks, and the destination address in it.
 type Link struct {
 	host.Network
 	To netip.Addr
@@ -75,12 +75,12 @@ func (l Link) Nearby(port string) firewalld.Traffic {
 // Anywhere returns the traffic to a port from all senders.
 func (l Link) Anywhere(port string) firewalld.Traffic {
 	t := l.Nearby(port)
-	t.From = netip.PrefixFrom(l.To, 0)
+	t.From = netip.PrefixFrom(l.To, 0) // With 0 bits, it has all addresses of that family.
 	return t
 }
 
-// MetricsTraffic returns the traffic of those who may read the metrics. Clients outside this node's networks are
-// expected on own, its links in the cluster.
+// MetricsTraffic returns the traffic of the clients that may read the metrics. own are the links on which the other
+// nodes reach this one. Clients outside this node's networks are expected on those too.
 func MetricsTraffic(m *config.Metrics, own []Link) (all []firewalld.Traffic) {
 	port := fmt.Sprintf("%d/tcp", m.Port)
 	if len(m.Allow) == 0 { // Everybody may read them. firewalld may put the own network into another zone.
@@ -108,11 +108,13 @@ func MetricsTraffic(m *config.Metrics, own []Link) (all []firewalld.Traffic) {
 
 // Nodes says how the other nodes reach this one.
 type Nodes struct {
+	// Own has this node's addresses in the cluster, and Peers those of the other nodes.
 	Own   []Link
 	Peers []netip.Addr
 }
 
-// Resolve finds the nodes with some names or addresses, this one among them. It ignores a name that has no address.
+// Resolve looks up the names or addresses of nodes, and sorts them into this machine's own and those of its peers. It
+// ignores a name that has no address.
 func Resolve(ctx context.Context, env platform.Env, names ...string) (n Nodes) {
 	networks := host.Networks()
 	for _, name := range names {
@@ -204,7 +206,8 @@ func Describe(rules []firewalld.Rule) string {
 	return strings.Join(ports, ", ") + " in zone " + strings.Join(zones, " and ")
 }
 
-// Check returns the rules that this node needs for the nodes with some names, as for Resolve, to reach some ports.
+// Check returns the rules that are missing for the other nodes to reach some ports of this one. names are as for
+// Resolve.
 func Check(ctx context.Context, env platform.Env, names, ports []string) (missing []firewalld.Rule, err error) {
 	err = With(ctx, env, func(c *firewalld.Conn) { missing = Resolve(ctx, env, names...).Missing(c, ports) })
 	if err != nil {
@@ -244,7 +247,7 @@ func ClosePort(ctx context.Context, env platform.Env, port string) error {
 // Close removes all rules that the cluster has added on this node, for itself and for its services.
 func Close(ctx context.Context, env platform.Env) error {
 	err := With(ctx, env, func(c *firewalld.Conn) {
-		c.Prune(ServicePriority, nil)
+		c.Prune(ServicePriority, nil) // nil keeps none of the rules.
 		c.Prune(ClusterPriority, nil)
 	})
 	if err != nil {

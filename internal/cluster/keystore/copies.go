@@ -1,4 +1,5 @@
-// This file keeps what haobox has overwritten, so that status can report it.
+// This file keeps what haobox has overwritten, so that "haobox status" can report it, and a person can get it back.
+// The copies are hidden files in the folder of the secrets.
 
 package keystore
 
@@ -29,7 +30,8 @@ type Copy struct {
 	Undone bool
 }
 
-// Path returns where the copy is. Only root can read it, and it goes with the secrets when the node is wiped.
+// Path returns where the copy is: the name is .REASON.KIND.NAME. Only root can read it, and it is removed with the
+// secrets when the node is wiped.
 func (c Copy) Path() string {
 	reason, kind := ".rejected.", secrets.File
 	if c.Undone {
@@ -43,20 +45,25 @@ func (c Copy) Path() string {
 	return fmt.Sprintf("%s/%s%s.%s", secrets.Dir, reason, kind, path.Base(c.Of))
 }
 
-// Copies returns the copies that status reports. One of a person's change counts until it is removed.
+// Copies returns the copies that status reports. Those of a person's change come first, and count until they are
+// removed. The others count only while they are recent.
 func (s Store) Copies() (copies []Copy) {
-	list, _ := s.Env.FS.ReadDir(secrets.Dir) // Many clusters have none.
+	list, _ := s.Env.FS.ReadDir(secrets.Dir) // Many clusters have no such folder.
 	for _, file := range list {
-		name := secrets.Dir + "/" + file.Name()
-		secret := secrets.Dir + "/" + strings.TrimPrefix(path.Ext(file.Name()), ".")
 		if !strings.HasPrefix(file.Name(), ".") {
 			continue
 		}
+		name := secrets.Dir + "/" + file.Name()
+		// The name of a copy lacks the folder of its original, so try each file that can have a copy. If it is a
+		// secret, its name follows the last dot, because such a name has no dots itself.
+		secret := secrets.Dir + "/" + strings.TrimPrefix(path.Ext(file.Name()), ".")
 		for _, of := range append(config.FenceFiles(), secrets.KeyPath, corosyncconf.Path, qnetd.Database, secret) {
-			if c := (Copy{Of: of, Undone: true}); c.Path() == name {
-				copies = slices.Insert(copies, 0, c)
-			} else if c := (Copy{Of: of}); c.Path() == name && s.isRecent(name) {
-				copies = append(copies, c)
+			undone, rejected := Copy{Of: of, Undone: true}, Copy{Of: of}
+			switch {
+			case undone.Path() == name:
+				copies = slices.Insert(copies, 0, undone)
+			case rejected.Path() == name && s.isRecent(name):
+				copies = append(copies, rejected)
 			}
 		}
 	}
@@ -90,9 +97,9 @@ func (s Store) keep(c Copy, content []byte) error {
 	return s.Env.FS.WriteFile(c.Path(), content, 0o600)
 }
 
-// dropCopies removes the copies of a file that gets a new value. That settles the matter, and they may hold a secret.
+// dropCopies removes the copies of a file that gets a new value. They need no report then, and may hold a secret.
 func (s Store) dropCopies(of string) error {
-	rejectedErr := s.write(Copy{Of: of}.Path(), nil, 0)
+	rejectedErr := s.write(Copy{Of: of}.Path(), nil, 0) // Without a text, write removes the file.
 	undoneErr := s.write(Copy{Of: of, Undone: true}.Path(), nil, 0)
 	return cmp.Or(rejectedErr, undoneErr)
 }

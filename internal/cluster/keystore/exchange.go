@@ -44,6 +44,7 @@ func (s State) Entries() []secrets.Entry { return append(s.Record.Of(), s.Found.
 // could be read.
 func (s Store) State(conf *config.Config) (state State, err error) {
 	state.Record, err = secrets.Load(s.Env.FS)
+	// A key file counts as found only if the cluster manages corosync's key.
 	state.Found = slices.DeleteFunc(secrets.Unrecorded(s.Env.FS, state.Record), func(e secrets.Entry) bool {
 		return e.Kind == secrets.Key && s.key(conf) == nil
 	})
@@ -66,11 +67,11 @@ func (s Store) key(conf *config.Config) []byte {
 	return localnode.SecretKey(s.Env, conf)
 }
 
-// Share is the handler of Share.
+// Share handles the operation of the same name: it merges the record that another member has sent.
 func (s Store) Share(ctx context.Context, theirs secrets.Record) (State, error) {
 	conf, err := localnode.RunningConfig(s.Env)
 	if err == nil {
-		err = s.Enter(ctx, conf.Name)
+		err = s.Enter(ctx, conf.Name) // That drops what was recorded in another cluster.
 	}
 	if err != nil {
 		return State{}, err
@@ -79,7 +80,8 @@ func (s Store) Share(ctx context.Context, theirs secrets.Record) (State, error) 
 	return s.merge(ctx, conf, []State{{Record: theirs}}, adopt)
 }
 
-// merge takes what other nodes have. With adopt, they are all that have answered, and have listed their files.
+// merge merges the records of other nodes into this node's, and returns the resulting state. With adopt, it also
+// records the files that people have placed or edited. others must then have the full State of every member.
 func (s Store) merge(ctx context.Context, conf *config.Config, others []State, adopt bool) (State, error) {
 	by := s.Origin(ctx, "haobox")
 	err := s.Update(ctx, func(r *secrets.Record) error {
@@ -92,7 +94,8 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 			r.Merge(o.Record, used, key)
 			found, edits = append(found, o.Found), append(edits, o.Edited)
 		}
-		// A fault in ricci's folder must not hold up a password. "haobox security trust" reports it.
+		// The record also carries the revocations of console clients, which Sync carries out. Its failure must not
+		// hold up the secrets, and "haobox security trust" reports it.
 		_ = (&truststore.Clients{FS: s.Env.FS}).Sync(r, conf, by)
 		// Adopt records the files that no entry covers yet, and AdoptEdits the edits that all members have.
 		if adopt {
@@ -109,8 +112,10 @@ func (s Store) merge(ctx context.Context, conf *config.Config, others []State, a
 	return s.State(conf)
 }
 
-// Exchange gives the members what this node has, and takes what they have. A member that fails is no error.
+// Exchange gives the members what this node has, and takes what they have. The failure of a member is not an error,
+// and shows in the Survey.
 func (s Store) Exchange(ctx context.Context, conf *config.Config) (Survey, error) {
+	// The members authenticate each other with the key. If that is lost, say so, and not that there is none.
 	_, err := secrets.ReadFile(s.Env.FS, secrets.KeyPath)
 	if errors.Is(err, secrets.ErrLost) {
 		return nil, err

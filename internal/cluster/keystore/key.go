@@ -1,4 +1,6 @@
-// This file has what is special about corosync's key. No exchange can bring it, because that needs the key.
+// This file has what is special about corosync's key. The record is the list of the keys and secrets that all nodes
+// share, and each new value in it is a generation. The nodes exchange their records, but a node cannot get this key
+// in that way, because the exchange itself needs the key.
 
 package keystore
 
@@ -16,6 +18,7 @@ import (
 func (s Store) SetKey(ctx context.Context, key []byte, by secrets.Origin) error {
 	return s.Update(ctx, func(r *secrets.Record) error {
 		if bytes.Equal(r.Get(secrets.KeyID).Value, key) {
+			// Update reports a file that it cannot write only for a new value, so it is written here.
 			return s.write(secrets.KeyPath, key, secrets.KeyID.Mode())
 		}
 		r.Set(secrets.KeyID, key, by)
@@ -23,9 +26,10 @@ func (s Store) SetKey(ctx context.Context, key []byte, by secrets.Origin) error 
 	})
 }
 
-// ReleaseKey takes the key out of the record if the administrator has taken charge of it.
+// ReleaseKey takes the key out of this node's record if the administrator has taken charge of it, as by naming a key
+// file in cluster.conf. The file stays.
 func (s Store) ReleaseKey(ctx context.Context, conf *config.Config) error {
-	r, err := secrets.Load(s.Env.FS)
+	r, err := secrets.Load(s.Env.FS) // After an error, r has no entries, so the error is returned below.
 	if !r.Get(secrets.KeyID).Exists() || localnode.ManagesKey(s.Env, conf) {
 		return err
 	}

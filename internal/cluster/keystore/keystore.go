@@ -3,7 +3,9 @@
 //
 // The record has an entry with the value of each key and secret, and each entry has a file from which programs read
 // it. Each new value is a new "generation". A file that differs from its entry is either an "edit", which a person has
-// made and which stays, or damage, which is repaired. What a repair overwrites is kept as a Copy.
+// made and which stays, or damage, which is repaired. What a repair overwrites is kept as a Copy. A value is "adopted"
+// if it was found in the nodes' files, and not given to a command. An entry is "lost" if this node has no intact copy
+// of its value.
 package keystore
 
 import (
@@ -30,8 +32,9 @@ const (
 	lockEvery = 10 * time.Millisecond
 )
 
-// copies are the files of the record, in the order in which they are written.
-var copies = []string{secrets.RecordPath, secrets.IndexPath}
+// recordFiles store the record, and are written in this order. The first has all of it. The second is an index on
+// /var, without the values, which shows if the first is lost or old.
+var recordFiles = []string{secrets.RecordPath, secrets.IndexPath}
 
 // Store is the record of this node. Any process of root may use it at any time, and it needs no daemon.
 type Store struct {
@@ -59,19 +62,19 @@ func (s Store) Update(ctx context.Context, change func(*secrets.Record) error) e
 	if err != nil {
 		return fmt.Errorf("read the record of keys and secrets: %w", err)
 	}
-	r, stale := before, s.staleCopies(before)
+	r, stale := before, s.staleRecordFiles(before)
 	if err := change(&r); err != nil {
 		return err
 	}
-	repairs, unwritten := s.writeFiles(before, r, secrets.Secret, secrets.File)
+	repairs, secretsErr := s.writeFiles(before, r, secrets.Secret, secrets.File)
 	if err := s.save(r); err != nil {
 		return err
 	}
-	ofKey, err := s.writeFiles(before, r, secrets.Key)
-	repairs = append(repairs, ofKey...)
-	err = cmp.Or(unwritten, err)
+	keyRepairs, keyErr := s.writeFiles(before, r, secrets.Key)
+	repairs = append(repairs, keyRepairs...)
+	err = cmp.Or(secretsErr, keyErr)
 	for _, file := range stale {
-		if !slices.Contains(s.staleCopies(r), file) {
+		if !slices.Contains(s.staleRecordFiles(r), file) {
 			repairs = append(repairs, "repaired the record "+file+", which was missing, damaged or old")
 		}
 	}
@@ -109,6 +112,7 @@ func (s Store) Reset(ctx context.Context) error {
 // as if a person had placed them. The entry of the key stays too, because each boot checks it.
 func (s Store) Enter(ctx context.Context, cluster string) error {
 	old, err := secrets.Load(s.Env.FS)
+	// After an error, old has what could be read. If that is of another cluster, Repair runs into the error again.
 	if !old.Foreign(cluster) {
 		return err
 	}
@@ -125,7 +129,7 @@ func (s Store) Enter(ctx context.Context, cluster string) error {
 	})
 }
 
-// Origin returns that of a change that somebody makes now, on this node.
+// Origin describes a change that is made now, on this node. by names who makes it.
 func (s Store) Origin(ctx context.Context, by string) secrets.Origin {
 	o := secrets.Origin{Time: s.Env.Clock.Now().UTC(), By: by}
 	if conf, err := localnode.RunningConfig(s.Env); err == nil {
@@ -143,7 +147,8 @@ func (s Store) Note(r *secrets.Record, by secrets.Origin, text string) {
 	r.Log(n)
 }
 
-// Log is Note for something that has already happened, so a gap in the history is no failure.
+// Log saves a line in the history about something that has already happened. It ignores errors, because a gap in the
+// history must not make that look like a failure.
 func (s Store) Log(ctx context.Context, by, text string) {
 	origin := s.Origin(ctx, by)
 	_ = s.Update(ctx, func(r *secrets.Record) error {
@@ -158,7 +163,7 @@ type Fault struct{ Text, Remedy string }
 // Faults compares the files of this node with r.
 func (s Store) Faults(r secrets.Record) (faults []Fault) {
 	const unwritable = "check that its file system is writable and not full; it will then be repaired automatically"
-	for _, file := range s.staleCopies(r) {
+	for _, file := range s.staleRecordFiles(r) {
 		faults = append(faults, Fault{"the record " + file + " is missing, damaged or old", unwritable})
 	}
 	for _, e := range r.Entries {
@@ -196,13 +201,14 @@ func (s Store) makeDir() error {
 	return s.Env.FS.MkdirAll(secrets.Dir, 0o700)
 }
 
+// lock takes the writers' lock, which is on the folder of the secrets. It tries at least once, even if ctx has ended.
 func (s Store) lock(ctx context.Context) (unlock func(), err error) {
 	files := s.Env.FS
 	err = s.makeDir()
 	if err != nil {
 		return nil, err
 	}
-	if info, err := files.Stat(secrets.Dir); err == nil && info.Mode().Perm() != 0o700 { // A person has made it.
+	if info, err := files.Stat(secrets.Dir); err == nil && info.Mode().Perm() != 0o700 { // It was made by hand.
 		if err := os.Chmod(files.Path(secrets.Dir), 0o700); err != nil {
 			return nil, err
 		}
@@ -216,7 +222,7 @@ func (s Store) lock(ctx context.Context) (unlock func(), err error) {
 	return unlock, err
 }
 
-// content returns what a copy of the record must have. An empty record has no files.
+// content returns what one of the recordFiles must have. An empty record has no files.
 func content(r secrets.Record, file string) []byte {
 	if len(r.Entries) == 0 && len(r.History) == 0 {
 		return nil
@@ -224,15 +230,17 @@ func content(r secrets.Record, file string) []byte {
 	return r.Encode(file)
 }
 
-func (s Store) staleCopies(r secrets.Record) []string {
-	return slices.DeleteFunc(slices.Clone(copies), func(file string) bool {
+// staleRecordFiles returns the recordFiles that do not match r.
+func (s Store) staleRecordFiles(r secrets.Record) []string {
+	return slices.DeleteFunc(slices.Clone(recordFiles), func(file string) bool {
 		text, _ := s.Env.FS.ReadFile(file) // One that cannot be read differs.
 		return bytes.Equal(text, content(r, file))
 	})
 }
 
+// save writes r to the recordFiles. A failure to write the index is not an error.
 func (s Store) save(r secrets.Record) error {
-	for _, file := range s.staleCopies(r) {
+	for _, file := range s.staleRecordFiles(r) {
 		err := s.write(file, content(r, file), 0o600)
 		if err != nil && file == secrets.RecordPath { // A full /var must not stop the change of a password.
 			return fmt.Errorf("write the record of keys and secrets: %w", err)
@@ -347,7 +355,9 @@ func (s Store) repair(e secrets.Entry, found []byte, byPerson bool) (line string
 	if s.write(e.Path(), e.Value, e.Mode()) != nil {
 		return ""
 	}
-	_ = s.keep(kept, nil) // Status also reports a repair that had nothing to keep.
+	// Status learns of a repair from its Copy, so make an empty one if there was nothing to keep. This does not
+	// overwrite a Copy that exists.
+	_ = s.keep(kept, nil)
 	return line
 }
 

@@ -37,7 +37,8 @@ type Mark struct {
 	Retired []KeyID
 	// History has the last files that were active with quorum, the oldest first.
 	History []File
-	// Nodes is NodesOf the file. Only the mark on the quorum disk has it, and otherwise it is 0.
+	// Nodes is a checksum of the file's list of nodes (see NodesOf). Only the mark on the quorum disk has it, and
+	// otherwise it is 0.
 	Nodes uint32
 }
 
@@ -72,7 +73,7 @@ func (m Mark) Compare(other Mark) Relation {
 		return Behind
 	case a.Version > b.Version:
 		return Ahead
-	case other.outranks(m):
+	case other.outranks(m): // From here on, the versions are equal and the contents differ.
 		return Behind
 	case m.outranks(other):
 		return Ahead
@@ -101,7 +102,8 @@ func (m Mark) outranks(other Mark) bool {
 	return !other.Had(other.File) || replacedIt
 }
 
-// ReplacedKeyOf reports whether the cluster of m has replaced the key that other uses.
+// ReplacedKeyOf reports whether the cluster of m has replaced the key that other uses. If each side has retired the
+// key of the other, neither counts as the newer one.
 func (m Mark) ReplacedKeyOf(other Mark) bool {
 	return slices.Contains(m.Retired, other.Key) && !slices.Contains(other.Retired, m.Key)
 }
@@ -142,10 +144,11 @@ var ErrMalformed = errors.New("malformed configuration history")
 type markHead struct {
 	File             File
 	Key              KeyID
-	Retired, History uint8
+	Retired, History uint8 // the lengths of the two lists
 }
 
-// Encode returns at most 466 bytes.
+// Encode returns the binary form of m. Its lists must be within maxRetired and maxHistory, as a Record keeps them. The
+// result then has at most 466 bytes.
 func (m Mark) Encode() (b []byte) {
 	head := markHead{m.File, m.Key, uint8(len(m.Retired)), uint8(len(m.History))}
 	for _, part := range []any{head, m.Retired, m.History} {

@@ -1,3 +1,7 @@
+// This file saves the lineage of a cluster: the versions of cluster.conf (File), the keys and the addresses with which
+// it has had quorum. A Mark is a summary of that, which nodes exchange. It lets a node that was away, or was restored
+// from a snapshot, find out that it is out of date.
+
 package lineage
 
 import (
@@ -34,7 +38,8 @@ type Record struct {
 	Evidence *Evidence `json:"evidence,omitempty"`
 }
 
-// Key has what it takes to tell a node that its key has been replaced. It does not have corosync's key.
+// Key is what the record keeps of one of corosync's keys: two values that are derived from it, and not the key itself.
+// They are enough to answer a node that still uses that key, and to tell it that the key has been replaced.
 type Key struct {
 	// Packet encrypts the answer, and Proof shows that it comes from the cluster.
 	Packet [sha256.Size]byte `json:"packet"`
@@ -88,8 +93,8 @@ func (r *Record) Mark(file File, key Key) Mark {
 	return m
 }
 
-// Retired returns the keys that the cluster has replaced, except the one in use. A key that has never had quorum
-// replaces none: it may be a damaged one.
+// Retired returns the keys that the cluster has replaced, except the one in use. The last of r.Keys is never among
+// them, even if this node uses another key: that one has not had quorum yet, and may just be damaged.
 func (r *Record) Retired(inUse Key) []Key {
 	return without(r.Keys[:max(len(r.Keys)-1, 0)], inUse)
 }
@@ -107,20 +112,22 @@ func (r *Record) Add(conf *config.Config, key Key, port int) {
 // Inherit merges the record of another node into r. file is the cluster.conf that both use. Files with a higher
 // version are dropped from the history.
 func (r *Record) Inherit(file File, other Record) {
-	history := slices.DeleteFunc(slices.Clone(r.History), Mark{History: other.History}.Had)
+	inOther := func(f File) bool { return slices.Contains(other.History, f) }
+	history := slices.DeleteFunc(slices.Clone(r.History), inOther)
 	history = slices.DeleteFunc(append(history, other.History...), func(f File) bool {
 		return f.Version > file.Version
 	})
 	slices.SortStableFunc(history, func(a, b File) int { return cmp.Compare(a.Version, b.Version) })
 	for _, k := range other.Keys {
-		r.Keys = append(without(r.Keys, k), k)
+		r.Keys = append(without(r.Keys, k), k) // A known key moves to the end.
 	}
 	for _, e := range other.Endpoints {
 		if !slices.ContainsFunc(r.Endpoints, func(o Endpoint) bool { return o.Host == e.Host && o.Port == e.Port }) {
 			r.Endpoints = append(r.Endpoints, e)
 		}
 	}
-	r.History, r.Keys = newest(history, maxHistory), newest(r.Keys, maxRetired+1)
+	r.History = newest(history, maxHistory)
+	r.Keys = newest(r.Keys, maxRetired+1) // The last key is not retired.
 	r.Endpoints = newest(r.Endpoints, maxEndpoints)
 }
 

@@ -24,15 +24,15 @@ type Tolerance uint8
 const (
 	// Valid lets no fault through.
 	Valid Tolerance = iota
-	// Startable lets the faults of single services through. A node that boots must not stay away
-	// from its cluster for them.
+	// Startable refuses only fatal faults, and lets those of single services through. They must not keep a node that
+	// boots out of its cluster.
 	Startable
-	// Running lets all faults through. What runs already was let through by somebody, and daemons
-	// ignore what they do not know.
+	// Running only parses the file, and lets all other faults through. A configuration that is in use was accepted
+	// when it was activated, and daemons ignore what they do not know.
 	Running
 )
 
-// ReadConfig reads a configuration file.
+// ReadConfig reads a configuration file, and validates it as far as tolerance says. All its errors wrap ErrConfig.
 func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Config, error) {
 	b, err := env.FS.ReadFile(file)
 	switch {

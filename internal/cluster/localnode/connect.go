@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file connects commands to the engine of this node.
+// This file connects commands to the cluster engine of this node, which is corosync or the embedded one. cman is the
+// cluster manager of RHEL 6, whose error texts are kept.
 
 package localnode
 
@@ -62,8 +63,8 @@ func isNotRunning(err error) bool {
 	return errors.Is(err, cluster.ErrNotRunning) || errors.Is(err, corosync.ErrNotRunning)
 }
 
-// Connect opens the engine for a command. It only observes the embedded engine, so that no node becomes a member
-// by being asked about. The error is a *ConnectError.
+// Connect opens the engine for a command. It opens the embedded engine only as an observer, so that a
+// command never makes this node a member. The error is a *ConnectError.
 func Connect(ctx context.Context, env platform.Env) (cluster.Engine, error) {
 	e, err := StackOf(env).Inspect(ctx, CallLimit)
 	if err != nil {

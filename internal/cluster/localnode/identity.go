@@ -52,19 +52,20 @@ func Compare(
 }
 
 // Match compares the corosync that runs on this node with conf, which may be nil. Where none
-// runs, and on the embedded engine, nothing differs.
+// runs, and on the embedded engine, nothing differs. access says how to connect to corosync.
 func Match(
-	ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+	ctx context.Context, env platform.Env, conf *config.Config, access corosync.Config,
 ) (m corosyncconf.Match, err error) {
-	return StackOf(env).match(ctx, conf, config)
+	return StackOf(env).match(ctx, conf, access)
 }
 
-// Fit is Match for the configuration that a daemon would work with, and returns that one too.
-// It is conf, unless corosync was never accepted and fits the file instead: then somebody has
-// corrected the file after a refusal.
-func Fit(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config,
+// Fit is like Match, but also returns the configuration that a daemon would work with. Usually that is conf. But if
+// the daemons have refused this corosync because it differs from conf, somebody may have corrected cluster.conf since.
+// Fit returns that file if it matches.
+func Fit(
+	ctx context.Context, env platform.Env, conf *config.Config, access corosync.Config,
 ) (*config.Config, corosyncconf.Match, error) {
-	m, err := Match(ctx, env, conf, config)
+	m, err := Match(ctx, env, conf, access)
 	if err != nil {
 		return conf, m, err
 	}
@@ -72,21 +73,22 @@ func Fit(ctx context.Context, env platform.Env, conf *config.Config, config coro
 	if !refused {
 		return conf, m, nil
 	}
+	// conf is not nil here, because it has differences. If the file is unusable, the refusal of conf stands.
 	file, err := ReadConfig(env, File(env), Startable)
 	if err != nil || bytes.Equal(file.Doc.Bytes(), conf.Doc.Bytes()) {
 		return conf, m, nil
 	}
-	if other, err := Match(ctx, env, file, config); err == nil && len(other.Differences) == 0 {
+	if other, err := Match(ctx, env, file, access); err == nil && len(other.Differences) == 0 {
 		return file, other, nil
 	}
 	return conf, m, nil
 }
 
 // CheckIdentity returns an error if conf would take a member of corosync for another machine.
-func CheckIdentity(ctx context.Context, env platform.Env, conf *config.Config, config corosync.Config) error {
-	m, err := Match(ctx, env, conf, config)
+func CheckIdentity(ctx context.Context, env platform.Env, conf *config.Config, access corosync.Config) error {
+	m, err := Match(ctx, env, conf, access)
 	if err != nil {
 		return err
 	}
-	return m.Change()
+	return m.Change() // Minor differences are not an error.
 }

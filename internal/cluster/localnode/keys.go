@@ -16,10 +16,11 @@ import (
 // passwordRounds makes it slow to guess a password from a recorded packet.
 const passwordRounds = 100_000
 
-// DeriveKey returns the key that haobox derives from corosync's key, which may be public.
+// DeriveKey returns the key that haobox derives from corosync's key. The result is only as secret as that key, which
+// in a cluster without a key file is made from the cluster's name.
 func DeriveKey(corosyncKey []byte) [sha256.Size]byte {
-	// HMAC adds the same zeros. A key file that was cut short must not end the process in FIPS 140-only mode:
-	// corosyncconf.CheckKey reports it.
+	// In FIPS 140-only mode, hmac.New panics on a short key, such as a truncated key file. Padding avoids that and
+	// does not change the result, because HMAC pads with zeros itself. corosyncconf.CheckKey reports such a file.
 	padded := make([]byte, max(len(corosyncKey), sha256.BlockSize))
 	copy(padded, corosyncKey)
 	mac := hmac.New(sha256.New, padded)
@@ -27,14 +28,15 @@ func DeriveKey(corosyncKey []byte) [sha256.Size]byte {
 	return [sha256.Size]byte(mac.Sum(nil))
 }
 
-// PasswordKeys returns one key for each password that is written in conf, sorted by password. salt is the
-// result of DeriveKey. Each key costs time on purpose.
+// PasswordKeys returns one key for each password that is written in conf, sorted by password. In a cluster without a
+// key file, the nodes authenticate each other with these. salt is the result of DeriveKey. Deriving a key is slow on
+// purpose.
 func PasswordKeys(salt [sha256.Size]byte, conf *config.Config) (keys [][sha256.Size]byte) {
 	passwords := map[string]bool{}
 	var collect func(e *xmldoc.Element)
 	collect = func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
-			_, named := secrets.Named(a.Value)
+			_, named := secrets.Named(a.Value) // The value only refers to a secret that is stored elsewhere.
 			writtenOut := !named && a.Value != ""
 			if writtenOut && config.Password(e.Name, a.Name) {
 				passwords[a.Value] = true

@@ -68,22 +68,28 @@ func DisplayName(ctx context.Context, env platform.Env, conf *config.Config) str
 // Names holds the names and addresses that identify the local node in the
 // configuration.
 type Names struct {
-	// Wanted is the name of -n or CMAN_NODENAME; "" means none.
+	// Wanted is the name that the user has given with the option -n or with CMAN_NODENAME, or "".
 	Wanted string
 	// Host is the kernel's name of this machine.
 	Host string
 	// Local are the addresses of this machine.
 	Local []netip.Addr
-	// Reverse resolves an address to names, Lookup a name to addresses; both
-	// may fail.
+	// Reverse resolves an address to names, and Lookup a name to addresses. Both return nil after a failure. Resolves
+	// needs only Local and Lookup.
 	Reverse func(netip.Addr) []string
 	Lookup  func(string) []netip.Addr
 }
 
-// FindLocal returns the name under which a machine would join a cluster. It follows the order of
-// cman(5): exactly; without domain; by the short part of a configured name; by
-// the names of the local addresses; by the addresses as text; by what the
-// configured names resolve to.
+// FindLocal returns the configured name under which a machine would join a cluster. It follows the order of cman(5),
+// and takes the first name that
+//
+//  1. is the machine's name (n.Wanted, or else n.Host), with or without its domain;
+//  2. is the same as the machine's name if both lose their domains;
+//  3. is a name of a local address;
+//  4. is a local address;
+//  5. resolves to a local address.
+//
+// If n.Wanted is set, only the first two count.
 func FindLocal(configured []string, n Names) (string, bool) {
 	short := func(s string) string { s, _, _ = strings.Cut(s, "."); return s }
 	// exact returns the first of names that is configured.
@@ -101,7 +107,7 @@ func FindLocal(configured []string, n Names) (string, bool) {
 	}
 	for _, c := range configured {
 		sameHost := name != "" && short(c) == short(name)
-		if sameHost && !isAddress(c) {
+		if sameHost && !isAddress(c) { // The first part of an IPv4 address is not a host name.
 			return c, true
 		}
 	}

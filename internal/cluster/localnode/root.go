@@ -20,6 +20,8 @@ var ErrNotRoot = errors.New("permission denied; " + RootAdvice)
 // would be wrong. Users may run nodes of their own below HAOBOX_ROOT or HAOBOX_RUN.
 func CheckRoot(env platform.Env) error { return checkOwner(env.FS, os.Geteuid()) }
 
+// checkOwner takes the owner of the node from the folder of the running configuration or, if that cannot be examined,
+// from the folder of cluster.conf. If neither can, no node is known to be there, and any user passes.
 func checkOwner(files platform.FS, uid int) error {
 	if uid == 0 {
 		return nil

@@ -14,9 +14,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Rules returns the resource types that a configuration may use: the built-in ones, and those of its other types
-// that agents of this machine know. It asks agents only if there are other types. Before that it calls asking,
-// which may be nil, with their names.
+// Rules returns the resource types that a configuration may use. They are the built-in ones, and each other type in
+// doc for which this machine has an agent. It runs the agents for their metadata only if doc has such other types.
+// Before that it calls asking, which may be nil, with the names of those types.
 func Rules(ctx context.Context, env platform.Env, doc *xmldoc.Document, asking func(unknown []string)) resource.Rules {
 	rules := resource.Builtin()
 	unknown := config.UnknownTypes(doc, rules)
@@ -28,7 +28,7 @@ func Rules(ctx context.Context, env platform.Env, doc *xmldoc.Document, asking f
 	}
 	more, err := resource.LoadRules(ctx, env.FS, env.Runner, resource.AgentDir, nil)
 	if err != nil {
-		return rules // the grammar says what it does not know
+		return rules // The types stay unknown, and the validation of doc reports them.
 	}
 	for _, r := range more {
 		if slices.Contains(unknown, r.Type) {
@@ -46,8 +46,11 @@ func OCF(ctx context.Context, env platform.Env) func(resource.OCFAgent) *resourc
 // resolverLimit bounds the look-ups of all names together. Our choice.
 const resolverLimit = 3 * time.Second
 
-// Resolver returns the config.Options.Resolve of this machine. It is nil unless the machine is one of the nodes:
-// others need not know the names. A name server that does not answer proves nothing.
+// Resolver returns the function with which the validation looks up the names of nodes (config.Options.Resolve). It is
+// nil unless this machine is one of the nodes, because other machines need not know those names. resolverLimit counts
+// from this call, so the result serves for one validation.
+//
+// The function fails only if a name is known not to exist, because the validation warns of each error.
 func Resolver(ctx context.Context, env platform.Env, doc *xmldoc.Document) func(string) ([]netip.Addr, error) {
 	host, err := env.Hostname()
 	if err != nil || config.Decode(doc).LocalNode(host) == "" {
@@ -61,7 +64,7 @@ func Resolver(ctx context.Context, env platform.Env, doc *xmldoc.Document) func(
 		dnsErr, isDNS := errors.AsType[*net.DNSError](err)
 		notFound := isDNS && dnsErr.IsNotFound
 		if err != nil && !notFound {
-			return nil, nil
+			return nil, nil // A name server that does not answer proves nothing about the name.
 		}
 		return list, err
 	}

@@ -1,6 +1,9 @@
 // This file finds the secret with which the members of a cluster prove themselves to each other. It is made from
 // corosync's key. A cluster without a key uses the passwords in cluster.conf instead. While the key is being changed,
 // the next key is "staged": it lies beside the present one, and both are accepted.
+//
+// The "record" is this node's list of the secrets that all nodes share (package secrets). If it has the key, it is
+// authoritative, and corosync's key file is only a copy.
 
 package localnode
 
@@ -29,8 +32,9 @@ func KeyID(key []byte) string {
 	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("haobox key ID "), key...)))
 }
 
-// ManagesKey reports whether "haobox security key" is in charge of corosync's key. Only then is it recorded. conf may
-// be nil.
+// ManagesKey reports whether "haobox security key" is in charge of corosync's key. It is not if cluster.conf
+// names a key file or turns authentication off, or if the administrator maintains corosync.conf. Only a managed key is
+// in the record. conf may be nil.
 func ManagesKey(env platform.Env, conf *config.Config) bool {
 	if conf != nil {
 		if _, named := corosyncconf.KeyFile(conf, corosyncconf.Options{}); named || !conf.Totem.SecAuth {
@@ -40,7 +44,8 @@ func ManagesKey(env platform.Env, conf *config.Config) bool {
 	return !KeepsCorosyncConf(env)
 }
 
-// recordedKey returns the entry of corosync's key. It does not exist unless the cluster is known to have a key.
+// recordedKey returns the record's entry for corosync's key. Its Exists is false unless the cluster is known to have a
+// key. Its Value may be nil even then, if this node has lost the key.
 func recordedKey(env platform.Env, conf *config.Config) secrets.Entry {
 	if !ManagesKey(env, conf) {
 		return secrets.Entry{}
@@ -60,7 +65,7 @@ func SecretKey(env platform.Env, conf *config.Config) []byte {
 		return e.Value
 	}
 	name := corosyncconf.KeyPath
-	if conf != nil {
+	if conf != nil { // cluster.conf may name another file.
 		name, _ = corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	}
 	return secretKeyIn(env, conf, name)
@@ -85,7 +90,7 @@ func secretKeyIn(env platform.Env, conf *config.Config, name string) []byte {
 func HasSecret(env platform.Env, conf *config.Config) bool { return Secret(env, conf) != nil }
 
 // Secret returns the cluster's secret. It is made from corosync's key, or else from all passwords of conf. It is nil
-// if there are none, or if this node has lost the key.
+// if there are none, or if this node has lost the key. conf must not be nil.
 func Secret(env platform.Env, conf *config.Config) (all []byte) {
 	if key := SecretKey(env, conf); key != nil {
 		derived := DeriveKey(key)
@@ -94,6 +99,7 @@ func Secret(env platform.Env, conf *config.Config) (all []byte) {
 	if recordedKey(env, conf).Exists() {
 		return nil // The cluster has a key, so this node must not fall back to the weaker passwords.
 	}
+	// PublicKey is made from the cluster's name. It is not secret, and only ties the result to this cluster.
 	for _, k := range PasswordKeys(DeriveKey([]byte(corosyncconf.PublicKey(conf.Name))), conf) {
 		all = append(all, k[:]...)
 	}

@@ -11,6 +11,7 @@ import (
 // Stack is the software that makes this node a member: corosync, or the embedded engine of the demo and the tests.
 // It answers what differs between the two, and needs no open cluster.Engine for that.
 type Stack interface {
+	// engineAccess has the methods that talk to the engine, which exist only on Linux.
 	engineAccess
 
 	// HasNetwork reports whether each node has addresses of its own, between which packets travel and can be lost
@@ -26,14 +27,15 @@ type Stack interface {
 	DetectionDelay(conf *config.Config) time.Duration
 	// PeerSocket returns the unix socket that stands in for a node's TCP port, or "" if the port itself is used.
 	PeerSocket(node string) string
-	// ConfigToObserve returns the running configuration for Observe. It is nil, without an error, if there is none
-	// and Observe can do without.
+	// ConfigToObserve returns the running configuration for Observe, which opens the engine without joining it. It
+	// returns nil, nil if there is none and the engine can be opened without one.
 	ConfigToObserve() (*config.Config, error)
 	// CanRunAs reports whether this machine can join as the node with that name.
 	CanRunAs(name string, machine Names) bool
 	// GeneratesCorosyncConf reports whether the engine runs with a corosync.conf that is made from cluster.conf.
 	GeneratesCorosyncConf() bool
-	// CheckVoter returns why haobox cannot give the engine what, which is "a quorum disk" or "a quorum device".
+	// CheckVoter returns an error if haobox cannot add a quorum disk or a quorum device to the engine. what names
+	// it in the error: "a quorum disk" or "a quorum device".
 	CheckVoter(what string) error
 	// CheckKillable returns why haobox cannot kill the engine when it hangs, or nil.
 	CheckKillable() error
@@ -47,7 +49,7 @@ type Stack interface {
 	findName(ctx context.Context, conf *config.Config, hostname string) (string, error)
 }
 
-// StackOf returns the stack that EngineVariable chooses.
+// StackOf returns the stack that the environment variable EngineVariable chooses.
 func StackOf(env platform.Env) Stack {
 	if OnCorosync(env) {
 		return corosyncStack{env}

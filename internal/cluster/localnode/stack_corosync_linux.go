@@ -14,6 +14,8 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
+// This file implements engineAccess for corosync. That interface documents the methods.
+
 func (corosyncStack) open(ctx context.Context, _ *config.Config, cfg corosync.Config, _ bool) (cluster.Engine, error) {
 	return engine.OpenCorosync(ctx, cfg)
 }
@@ -43,6 +45,8 @@ func (corosyncStack) LoadDomain(ctx context.Context, limit time.Duration) ([]clu
 	return engine.LoadDomain(ctx, corosync.Config{Limit: limit})
 }
 
+// CompareStopped returns how corosync.conf differs from conf, if that file describes a cluster and somebody else has
+// written it.
 func (s corosyncStack) CompareStopped(ctx context.Context, conf *config.Config) []corosyncconf.Difference {
 	text, _ := s.env.FS.ReadFile(corosyncconf.Path) // A missing one is made at the start.
 	if !corosyncconf.Foreign(text) {
@@ -51,6 +55,8 @@ func (s corosyncStack) CompareStopped(ctx context.Context, conf *config.Config) 
 	return Compare(ctx, s.env, corosyncconf.IdentityOf(text), conf)
 }
 
+// match compares the running corosync with conf, which may be nil. The result is zero if corosync is not running.
+// Match.Accepted says that a daemon has found no difference since this corosync started.
 func (s corosyncStack) match(
 	ctx context.Context, conf *config.Config, cfg corosync.Config,
 ) (m corosyncconf.Match, err error) {

@@ -13,6 +13,12 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
+// This file has the part of Stack that talks to the embedded engine, which replaces corosync in demos and tests. That
+// engine lives in the daemons of the nodes, which share one machine. The parameters that only corosync needs are
+// ignored.
+
+// open connects to the engine as the node of conf that this process belongs to. With observe, the connection does not
+// make the node a member.
 func (s embeddedStack) open(
 	ctx context.Context, conf *config.Config, _ corosync.Config, observe bool,
 ) (cluster.Engine, error) {
@@ -24,7 +30,7 @@ func (s embeddedStack) open(
 	if conf == nil {
 		return nil, fmt.Errorf("open the local engine: %w", ErrConfig)
 	}
-	name, err := LocalName(ctx, s.env, conf)
+	name, err := LocalName(ctx, s.env, conf) // The name is always that of a node in conf.
 	if err != nil {
 		return nil, err
 	}
@@ -43,6 +49,7 @@ func (s embeddedStack) open(
 	return engine.OpenLocal(ctx, cfg)
 }
 
+// Inspect opens the engine for a command that only asks, without making the node a member.
 func (s embeddedStack) Inspect(ctx context.Context, _ time.Duration) (cluster.Engine, error) {
 	conf, err := RunningConfig(s.env)
 	if err != nil {
@@ -51,7 +58,8 @@ func (s embeddedStack) Inspect(ctx context.Context, _ time.Duration) (cluster.En
 	return Observe(ctx, s.env, conf, corosync.Config{})
 }
 
-// ConnectAsMember looks first, because joining would make a member of a node that is stopped.
+// ConnectAsMember opens the engine for a command that joins groups. It first checks that the node is a member, because
+// the connection itself would turn a stopped node into one.
 func (s embeddedStack) ConnectAsMember(ctx context.Context) (cluster.Engine, error) {
 	status, err := Status(ctx, s.env)
 	if err != nil {
@@ -67,7 +75,8 @@ func (s embeddedStack) ConnectAsMember(ctx context.Context) (cluster.Engine, err
 	return OpenEngine(ctx, s.env, conf, corosync.Config{})
 }
 
-// The embedded engine ends with its daemons, and has no links, no store and no files.
+// The remaining methods have nothing to do. The embedded engine ends with its daemons, and has no network links, no
+// place to save the fence domain, and no configuration files to compare.
 
 func (embeddedStack) End(context.Context) error { return nil }
 

@@ -30,8 +30,11 @@ const (
 
 // Location tells a machine from a copy that has the same name. It is zero if the machine cannot tell.
 type Location struct {
-	UUID      string `json:"uuid,omitempty"`
-	Outer     string `json:"outer,omitempty"`
+	// UUID is that of a libvirt domain. The other fields are empty if it is set.
+	UUID string `json:"uuid,omitempty"`
+	// Outer names the guests in which a second-level (nested) hypervisor runs, or is "".
+	Outer string `json:"outer,omitempty"`
+	// Partition is the logical partition, and Serial is the sequence code of its mainframe (CPC).
 	Partition string `json:"partition,omitempty"`
 	Serial    string `json:"serial,omitempty"`
 }
@@ -44,7 +47,7 @@ func LocationOf(m config.Machine) Location {
 	return Location{Outer: m.Outer, Partition: m.Partition, Serial: m.Serial}
 }
 
-// String completes "runs in".
+// String describes the location, in words that can follow "runs in".
 func (l Location) String() string {
 	if l.UUID != "" {
 		return "the domain with the UUID " + l.UUID
@@ -68,7 +71,8 @@ type Reply struct {
 	Absent bool `json:"absent,omitempty"`
 }
 
-// sighting says that the node has run at a location, as one of some targets.
+// sighting says that the node has run at a location, as one of some targets. A target is the node as one fence device
+// sees it: at one z/VM system, at an HMC, or at the hosts of a libvirt device.
 type sighting struct {
 	// Targets has more than one ID while it is not known on which of several z/VM systems the guest was.
 	Targets  []string `json:"targets"`
@@ -87,13 +91,15 @@ type bootState struct {
 // Facts are all that is known about this machine.
 type Facts struct {
 	Machine config.Machine
-	seen    []sighting
-	boot    bootState
+	seen    []sighting // the contents of RecordPath
+	boot    bootState  // the contents of bootPath
 }
 
 // Load returns the facts. A record that is missing or damaged says nothing.
 func Load(files platform.FS) Facts {
-	return Facts{Read(files), load[[]sighting](files, RecordPath), load[bootState](files, bootPath)}
+	return Facts{
+		Machine: Read(files), seen: load[[]sighting](files, RecordPath), boot: load[bootState](files, bootPath),
+	}
 }
 
 func load[T any](files platform.FS, name string) (value T) {
@@ -110,7 +116,7 @@ func Check(files platform.FS, conf *config.Config, node string) Verdict {
 	return Load(files).Judge(conf, node)
 }
 
-// Note adds the reply about a target.
+// Note adds the reply about a target. If the machine has moved, it first drops the replies from the old location.
 func (f *Facts) Note(t Target, r Reply) {
 	if here := LocationOf(f.Machine); f.boot.AskedAt != here || f.boot.Replies == nil {
 		f.boot.AskedAt, f.boot.Replies = here, map[string]Reply{}
@@ -132,7 +138,8 @@ func (f Facts) Save(files platform.FS) error {
 	if f.seen == nil && f.boot.Replies == nil {
 		return nil
 	}
-	// If the first write fails, the old Accepted still shows that a new location came from a live relocation.
+	// The record is written first. If that fails, the file at bootPath keeps the old Accepted, which still shows that
+	// the machine came to its new location by a live relocation and is not a copy.
 	if err := save(files, RecordPath, f.seen); err != nil {
 		return err
 	}
@@ -153,6 +160,7 @@ func save(files platform.FS, name string, value any) error {
 // returns what a node has last said about itself.
 func (f Facts) Export(conf *config.Config, machineOf func(node string) config.Machine) []byte {
 	all := slices.Clone(f.seen)
+	// Add the present location of each node, as that node would record it itself.
 	for _, n := range conf.Nodes {
 		other := Facts{Machine: machineOf(n.Name), seen: all}
 		other.Learn(conf, n.Name)

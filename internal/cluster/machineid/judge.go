@@ -6,7 +6,10 @@
 //     the same name. A location must be one at which the node has run before, or be explained by a move.
 //
 // A "target" is the node as one fence device at one address sees it. A "reply" is that hypervisor's answer to the
-// question whether this machine is its guest.
+// question whether this machine is its guest. A "plug" is the name by which a fence device knows the node.
+//
+// Facts holds what the machine says about itself, the replies since its boot, and the "record" f.seen. That is a list
+// of sightings: each says at which location the node has run as which target.
 
 package machineid
 
@@ -28,9 +31,10 @@ type Target struct {
 	// Options are those of the fence device, with only the address of this target.
 	Options config.FenceOptions
 
+	// id is "plug@address:port", and identifies the target in the record. device is the name of the fence device.
 	id, device string
 	hypervisor config.Hypervisor
-	// option is the one that has the addresses, and addresses is its whole value.
+	// option is the name of the device's option for its addresses, such as "ip". addresses is its whole value.
 	option, addresses string
 }
 
@@ -108,7 +112,8 @@ func (v Verdict) CheckAgent(agent string) error {
 	return v.Err()
 }
 
-// Judge says whether the machine is a node of conf.
+// Judge says whether the machine is the given node of conf. It does no I/O: the caller should ask the targets in
+// Verdict.Ask, and judge again. If conf lacks the node, nothing is compared.
 func (f Facts) Judge(conf *config.Config, node string) Verdict {
 	v, n := Verdict{Machine: f.Machine}, conf.Node(node)
 	if n == nil {
@@ -143,8 +148,9 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 	for _, d := range n.Devices() {
 		text := "whether fence device " + d.Name + " controls this machine"
 		unknown := conf.CompareDevice(node, d, v.Machine, "").Match == config.MatchUnknown
-		matters := unknown && !conf.FenceAgent(d).CutsOff
-		if matters && !slices.Contains(v.Unchecked, text) {
+		// An agent that only cuts a node off, for example from its disks, controls no machine to compare with.
+		controlsPower := !conf.FenceAgent(d).CutsOff
+		if unknown && controlsPower && !slices.Contains(v.Unchecked, text) {
 			v.Unchecked = append(v.Unchecked, text)
 		}
 	}
@@ -154,6 +160,7 @@ func (f Facts) Judge(conf *config.Config, node string) Verdict {
 	return v
 }
 
+// differ decides that the machine is not the node. That is final, so no target has to be asked.
 func (v *Verdict) differ(fault, remedy string) {
 	v.Comparison, v.Ask = config.Comparison{Match: config.MatchDiffers, Fault: fault, Remedy: remedy}, nil
 }
@@ -205,7 +212,7 @@ func (f Facts) judgeLocation(v *Verdict, conf *config.Config, n *config.Node, ta
 		return
 	}
 	// Nothing explains the new location, so this machine is a clone, or was moved.
-	t := targets[0]
+	t := targets[0] // Judge passes at least one target, and one is enough as an example in the message.
 	v.Moved = true
 	v.differ(fmt.Sprintf("this machine runs in %v, but the %s that fence device %s switches off was in %v",
 		here, t.Options.Plug(), t.device, known[len(known)-1]),
@@ -228,6 +235,7 @@ func (f Facts) systems(targets []Target) []Target {
 func (f Facts) locations(targets ...Target) (all []Location) {
 	isOther := func(id string) bool { return !slices.ContainsFunc(targets, func(t Target) bool { return t.id == id }) }
 	for _, s := range f.seen {
+		// A sighting with several IDs was at an unknown one of them, so it counts only if all are among targets.
 		asTarget := s.Targets != nil && !slices.ContainsFunc(s.Targets, isOther)
 		if asTarget && !slices.Contains(all, s.Location) {
 			all = append(all, s.Location)
@@ -243,6 +251,7 @@ func (f Facts) hmcDeclares(conf *config.Config, n *config.Node, known []Location
 	namesakes := slices.DeleteFunc(slices.Clone(known), func(l Location) bool {
 		return l.Partition != f.Machine.Partition
 	})
+	// A KVM guest, which has a UUID, is told from its clones by that, and not by the partition of its host.
 	return f.Machine.UUID == "" && slices.ContainsFunc(n.Devices(), func(d config.Device) bool {
 		plugs := conf.Plugs(n.Name, d)
 		listed := slices.DeleteFunc(slices.Clone(plugs), func(plug string) bool {

@@ -26,9 +26,10 @@ func Read(files platform.FS) config.Machine {
 	m := parseSysinfo(read("/proc/sysinfo"))
 	switch {
 	case m.Hypervisor == "" && m.Partition != "":
+		// Linux runs directly in a partition (LPAR) of IBM Z. The CPC is the physical machine.
 		m.CPC = cleanName(read("/sys/firmware/ocf/cpc_name"))
 	case m == config.Machine{} && !inContainer(files): // A container would see the UUID of its host.
-		// x86 and ARM have the first in SMBIOS, and POWER has the second.
+		// This is not IBM Z. x86 and ARM have only the first file, and POWER has only the second.
 		m.UUID = cleanUUID(read("/sys/class/dmi/id/product_uuid") + read("/proc/device-tree/vm,uuid"))
 	}
 	return m
@@ -42,7 +43,7 @@ func inContainer(files platform.FS) bool {
 	})
 }
 
-// parseSysinfo reads the text of /proc/sysinfo, in which VM00 is the innermost guest.
+// parseSysinfo reads the text of /proc/sysinfo, which only IBM Z has. VM00 is the innermost guest.
 func parseSysinfo(text string) config.Machine {
 	values := map[string]string{}
 	for line := range strings.Lines(text) {
@@ -59,6 +60,7 @@ func parseSysinfo(text string) config.Machine {
 	case program != "" || uuid != "": // KVM cuts "VM00 Name" to 8 characters.
 		m.Hypervisor, m.Guest, m.UUID = config.Libvirt, values["VM00 Extended Name"], uuid
 	}
+	// With nested hypervisors, the higher levels are the guests around this one.
 	var outer []string
 	for level := 1; level < maxLevels; level++ {
 		if name := values[fmt.Sprintf("VM%02d Name", level)]; name != "" {

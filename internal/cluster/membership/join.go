@@ -19,11 +19,11 @@ import (
 const (
 	// pollEvery is the pause of Wait and Leave between two attempts (cman_tool(8): each second).
 	pollEvery = time.Second
-	// hintAfter is when a wait for quorum says what it waits for. Our choice: two nodes
-	// that start together need 9 s with the default token.
+	// hintAfter is how long a wait for quorum lasts before it explains what is missing. Our choice: two nodes that
+	// start together need 9 s with the default token timeout.
 	hintAfter = 15 * time.Second
-	// strangerAfter is how long a node may have a link before it is a member. Our choice:
-	// corosync was seen to need one second.
+	// strangerAfter is how long a node may have a link to this corosync without being a member, before the hint calls
+	// that a fault. Our choice: corosync was seen to need one second.
 	strangerAfter = 10 * time.Second
 )
 
@@ -55,29 +55,34 @@ type WaitOptions struct {
 // *localnode.ConnectError if the engine is neither running nor being started, or that of ctx.
 func Wait(ctx context.Context, env platform.Env, o WaitOptions) error { return await(ctx, env, o, 0) }
 
-// await is Wait for an engine that may be missing for the time of grace.
+// await does the work of Wait. The engine (corosync) may be unreachable for the time of grace, and after that for as
+// long as it is being started. An engine that is reached but gives no status is asked again.
 func await(parent context.Context, env platform.Env, o WaitOptions, grace time.Duration) error {
 	ctx, cancel := withTimeout(parent, o.Timeout)
 	defer cancel()
 	hint := quorumAdvice{env: env, print: o.Hint}
 	for waited := range platform.Poll(ctx, env.Clock, pollEvery, platform.NoLimit) {
 		e, err := localnode.Connect(ctx, env)
-		final := err != nil && waited >= grace && !localnode.CorosyncStarting(ctx)
-		if final { // Its start may have ended between the two questions.
+		lastTry := err != nil && waited >= grace && !localnode.CorosyncStarting(ctx)
+		if lastTry { // corosync may have finished starting between Connect and CorosyncStarting.
 			e, err = localnode.Connect(ctx, env)
 		}
-		if err == nil {
-			status, err := e.Status(ctx)
-			e.Close()
-			arrived := status.Quorate || !o.Quorum
-			if err == nil && arrived {
-				return nil
+		if err != nil {
+			if lastTry && ctx.Err() == nil {
+				return err
 			}
-			if err == nil && waited >= hintAfter {
-				hint.explain(ctx, status)
-			}
-		} else if final && ctx.Err() == nil {
-			return err
+			continue
+		}
+		status, err := e.Status(ctx)
+		e.Close()
+		if err != nil {
+			continue
+		}
+		if status.Quorate || !o.Quorum {
+			return nil
+		}
+		if waited >= hintAfter {
+			hint.explain(ctx, status)
 		}
 	}
 	return cmp.Or(parent.Err(), localnode.ErrTimedOut)
@@ -96,7 +101,8 @@ type quorumAdvice struct {
 	env platform.Env
 	// print is nil once the hint was given.
 	print func(string)
-	// linkedAt is since when a node has had a link without being a member.
+	// linkedAt is the time of the first call of explain. If that call gave no hint, it saw a node that had a link
+	// without being a member.
 	linkedAt time.Time
 }
 
@@ -127,7 +133,7 @@ func strangers(s cluster.Status, linked []cluster.NodeID) (names []string) {
 }
 
 // waitsFor says what a cluster without quorum waits for.
-func waitsFor(s cluster.Status, strange []string) string {
+func waitsFor(s cluster.Status, linkedStrangers []string) string {
 	var missing []string
 	for _, n := range s.Nodes {
 		if n.State != cluster.NodeMember {
@@ -135,15 +141,15 @@ func waitsFor(s cluster.Status, strange []string) string {
 		}
 	}
 	text := fmt.Sprintf("waiting for quorum, %d of %d votes", s.Total, s.Needed)
-	if s.Total >= s.Needed {
+	if s.Total >= s.Needed { // With enough votes, only corosync's wait_for_all withholds quorum.
 		text = "waiting for quorum: all nodes must be online for the first start"
 	}
 	if len(missing) > 0 {
 		text += "; missing: " + strings.Join(missing, ", ")
 	}
-	if len(strange) > 0 {
+	if len(linkedStrangers) > 0 {
 		return text + fmt.Sprintf(". %s is reachable, but its corosync does not join this one: "+
-			"does it have a different byte order, version or configuration?", strings.Join(strange, ", "))
+			"does it have a different byte order, version or configuration?", strings.Join(linkedStrangers, ", "))
 	}
 	return text + ". " + cluster.StatusAdvice
 }

@@ -45,7 +45,7 @@ func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
 		return err
 	}
 	defer e.Close()
-	restoreVotes := func() {}
+	restoreVotes := func() {} // It is called whenever this node stays in the cluster.
 	if o.Remove {
 		restoreVotes, err = giveUpVotes(ctx, e, o)
 		if err != nil {
@@ -82,7 +82,8 @@ func Leave(ctx context.Context, env platform.Env, o LeaveOptions) error {
 	return localnode.ErrTimedOut
 }
 
-// giveUpVotes makes the others' quorum what it is without this node. restore undoes that, for a node that stays.
+// giveUpVotes sets this node's votes to 0 and lowers the expected votes, so that the others need only the quorum of a
+// cluster without this node. restore undoes that, for a node that stays after all.
 func giveUpVotes(ctx context.Context, e cluster.Engine, o LeaveOptions) (restore func(), err error) {
 	s, err := e.Status(ctx)
 	if err != nil {
@@ -91,6 +92,7 @@ func giveUpVotes(ctx context.Context, e cluster.Engine, o LeaveOptions) (restore
 	if len(s.Members()) < 2 {
 		return func() {}, nil // There are no others.
 	}
+	// If the status lacks this node, it counts as having no votes.
 	own, _ := s.Node(s.Local)
 	admin := e.(cluster.Admin) // Both corosync and the embedded engine implement it.
 	restore = func() {

@@ -41,7 +41,8 @@ type Client struct {
 	// Local gets the calls to this node itself. If it is nil, they take the same way as all others.
 	Local rpc.Endpoint
 
-	// Status is the view of the engine. If it is nil, the client asks for it.
+	// Status is the view of the cluster engine, such as corosync, which has the nodes' addresses. If it is nil, the
+	// client asks for it.
 	Status *cluster.Status
 }
 
@@ -51,7 +52,7 @@ func (c Client) Node(name string) rpc.Endpoint { return node{c, name} }
 
 // Others returns the names of all nodes of Conf except this one.
 func (c Client) Others(ctx context.Context) (names []string) {
-	own, _ := localnode.LocalName(ctx, c.Env, c.Conf)
+	own, _ := localnode.LocalName(ctx, c.Env, c.Conf) // Without a name of its own, all nodes are others.
 	for _, n := range c.Conf.Nodes {
 		if n.Name != own {
 			names = append(names, n.Name)
@@ -86,14 +87,15 @@ func callWhileAlive(ctx context.Context, conn net.Conn, r rpc.Request, progress 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var missed atomic.Int32
-	defer eachHeartbeat(func() {
+	stopCounting := eachHeartbeat(func() {
 		if missed.Add(1) > maxMissed {
 			cancel(ErrSilent)
 		}
-	})()
+	})
+	defer stopCounting()
 	reply, err := Over(conn).Call(ctx, r, func(line string) {
 		missed.Store(0)
-		if line != "" {
+		if line != "" { // A heartbeat is an empty line of progress.
 			progress(line)
 		}
 	})
@@ -103,7 +105,8 @@ func callWhileAlive(ctx context.Context, conn net.Conn, r rpc.Request, progress 
 	return reply, err
 }
 
-// eachHeartbeat calls f at each heartbeatInterval, until stop has returned.
+// eachHeartbeat calls f at each heartbeatInterval, until stop has returned. stop must be called exactly once. It
+// waits for a running call of f, because the goroutine hands it a value only between two calls.
 func eachHeartbeat(f func()) (stop func()) {
 	stopped := make(chan struct{})
 	go func() {
@@ -130,7 +133,7 @@ type Result[Out any] struct {
 func CallAll[In, Out any](
 	ctx context.Context, c Client, nodes []string, op rpc.Operation[In, Out], in In,
 ) []Result[Out] {
-	c.Status = c.addressBook(ctx)
+	c.Status = c.addressBook(ctx) // Ask the engine for the nodes' addresses once, and not for each call.
 	return each(nodes, func(name string) (Out, error) { return op.Call(ctx, c.Node(name), in) })
 }
 
@@ -142,13 +145,13 @@ func CallMembers[In, Out any](
 	if len(nodes) == 0 {
 		return nil
 	}
-	status, err := engineStatus(ctx, c.Env)
+	status, statusErr := engineStatus(ctx, c.Env) // A failure becomes the result of each node below.
 	c.Status = &status
 	members := status.Members()
 	joined := slices.Contains(members, status.Local)
 	return each(nodes, func(name string) (out Out, _ error) {
-		if err != nil && !errors.Is(err, cluster.ErrNotRunning) {
-			return out, rpc.Unreachable(fmt.Errorf("list the members: %w", err))
+		if statusErr != nil && !errors.Is(statusErr, cluster.ErrNotRunning) {
+			return out, rpc.Unreachable(fmt.Errorf("list the members: %w", statusErr))
 		}
 		n := c.Conf.Node(name)
 		together := joined && n != nil && slices.Contains(members, cluster.NodeID(n.ID))
@@ -159,6 +162,7 @@ func CallMembers[In, Out any](
 	})
 }
 
+// each runs call for all nodes at the same time, and returns the results in their order.
 func each[Out any](nodes []string, call func(name string) (Out, error)) []Result[Out] {
 	results := make([]Result[Out], len(nodes))
 	var all sync.WaitGroup

@@ -1,6 +1,7 @@
 // This file connects to a node's API, and makes sure that the node which answers is the one that was meant. It tries
 // all links of the node and all keys of this one. A "weak" key is made from the passwords in cluster.conf, which other
 // users may know. The server accepts it only from a privileged port at a node's address.
+// A link is one of the networks over which corosync connects the nodes. ricci is the daemon that serves the API.
 
 package peer
 
@@ -41,7 +42,8 @@ func Over(conn net.Conn) rpc.Endpoint {
 	return rpc.Dialer(func(context.Context) (net.Conn, error) { return conn, nil })
 }
 
-// addressBook returns the engine's view. It is empty if the engine does not answer, or has no addresses.
+// addressBook returns the status of the cluster engine, which has the addresses of the nodes. It is empty if the
+// engine does not answer, or has no addresses.
 func (c Client) addressBook(ctx context.Context) *cluster.Status {
 	if c.Status != nil || !localnode.StackOf(c.Env).HasNetwork() {
 		return cmp.Or(c.Status, new(cluster.Status))
@@ -58,7 +60,8 @@ func (n node) links(ctx context.Context) []string {
 	if listed == nil {
 		return []string{n.name}
 	}
-	if known, _ := n.addressBook(ctx).Node(cluster.NodeID(listed.ID)); known.Name == n.name && known.Addresses != nil {
+	known, _ := n.addressBook(ctx).Node(cluster.NodeID(listed.ID)) // It is zero if corosync lacks that ID.
+	if known.Name == n.name && known.Addresses != nil {
 		return known.Addresses
 	}
 	return listed.Names()
@@ -88,19 +91,11 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 	}
 	ctx, cancel := platform.WithLimit(ctx, connectLimit)
 	defer cancel()
-	open := func(ctx context.Context, from, to net.Addr) (conn net.Conn, err error) {
-		for _, key := range keys {
-			conn, err = n.handshake(ctx, from, to, key, own)
-			if !errors.Is(err, ErrOtherSecret) {
-				break
-			}
-		}
-		return conn, err
-	}
+	// The embedded engine has no network. Its nodes reach each other through unix sockets.
 	if socket := localnode.StackOf(n.Env).PeerSocket(n.name); socket != "" {
-		return open(ctx, nil, &net.UnixAddr{Net: "unix", Name: socket})
+		return n.tryKeys(ctx, nil, &net.UnixAddr{Net: "unix", Name: socket}, keys, own)
 	}
-	n.Status = n.addressBook(ctx)
+	n.Status = n.addressBook(ctx) // n is a copy, so this saves a second question only within this call.
 	links := n.links(ctx)
 	// sources are this node's addresses, one for each link. A corosync that does not know the other node may belong to
 	// another cluster, so its addresses are not used.
@@ -109,6 +104,7 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 		self, _ := n.Status.Node(n.Status.Local)
 		sources = self.Addresses
 	}
+	// The links race each other, and so do the addresses that the name of one link resolves to.
 	return race(ctx, links, func(ctx context.Context, link string) (net.Conn, error) {
 		addresses, err := host.Addresses(ctx, n.Env.Runner, link)
 		if len(addresses) == 0 {
@@ -122,9 +118,21 @@ func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 			if i := slices.Index(links, link); i < len(sources) {
 				from = &net.TCPAddr{IP: net.ParseIP(sources[i])}
 			}
-			return open(ctx, from, net.TCPAddrFromAddrPort(netip.AddrPortFrom(a.Unmap(), Port)))
+			to := net.TCPAddrFromAddrPort(netip.AddrPortFrom(a.Unmap(), Port))
+			return n.tryKeys(ctx, from, to, keys, own)
 		})
 	})
+}
+
+// tryKeys tries one key after the other at one address, for as long as the other node does not have them.
+func (n node) tryKeys(ctx context.Context, from, to net.Addr, keys []Key, own string) (conn net.Conn, err error) {
+	for _, key := range keys {
+		conn, err = n.handshake(ctx, from, to, key, own)
+		if !errors.Is(err, ErrOtherSecret) {
+			break
+		}
+	}
+	return conn, err
 }
 
 // handshake tries one key at one address. from may be nil.
@@ -177,7 +185,8 @@ func explainDial(err error) error {
 }
 
 // race starts an attempt for each candidate, linkDelay apart, and returns the first connection. If all attempts fail,
-// it returns the first error, or ErrOtherSecret. There must be a candidate.
+// it returns the first error, but prefers ErrOtherSecret, which shows that the node was reached. It waits for all
+// attempts, and closes the connections that come too late. There must be a candidate.
 func race[T any](
 	ctx context.Context, candidates []T, try func(context.Context, T) (net.Conn, error),
 ) (winner net.Conn, failure error) {

@@ -4,9 +4,9 @@
 //	out, err := Operation.Call(ctx, c.Node("n2"), in)
 //	results := peer.CallMembers(ctx, c, c.Others(ctx), Operation, in)
 //
-// All nodes derive the same key pair from the cluster's secret, and accept no other. So there is no authority, and
-// nothing expires. Each node puts its name into its certificate. That protects against a wrong address, but not
-// against a member that lies: root on one node is root on all.
+// All nodes derive the same key pair from the cluster's secret, and accept no other. So there is no certificate
+// authority, and nothing expires. Each node puts its name into its certificate. That protects against a wrong address,
+// but not against a member that lies: root on one node is root on all.
 package peer
 
 import (
@@ -30,7 +30,7 @@ import (
 )
 
 const (
-	// Port is the TCP port of the node API. It is that of ricci.
+	// Port is the TCP port of the node API. It is shared with ricci, the node agent of the Red Hat cluster suite.
 	Port = 11111
 	// Protocol selects the node API in a TLS handshake (ALPN). A client that does not ask for it gets ricci's XML.
 	Protocol = "haobox/1"
@@ -54,10 +54,12 @@ func DeriveKey(secret []byte, purpose string) Key {
 	return seed
 }
 
-// MemberKey returns the key of the members that have this result of localnode.Secret.
+// MemberKey returns the key for the node API. secret is the cluster's secret, which all members derive from corosync's
+// key file, or without one from the passwords in cluster.conf.
 func MemberKey(secret []byte) Key { return DeriveKey(secret, "node API") }
 
-// Keys returns the keys that this node accepts, in the order in which it tries them on others. conf may be nil.
+// Keys returns the keys that this node accepts, in the order in which it tries them on others. There are several
+// while the secret is being changed. conf may be nil.
 func Keys(env platform.Env, conf *config.Config) (keys []Key) {
 	for _, secret := range localnode.Secrets(env, conf) {
 		key := MemberKey(secret)
@@ -70,8 +72,8 @@ func Keys(env platform.Env, conf *config.Config) (keys []Key) {
 
 // weakKeys returns those of keys that are made from passwords, and not from a key file of this node. conf may be nil.
 func weakKeys(env platform.Env, conf *config.Config, keys []Key) []Key {
-	// Keys uses the passwords of conf only if this node has no secret key. In that case it gets no conf here, so that
-	// it returns only the keys that come from key files.
+	// Without a key file, Keys would fall back to the passwords of conf. Withholding conf prevents that, so strong has
+	// only keys that come from key files.
 	if localnode.SecretKey(env, conf) == nil {
 		conf = nil
 	}
@@ -107,7 +109,8 @@ func (k Key) TLS(name string) (*tls.Config, error) {
 		Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: private}},
 		MinVersion:   tls.VersionTLS13, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 		ServerName: k.ServerName(), NextProtos: []string{Protocol},
-		InsecureSkipVerify: true, // The key decides, and no authority.
+		// There is no certificate chain to verify. VerifyConnection compares the peer's public key instead.
+		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if len(s.PeerCertificates) == 0 || !public.Equal(s.PeerCertificates[0].PublicKey) {
 				return ErrOtherSecret
@@ -117,7 +120,8 @@ func (k Key) TLS(name string) (*tls.Config, error) {
 	}, nil
 }
 
-// NameOf returns what the other end calls itself, after a successful handshake with Key.TLS.
+// NameOf returns what the other end calls itself, after a successful handshake with Key.TLS. Such a handshake
+// guarantees that the peer has shown a certificate.
 func NameOf(conn *tls.Conn) string {
 	return conn.ConnectionState().PeerCertificates[0].Subject.CommonName
 }

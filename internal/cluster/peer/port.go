@@ -1,4 +1,5 @@
-// This file shows another machine that root is calling, where a secret alone does not prove that.
+// This file dials from a privileged source port. Only root can bind one, so the port shows the other machine that the
+// caller is root, where a secret alone does not prove that.
 
 package peer
 
@@ -18,21 +19,24 @@ const (
 	lowestPort = 665
 )
 
-// DialAsRoot opens a TCP connection from a privileged port, or from another one if this process cannot have any.
+// DialAsRoot opens a TCP connection from a privileged port, or from an ordinary one if this process may not bind
+// such a port or all are taken. The server decides what a caller on an ordinary port may do.
 func DialAsRoot(ctx context.Context, d net.Dialer, address string) (net.Conn, error) {
 	var source net.TCPAddr
 	if own, _ := d.LocalAddr.(*net.TCPAddr); own != nil {
 		source = *own
 	}
 	privileged := d
-	privileged.LocalAddr, privileged.Control = &source, sharePort
-	for _, i := range rand.Perm(FirstUserPort - lowestPort) { // A firewall may still know the last one.
+	privileged.LocalAddr, privileged.Control = &source, sharePort // sharePort sets SO_REUSEADDR.
+	// The order is random, because a firewall may still remember the last connection from the same port.
+	for _, i := range rand.Perm(FirstUserPort - lowestPort) {
 		source.Port = lowestPort + i
 		conn, err := privileged.DialContext(ctx, "tcp", address)
 		if errors.Is(err, fs.ErrPermission) {
 			break
 		}
-		if !errors.Is(err, syscall.EADDRINUSE) && !errors.Is(err, syscall.EADDRNOTAVAIL) {
+		portIsTaken := errors.Is(err, syscall.EADDRINUSE) || errors.Is(err, syscall.EADDRNOTAVAIL)
+		if !portIsTaken {
 			return conn, err
 		}
 	}

@@ -78,7 +78,7 @@ func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) 
 	if conf == nil {
 		return c, nil
 	}
-	c.Node, _ = localnode.LocalName(ctx, h.Env, conf)
+	c.Node, _ = localnode.LocalName(ctx, h.Env, conf) // The keys work without a name.
 	if len(c.Weak) > 0 && localnode.StackOf(h.Env).HasNetwork() {
 		c.Sources = Client{Env: h.Env, Conf: conf}.allAddresses(ctx)
 	}
@@ -98,7 +98,8 @@ func (c Credentials) find(serverName string, from net.Addr) Key {
 	return nil
 }
 
-// isRootOnNode reports whether only root on one of the nodes can have an address.
+// isRootOnNode reports whether a client's address shows that it is root on one of the nodes: it is a privileged port
+// at a node's address. A unix socket counts too. The nodes use one if they all share one machine.
 func (c Credentials) isRootOnNode(from net.Addr) bool {
 	if from.Network() == "unix" {
 		return true
@@ -113,7 +114,8 @@ func (c Credentials) isRootOnNode(from net.Addr) bool {
 type Keyring struct {
 	worker rpc.Endpoint
 	latest atomic.Pointer[fetched]
-	// fetching has an element during a fetch. Those who have waited for it share the next one.
+	// fetching is a lock that a context can interrupt. It is held during a fetch. The callers that have waited for it
+	// share the next fetch.
 	fetching chan struct{}
 
 	mu sync.Mutex
@@ -121,6 +123,7 @@ type Keyring struct {
 	turn time.Time
 }
 
+// fetched is the result of one call of GetCredentials.
 type fetched struct {
 	Credentials
 	err   error
@@ -141,6 +144,8 @@ func (k *Keyring) Lookup(ctx context.Context, serverName string, from net.Addr) 
 		return nil, nil
 	}
 	asked := time.Now()
+	// The cached credentials decide only whether the client has to wait for the rate limit. The answer always comes
+	// from fresh ones.
 	if k.latest.Load().find(serverName, from) == nil {
 		select {
 		case <-time.After(time.Until(k.nextTurn(asked))):
@@ -169,7 +174,8 @@ func (k *Keyring) nextTurn(now time.Time) time.Time {
 	return k.turn
 }
 
-// fetch returns credentials that were read after a time.
+// fetch returns credentials that were read after a time. Other callers share the result, so the end of ctx does not
+// cancel a call that has begun.
 func (k *Keyring) fetch(ctx context.Context, after time.Time) (Credentials, error) {
 	select {
 	case k.fetching <- struct{}{}:
@@ -200,7 +206,8 @@ type fromMember struct {
 
 // Call implements rpc.Endpoint. Empty lines of progress tell the client that this node is alive.
 func (m fromMember) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
-	defer eachHeartbeat(func() { progress("") })()
+	stopHeartbeats := eachHeartbeat(func() { progress("") })
+	defer stopHeartbeats()
 	r.Node = m.name
 	return m.worker.Call(ctx, r, progress)
 }
@@ -224,7 +231,8 @@ func Serve(ctx context.Context, conn net.Conn, h http.Handler) {
 	_ = s.Serve(l) // It always ends with net.ErrClosed.
 }
 
-// oneConn is a listener for a connection that has already been accepted.
+// oneConn is a listener for a connection that has already been accepted. The second Accept blocks until next is
+// closed, which keeps http.Server.Serve from returning before the connection has ended.
 type oneConn struct {
 	addr net.Addr
 	next chan net.Conn

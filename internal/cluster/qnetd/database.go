@@ -21,13 +21,14 @@ import (
 )
 
 const (
-	// Unit is that of corosync-qdevice.
+	// Unit is the systemd unit of corosync-qdevice.
 	Unit = "corosync-qdevice.service"
 	// Database is the folder from which corosync-qdevice reads its certificates: net_nss_db_dir in its manual.
 	Database = "/etc/corosync/qdevice/net/nssdb"
 	// backup keeps a database that somebody else has made, for as long as ours is in its place.
 	backup = Database + ".before-haobox"
-	// marker is the file in our databases that has the certificate's name, and the checksums of the other files.
+	// marker is the file in our databases that has the certificate's name, and the checksums of the other files. Its
+	// name begins with a slash, so that it can be appended to a folder's.
 	marker = "/haobox"
 	// toolLimit bounds a tool of NSS, which takes a fraction of a second. Our choice.
 	toolLimit = 30 * time.Second
@@ -69,7 +70,8 @@ func Matches(files platform.FS, conf *config.Config) bool {
 	return string(text) == describe(files, Database, name)
 }
 
-// describe returns the marker for the files in dir. corosync-qdevice only reads them.
+// describe returns the text of the marker for the files in dir. corosync-qdevice only reads them, so their checksums
+// stay valid while it runs.
 func describe(files platform.FS, dir, name string) string {
 	lines := []string{name}
 	for _, file := range databaseFiles {
@@ -104,7 +106,7 @@ func Install(ctx context.Context, env platform.Env, conf *config.Config) error {
 	} else {
 		err = removeFolder(files, Database)
 	}
-	if err == nil && exists(files, next) {
+	if err == nil && exists(files, next) { // There may be no backup, and the node is then left without a database.
 		err = files.Rename(next, Database)
 	}
 	if err != nil {
@@ -166,7 +168,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 // removeFolder removes a database. Its marker goes first, so that half of one is never taken for installed.
 func removeFolder(files platform.FS, dir string) error {
 	err := ignoreMissing(files.Remove(dir + marker))
-	list, _ := files.ReadDir(dir) // What stays makes the last call fail.
+	list, _ := files.ReadDir(dir) // If this fails, the folder is missing, or its removal below fails too.
 	for _, entry := range list {
 		err = errors.Join(err, files.Remove(dir+"/"+entry.Name()))
 	}

@@ -69,13 +69,16 @@ func (c *Certificate) pkcs12(password string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	friendlyName := sequence(rsadsi(1, 9, 20), set(element(0, asn1.TagBMPString, false, bmp(nickname))))
+	// Each of these values begins with the OID of its type. The same localKeyID in both bags pairs the key with the
+	// certificate.
+	bmpNickname := element(asn1.ClassUniversal, asn1.TagBMPString, false, bmp(nickname))
+	friendlyName := sequence(rsadsi(1, 9, 20), set(bmpNickname))
 	localKeyID := sequence(rsadsi(1, 9, 21), set(marshal([]byte{1})))
 	attributes := set(localKeyID, friendlyName)
-	keyBag := sequence(rsadsi(1, 12, 10, 1, 2), explicit(key), attributes)
+	shroudedKeyBag := sequence(rsadsi(1, 12, 10, 1, 2), explicit(key), attributes)
 	x509Certificate := sequence(rsadsi(1, 9, 22, 1), explicit(marshal(c.cluster.Raw)))
 	certBag := sequence(rsadsi(1, 12, 10, 1, 3), explicit(x509Certificate), attributes)
-	content := sequence(data(sequence(keyBag)), data(sequence(certBag)))
+	content := sequence(data(sequence(shroudedKeyBag)), data(sequence(certBag)))
 	const version = 3
 	return sequence(marshal(version), data(content), macData(content, password)), nil
 }
@@ -102,12 +105,15 @@ func (c *Certificate) encryptedKey(password string) ([]byte, error) {
 	hmacWithSHA256 := sequence(rsadsi(2, 9), asn1.NullBytes)
 	kdf := sequence(rsadsi(1, 5, 12), sequence(marshal(salt), marshal(iterations), marshal(keySize), hmacWithSHA256))
 	aes256CBC := sequence(oid(2, 16, 840, 1, 101, 3, 4, 1, 42), marshal(iv))
-	return sequence(sequence(rsadsi(1, 5, 13), sequence(kdf, aes256CBC)), marshal(text)), nil
+	pbes2 := sequence(rsadsi(1, 5, 13), sequence(kdf, aes256CBC))
+	return sequence(pbes2, marshal(text)), nil
 }
 
-// macData returns the MacData of content, with HMAC-SHA-256. One block of the derivation is the whole key.
+// macData returns the MacData of content, with HMAC-SHA-256. The key is derived as in RFC 7292, appendix B.2. It is
+// as long as one hash, so only the first round of that algorithm is needed.
 func macData(content []byte, password string) []byte {
 	const size = sha256.BlockSize
+	// fill repeats b up to the next multiple of the block size.
 	fill := func(b []byte) []byte { return bytes.Repeat(b, size)[:(len(b)+size-1)/size*size] }
 	salt := random(saltSize)
 	key := slices.Concat(fill([]byte{macKeyID}), fill(salt), fill(bmp(password+"\x00")))
@@ -117,6 +123,7 @@ func macData(content []byte, password string) []byte {
 	}
 	mac := hmac.New(sha256.New, key)
 	mac.Write(content)
-	digestInfo := sequence(sequence(oid(2, 16, 840, 1, 101, 3, 4, 2, 1), asn1.NullBytes), marshal(mac.Sum(nil)))
+	sha256Algorithm := sequence(oid(2, 16, 840, 1, 101, 3, 4, 2, 1), asn1.NullBytes)
+	digestInfo := sequence(sha256Algorithm, marshal(mac.Sum(nil)))
 	return sequence(digestInfo, marshal(salt), marshal(iterations))
 }

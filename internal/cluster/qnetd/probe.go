@@ -96,7 +96,9 @@ func Check(ctx context.Context, env platform.Env, conf *config.Config) error {
 	return nil
 }
 
-// hasOwnDatabase reports whether the administrator has made a database on this node.
+// hasOwnDatabase reports whether the administrator has made a certificate database for corosync-qdevice on this node.
+// It is either set aside in the folder backup, while haobox's own is in its place, or it is the present one and haobox
+// has not installed it.
 func hasOwnDatabase(files platform.FS) bool {
 	if exists(files, backup) {
 		return true
@@ -104,7 +106,8 @@ func hasOwnDatabase(files platform.FS) bool {
 	return exists(files, Database) && Installed(files) == ""
 }
 
-// dial connects to the first address that answers. Each gets its share of half of the limit.
+// dial connects to the first address that answers. All addresses together get half of ProbeLimit, which leaves time
+// for the messages.
 func dial(ctx context.Context, addresses []netip.Addr, port int) (conn net.Conn, err error) {
 	dialer := net.Dialer{Timeout: ProbeLimit / 2 / time.Duration(len(addresses))}
 	for _, a := range addresses {
@@ -121,8 +124,10 @@ func dial(ctx context.Context, addresses []netip.Addr, port int) (conn net.Conn,
 
 // probe compares the settings for TLS, and tries the certificate unless c is nil.
 func probe(conn net.Conn, cluster, useTLS string, c *Certificate) error {
-	name := binary.BigEndian.AppendUint16([]byte{0, optClusterName}, uint16(len(cluster)))
-	kind, options, err := exchange(conn, msgPreinit, append(name, cluster...))
+	// The only option of the first message is the cluster's name. The answer has an option of one byte, which says
+	// whether the server has TLS.
+	nameHead := binary.BigEndian.AppendUint16([]byte{0, optClusterName}, uint16(len(cluster)))
+	kind, options, err := exchange(conn, msgPreinit, append(nameHead, cluster...))
 	offer := option(options, optTLS)
 	switch {
 	case err != nil, kind != msgPreinitReply, len(offer) != 1:
@@ -155,6 +160,7 @@ func (c *Certificate) tlsConfig() *tls.Config {
 		// The server's certificate has only a common name, which Go would not accept. VerifyConnection checks it.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
+			// crypto/tls gives a client at least one certificate of the server.
 			roots, server := x509.NewCertPool(), s.PeerCertificates[0]
 			roots.AddCert(c.ca)
 			if server.Subject.CommonName != serverName {

@@ -80,7 +80,7 @@ func Announced(files platform.FS) (a Announcement, at time.Time) {
 }
 
 // Withdraw removes the announcement.
-func Withdraw(files platform.FS) { _ = files.Remove(announcedPath) } // Mostly there is none.
+func Withdraw(files platform.FS) { _ = files.Remove(announcedPath) } // Usually there is none.
 
 // Record keeps conf, which comes into force now, with what was announced of its version. old is the configuration
 // that it replaces, or nil if this node has not seen that. A configuration that is kept already stays as it is.
@@ -106,17 +106,8 @@ func Record(files platform.FS, now time.Time, old, conf *config.Config) error {
 // followSecrets removes passwords from the earlier revisions. Wherever conf refers to a named secret, they get that
 // reference in place of their value. A person who moves a password out of cluster.conf wants no copy of it left.
 func followSecrets(files platform.FS, conf *config.Config) error {
-	// A value's place is the same in all revisions: the element's tag, its name, and the attribute.
-	place := func(e *xmldoc.Element, attr string) [3]string { return [3]string{e.Name, e.Get("name"), attr} }
-	named := map[[3]string]string{}
-	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
-		for _, a := range e.Attrs {
-			if _, is := secrets.Named(a.Value); is {
-				named[place(e, a.Name)] = a.Value
-			}
-		}
-	})
-	if len(named) == 0 {
+	references := secretReferences(conf.Doc)
+	if len(references) == 0 {
 		return nil
 	}
 	// The loop goes from the newest revision to the oldest. If the first readable one before conf needs no change, it
@@ -133,13 +124,7 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 			continue // A damaged revision cannot be rewritten. It stays until prune removes it.
 		}
 		before := doc.Bytes()
-		doc.Root.Walk(func(e *xmldoc.Element) {
-			for _, a := range slices.Clone(e.Attrs) {
-				if _, is := secrets.Named(a.Value); !is && named[place(e, a.Name)] != "" {
-					e.SetAttr(a.Name, named[place(e, a.Name)])
-				}
-			}
-		})
+		scrub(doc, references)
 		scrubbedAny = scrubbedAny || !bytes.Equal(before, doc.Bytes())
 		if !scrubbedAny {
 			break
@@ -147,6 +132,37 @@ func followSecrets(files platform.FS, conf *config.Config) error {
 		err = errors.Join(err, keep(files, config.Decode(doc), Get(files, version)))
 	}
 	return err
+}
+
+// attrPlace identifies an attribute across revisions, by the tag and the name of its element.
+type attrPlace struct{ tag, name, attr string }
+
+func placeOf(e *xmldoc.Element, attr string) attrPlace { return attrPlace{e.Name, e.Get("name"), attr} }
+
+// secretReferences returns the values of a cluster.conf that refer to a named secret.
+func secretReferences(doc *xmldoc.Document) map[attrPlace]string {
+	references := map[attrPlace]string{}
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			if _, ok := secrets.Named(a.Value); ok {
+				references[placeOf(e, a.Name)] = a.Value
+			}
+		}
+	})
+	return references
+}
+
+// scrub puts the references into a cluster.conf, wherever it has a literal value in their place.
+func scrub(doc *xmldoc.Document, references map[attrPlace]string) {
+	doc.Root.Walk(func(e *xmldoc.Element) {
+		for _, a := range slices.Clone(e.Attrs) {
+			_, isReference := secrets.Named(a.Value)
+			reference := references[placeOf(e, a.Name)]
+			if !isReference && reference != "" {
+				e.SetAttr(a.Name, reference)
+			}
+		}
+	})
 }
 
 // Amend changes what is known of a version that is kept.
@@ -261,6 +277,7 @@ func List(files platform.FS, cluster string) (list []confchange.Revision, err er
 	}
 	record, _ := secrets.Load(files) // The revisions are of use without it.
 	for _, n := range record.History {
+		// A note belongs to the revision of its version, or else to the newest one before it.
 		i := slices.IndexFunc(list, func(r confchange.Revision) bool { return r.Version <= n.Version })
 		if i >= 0 {
 			list[i].Secrets = append(list[i].Secrets,

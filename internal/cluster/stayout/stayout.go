@@ -1,9 +1,9 @@
 // Package stayout keeps a node out of its cluster, for a reason that has a remedy. An outdated or cloned node
 // that started anyway could form a second cluster on the same disks.
 //
-// A check in the preparation of corosync returns a *Reason, and the preparation calls Begin. From then on corosync has
-// no configuration and the daemons refuse to work, also after a reboot. haobox-retry.service sends an alert and
-// repeats the preparation, and the first one that passes calls End.
+// Before corosync starts, a preparation step checks the node and writes corosync.conf. If a check returns a *Reason,
+// that step calls Begin. From then on corosync has no configuration and the daemons refuse to work, also after a
+// reboot. haobox-retry.service sends an alert and repeats the preparation, and the first one that passes calls End.
 package stayout
 
 import (
@@ -27,7 +27,7 @@ const (
 type Reason struct {
 	// Text names what differs.
 	Text string `json:"text"`
-	// Remedy names the command that leads on.
+	// Remedy tells the administrator what to do.
 	Remedy string `json:"remedy"`
 	// WrongMachine says that the node's fence devices control another machine, so that nobody must use them.
 	WrongMachine bool `json:"wrong_machine,omitempty"`
@@ -71,12 +71,13 @@ func Record(files platform.FS, r *Reason) error {
 	if old := Current(files); old != nil && *old == *r {
 		return nil
 	}
-	text, _ := json.Marshal(r) // It has only strings.
+	text, _ := json.Marshal(r) // Strings and a bool always encode.
 	return errors.Join(files.MkdirAll(path.Dir(reasonPath), 0o755), files.WriteFile(reasonPath, text, 0o644))
 }
 
-// Begin records the reason, and sets corosync.conf aside unless a person maintains it: systemd may start corosync
-// although the preparation has failed. On a full disk, corosync still loses its file.
+// Begin records the reason. It also moves corosync.conf to CorosyncPath, because systemd may start corosync although
+// the preparation has failed. It leaves a file alone that haobox has not generated. The file is removed even if the
+// other steps fail, as on a full disk.
 func Begin(files platform.FS, r *Reason) error {
 	err := Record(files, r)
 	conf, _ := files.ReadFile(corosyncconf.Path) // It is gone after the first call.

@@ -1,3 +1,9 @@
+// A Trust is a credential that the nodes accept. Its Kind is one of these:
+//   - Client, a certificate whose owner has given the password of ricci, the nodes' management daemon;
+//   - Authority, a certificate authority, and Signed, a client with a certificate from one;
+//   - Invitation, a token with which a new node joins;
+//   - Key, the secret that the members share. It cannot be revoked, only replaced.
+
 package trust
 
 import (
@@ -61,7 +67,7 @@ func (e Revocation) CoveredBy(other Revocation) bool {
 	return other.ID == e.ID && !e.At.After(other.At)
 }
 
-// Limit returns t with the term that the revocation leaves it, and whether it still counts.
+// Limit returns t with its end brought forward to that of the revocation, and reports whether t is still valid now.
 func (e Revocation) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 	if e.Concerns(t) {
 		if e.Until.IsZero() {
@@ -74,11 +80,11 @@ func (e Revocation) Limit(t Trust, now time.Time) (_ Trust, counts bool) {
 	return t, t.Until.IsZero() || now.Before(t.Until)
 }
 
-// After returns now, or a later time if that is needed to follow all these trusts and
-// revocations. So a decision counts although the clocks of nodes differ.
+// After returns the time with which to date a new decision. That is now, or later if one of these trusts or
+// revocations is dated later. So the decision takes precedence over them even if the clocks of the nodes differ.
 func After(now time.Time, trusts []Trust, revocations []Revocation) time.Time {
 	for _, t := range trusts {
-		datedByNode := t.Kind != Key && t.Kind != Authority
+		datedByNode := t.Kind != Key && t.Kind != Authority // Only the dates of the other kinds affect a revocation.
 		if datedByNode && t.Since.After(now) {
 			now = t.Since
 		}
@@ -135,8 +141,9 @@ type Report struct {
 	Change []string `json:"change,omitempty"`
 }
 
-// Passwords names the places of a configuration that hold a secret, or say where one is. It leaves out the files of
-// config.FenceFiles, which the record of keys and secrets has.
+// Passwords names the places of a configuration that hold a secret, or say where one is. The result is sorted and has
+// no duplicates. It leaves out the files of config.FenceFiles, because haobox manages those itself, in its record of
+// keys and secrets.
 func Passwords(doc *xmldoc.Document) (places []string) {
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		place := strings.TrimSpace(e.Name+" "+e.Get("name")) + ": "
@@ -158,7 +165,7 @@ func Passwords(doc *xmldoc.Document) (places []string) {
 func leadsToSecret(element string, a xmldoc.Attr) bool {
 	base := strings.TrimSuffix(strings.TrimSuffix(a.Name, "_file"), "_script")
 	switch {
-	case a.Name == "known_hosts":
+	case a.Name == "known_hosts": // That file has only public keys.
 		return false
 	case a.Name == "identity_file", a.Name == "sslkey",
 		element == "postgres" && config.RedactValue(element, a.Name, a.Value) != a.Value:

@@ -13,16 +13,16 @@ import (
 	"unicode"
 )
 
-// MaxUnused is how long a client stays trusted without a request. Our choice: longer than
-// the time between two quarterly changes, and than a spare node stays off.
+// MaxUnused is how long a client stays trusted without a request. Our choice: a client may be used only once a
+// quarter, or run on a spare node that stays off for months.
 const MaxUnused = 180 * 24 * time.Hour
 
-// Kind is what somebody shows to be trusted.
+// Kind is the type of credential on which a trust is based.
 type Kind string
 
 // These are the kinds of trust.
 const (
-	// Client is a certificate whose owner has given ricci's password.
+	// Client is a certificate whose owner has given the password of ricci, the management agent of a node.
 	Client Kind = "client"
 	// Authority is a certificate in auth_CAs.pem.
 	Authority Kind = "authority"
@@ -30,7 +30,7 @@ const (
 	Signed Kind = "signed"
 	// Invitation is a token of "haobox node invite".
 	Invitation Kind = "invitation"
-	// Key is the secret of the members.
+	// Key is the secret that the members of the cluster share.
 	Key Kind = "key"
 )
 
@@ -47,7 +47,7 @@ type Trust struct {
 	From  []string  `json:"from,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 	By    string    `json:"by"`
-	// Until is zero if there is no end. With Renews, each use puts it off.
+	// Until is zero if there is no end. If Renews is set, each use extends it.
 	Until  time.Time `json:"until,omitzero"`
 	Renews bool      `json:"renews,omitempty"`
 	// HeldBy are the nodes that have its private key.
@@ -67,10 +67,10 @@ func IsID(text string) bool {
 	return len(text) == 2*sha256.Size && strings.Trim(text, "0123456789abcdef") == ""
 }
 
-// Short returns as much of an ID as people type.
+// Short returns the abbreviation of an ID that people read and type.
 func Short(id string) string { return id[:min(len(id), 16)] }
 
-// Of returns what a certificate says about its owner. The machine is its last DNS name.
+// Of returns what a certificate says about its owner. The machine is its last DNS name other than localhost.
 func Of(cert *x509.Certificate) Trust {
 	t := Trust{
 		ID: ID(cert.Raw), Name: Clean(cert.Subject.CommonName),
@@ -112,7 +112,7 @@ func (t Trust) Who() string {
 // Stamp is the form of times in lists.
 const Stamp = "2006-01-02 15:04"
 
-// Term says until when it lasts, in the local time zone.
+// Term says until when the trust lasts, in the local time zone.
 func (t Trust) Term() string {
 	switch {
 	case t.Until.IsZero():
@@ -123,8 +123,8 @@ func (t Trust) Term() string {
 	return t.Until.Local().Format(Stamp)
 }
 
-// Merge adds the list of a node to all. Of a trust that several nodes have, it keeps
-// the first beginning and the last end.
+// Merge adds the list of a node to all, which it modifies and returns, sorted by kind and age. A trust that several
+// nodes have gets the earliest Since and the latest Until, where a zero Until is later than any other.
 func Merge(all []Trust, node string, list []Trust) []Trust {
 	for _, t := range list {
 		i := slices.IndexFunc(all, func(o Trust) bool { return o.ID == t.ID })

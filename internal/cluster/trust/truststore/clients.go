@@ -2,6 +2,9 @@
 // of RHEL 6, whose files stay usable. Beside its certificate, a client has a "note" with its addresses and its last
 // use, because a client that is unused for too long expires. It may also have a revocation. An
 // "authority" is a certificate in auth_CAs.pem, and each client whose certificate it has signed is trusted.
+//
+// ricci has two parts. The "listener" accepts connections as the user ricci, and the "worker" does what needs root. A
+// client becomes trusted by giving the password (Add), or because root lets it in (Grant).
 
 package truststore
 
@@ -32,8 +35,8 @@ const (
 	StateDir = "/var/lib/ricci"
 	// CertDir belongs to the listener and has the files of the original.
 	CertDir = identity.NodeDir
-	// QueueDir is the worker's. Differs from ricci, whose queue was in StateDir:
-	// what decides for root must be where nobody else can put it.
+	// QueueDir belongs to the worker. The original has its queue in StateDir, but root acts on these files, so they
+	// must be where no other user can write.
 	QueueDir = "/var/lib/haobox/ricci"
 )
 
@@ -79,7 +82,8 @@ type note struct {
 	Chain [][]byte `json:"chain,omitempty"`
 }
 
-// files returns the clients' files. What is not a certificate is left out.
+// files returns the clients' files, and leaves out what is not a certificate. After an error, it still returns those
+// that it could read.
 func (c *Clients) files() ([]clientFile, error) {
 	authenticated, err := c.filesIn(CertDir+"/clients", "")
 	granted, err2 := c.filesIn(CertDir, grantPrefix)
@@ -154,7 +158,8 @@ func (c *Clients) applyRevocation(t trust.Trust, now time.Time) (_ trust.Trust, 
 	return e.Limit(t, now)
 }
 
-// client returns the trust of a file. One that the original ricci has written has no end before Start has seen it.
+// client returns the trust of a file, and whether it is in force. It expires some time after the last use in its note.
+// A file of the original ricci has no note, and so does not expire until Clients.Start has written one.
 func (c *Clients) client(f clientFile, now time.Time) (_ trust.Trust, valid bool) {
 	t := trust.Trust{ID: trust.ID(f.der)}
 	if cert, err := x509.ParseCertificate(f.der); err == nil {
@@ -184,6 +189,7 @@ func (c *Clients) authorities() (all []*x509.Certificate) {
 	return all
 }
 
+// authority returns the trust of a certificate as an authority, and whether it has neither expired nor been revoked.
 func (c *Clients) authority(cert *x509.Certificate, now time.Time) (_ trust.Trust, valid bool) {
 	t := trust.Of(cert)
 	t.Kind, t.By, t.Since, t.Until = trust.Authority, "auth_CAs.pem", cert.NotBefore, cert.NotAfter
@@ -213,6 +219,7 @@ func (c *Clients) signed(chain []*x509.Certificate, now time.Time) (t trust.Trus
 		_, valid := c.authority(cert, now)
 		return !valid
 	}
+	// Each way is a chain from the client's certificate to an authority, which is its last element. One is enough.
 	for _, way := range ways {
 		if slices.ContainsFunc(way, hasEnded) {
 			continue
@@ -239,8 +246,8 @@ func (c *Clients) find(chain []*x509.Certificate, now time.Time) (_ trust.Trust,
 	return c.signed(chain, now)
 }
 
-// Known reports whether the client with this certificate, and those that its
-// chain has besides, is trusted.
+// Known reports whether a client is trusted. chain has the certificates that it has shown, its own first, and must not
+// be empty.
 func (c *Clients) Known(chain []*x509.Certificate, now time.Time) bool {
 	_, valid := c.find(chain, now)
 	return valid
@@ -276,7 +283,7 @@ func (c *Clients) noteUse(id string, n note, from netip.Addr, now time.Time) err
 	if !slices.Contains(n.From, from.String()) {
 		n.From = append(n.From, from.String())
 		if len(n.From) > maxFrom {
-			n.From = slices.Delete(n.From, 1, 2)
+			n.From = slices.Delete(n.From, 1, 2) // This is the oldest one after the first.
 		}
 	}
 	return save(c.FS, notePrefix+id, n, 0o600)
@@ -308,7 +315,7 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 	if err != nil {
 		return fmt.Errorf("read the trusted certificates: %w", err)
 	}
-	all = slices.DeleteFunc(all, func(f clientFile) bool { // Those that have ended make room.
+	all = slices.DeleteFunc(all, func(f clientFile) bool { // Expired clients are deleted, to make room.
 		t, valid := c.client(f, now)
 		expired := !t.Until.IsZero() && !now.Before(t.Until)
 		if valid || !expired {

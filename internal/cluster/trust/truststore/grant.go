@@ -9,12 +9,14 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 )
 
-// grantPrefix begins the file of a client that root of a member has let in; the ID follows. It is not in the folder
-// clients, because the user ricci could make that a link, and root would write wherever it leads.
+// grantPrefix, followed by a client's ID, is the path of a certificate that Grant has stored. The certificates of
+// other clients are in the subdirectory "clients". Root must not write there: the user ricci could replace that
+// directory with a link, and root would write wherever it leads.
 const grantPrefix = CertDir + "/granted_"
 
-// Grant trusts a certificate without a password, also if it was revoked. It is for root, after the listener has made
-// its folder. The trust is listed, revoked and forgotten like that of any other client.
+// Grant trusts a certificate without a password, even if it was revoked. The caller must be root, and CertDir must
+// exist: the listener, ricci's unprivileged process, creates it. The trust is listed, revoked and forgotten like that
+// of any other client.
 func (c *Clients) Grant(der []byte, now time.Time) error {
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	if _, err := x509.ParseCertificate(der); err != nil || len(text) >= maxCertFile {
@@ -25,10 +27,12 @@ func (c *Clients) Grant(der []byte, now time.Time) error {
 	}
 	var e trust.Revocation
 	id := trust.ID(der)
+	// e stays zero if the client was never revoked.
 	if err := load(c.FS, revocationPrefix+id, &e); err != nil {
 		return err
 	}
-	// The listener must read both files, and their folder keeps others out.
+	// The note says since when the client is trusted. That must be later than its revocation, even if the clocks of
+	// the nodes differ. Both files have the mode 0644 because the listener must read them; CertDir keeps others out.
 	n := note{Since: trust.After(now, nil, []trust.Revocation{e}), Used: now}
 	if err := save(c.FS, notePrefix+id, n, 0o644); err != nil {
 		return err

@@ -40,8 +40,8 @@ type Guest struct {
 	By string `json:"by"`
 	// From are the addresses from which it may come. Without any, it belongs to the first that shows it.
 	From []string `json:"from,omitempty"`
-	// Secret is true if the token is not for a command line, so that knowing it is proof enough. Any other token
-	// counts only from a privileged port.
+	// Secret is true if the token never appears on a command line, so that knowing it is proof enough. Other users
+	// could have seen any other token, so that is accepted only from a privileged port, which proves root.
 	Secret bool `json:"secret,omitempty"`
 	// Force adds its entry whatever the checks of a change find.
 	Force bool `json:"force,omitempty"`
@@ -49,7 +49,7 @@ type Guest struct {
 
 // Visitor is a machine that shows a token.
 type Visitor struct {
-	// Token is the part of it that names the invitation.
+	// Token is the secret part of the token (Token.Secret), whose hash names the invitation.
 	Token string
 	// Claim is a secret that the machine has made.
 	Claim string
@@ -59,17 +59,18 @@ type Visitor struct {
 // Address returns its address, in the form of Addresses.
 func (v Visitor) Address() string { return v.From.Addr().Unmap().WithZone("").String() }
 
-// invitation is such a file.
+// invitation is the content of a file in inviteDir.
 type invitation struct {
 	Guest
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
-	// Made is the moment of Since. In that boot, setting the clock neither ends the invitation nor prolongs it.
+	// Made is Since, by the machine's uptime. Until the next boot, setting the clock therefore neither ends the
+	// invitation nor prolongs it.
 	Made uptime.Stamp `json:"made,omitzero"`
 	// Version is the last version of the cluster.conf of Cluster that is known to have the node.
 	Cluster string `json:"cluster"`
 	Version int    `json:"version"`
-	// Written is the time of that file.
+	// Written is the modification time of that cluster.conf.
 	Written time.Time `json:"written"`
 	// Claim is the hash of the Claim of the first Visitor that was let in.
 	Claim string `json:"claim,omitempty"`
@@ -99,10 +100,11 @@ func confWritten(files platform.FS) time.Time {
 	return time.Time{}
 }
 
-// trust returns the invitation with its end by the present time of day.
+// trust describes the invitation as a trust.Trust, which is the form in which it is listed and revoked. If the clock
+// has been set since it was made, Until is moved so that the remaining time stays the same.
 func (i invitation) trust(files platform.FS, id string, now time.Time) trust.Trust {
 	left := i.Until.Sub(i.Since) - i.Made.Age(files, i.Since, now)
-	if now.Add(left).Sub(i.Until).Abs() >= time.Second { // The uptime has only hundredths.
+	if now.Add(left).Sub(i.Until).Abs() >= time.Second { // Less than that is only the rounding of the uptime.
 		i.Until = now.Add(left)
 	}
 	name := "node " + i.Node
@@ -210,8 +212,8 @@ var (
 )
 
 // ShowInvitation returns who is invited with the token of a visitor. The invitation belongs to that visitor from
-// now on. It stays open until EndInvitation, so a join can be repeated. With ErrNotGuest and ErrClaimed, the result
-// says where its owner is.
+// now on. It stays open until EndInvitation, so a join can be repeated. With ErrNotGuest and ErrClaimed, it still
+// returns the Guest, whose From has the addresses that are accepted.
 func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, error) {
 	invitationsMu.Lock()
 	defer invitationsMu.Unlock()
@@ -245,8 +247,9 @@ func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, er
 	return i.Guest, save(env.FS, inviteFile(v.Token), i, 0o600)
 }
 
-// NameInvitation makes an invitation good for one node only. If its file has been removed meanwhile, the new file has
-// no cluster and no term, so it admits nobody, and OpenInvitations removes it.
+// NameInvitation makes an invitation good for one node only. load accepts a missing file, so an invitation that has
+// just been removed comes back empty. That is harmless: it has expired, so it admits nobody, and OpenInvitations
+// removes it.
 func NameInvitation(files platform.FS, secret, node string) error {
 	invitationsMu.Lock()
 	defer invitationsMu.Unlock()
@@ -268,7 +271,7 @@ func EndInvitation(files platform.FS, secret string) error {
 	return err
 }
 
-// Addresses returns the addresses of those names that have some, in the form in which ricci notes a client's.
+// Addresses returns the addresses of those names that have some, as text, without a zone or an IPv4 mapping.
 func Addresses(ctx context.Context, runner platform.Runner, names ...string) (all []string) {
 	for _, name := range names {
 		found, _ := host.Addresses(ctx, runner, name) // A name without an answer has no address.

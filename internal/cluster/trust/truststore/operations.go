@@ -24,7 +24,7 @@ var (
 	Exchange = rpc.Operation[Delivery, trust.Records]{
 		Name: "trust.exchange", Summary: "Send revocations to one node.", Permission: access.Administer,
 	}
-	// GetFingerprint returns that of the node's ricci, or "" if that has never run.
+	// GetFingerprint returns the fingerprint of the certificate of the node's ricci, or "" if ricci has never run.
 	GetFingerprint = rpc.Operation[rpc.None, string]{
 		Name: "trust.fingerprint", Permission: access.Root, ReadOnly: true,
 	}
@@ -32,7 +32,8 @@ var (
 
 // Delivery is the input of Exchange.
 type Delivery struct {
-	// Revocations are carried out, unless the node has later ones.
+	// Revocations each end the trust in a client or a node. One is skipped if the node has a later one for the same
+	// ID.
 	Revocations []trust.Revocation `json:"ends,omitempty"`
 }
 
@@ -48,14 +49,15 @@ func (d Delivery) Target() string {
 // Host is the node that answers.
 type Host struct{ Env platform.Env }
 
-// Records is the handler of GetRecords.
+// Records is the handler of GetRecords. An Exchange without revocations only reads.
 func (h Host) Records(ctx context.Context, _ rpc.None) (trust.Records, error) {
 	return h.Exchange(ctx, Delivery{})
 }
 
-// Exchange carries out a delivery in the files of this node.
+// Exchange carries out the revocations of a delivery in the files of this node, and returns the node's records.
 func (h Host) Exchange(_ context.Context, in Delivery) (trust.Records, error) {
-	conf, _ := config.Load(h.Env.FS, config.File(h.Env.Getenv)) // A node without one has clients, too.
+	// conf may stay nil. A machine without a usable cluster.conf still lists its clients, but refuses revocations.
+	conf, _ := config.Load(h.Env.FS, config.File(h.Env.Getenv))
 	if conf == nil {
 		conf, _ = config.Load(h.Env.FS, config.RunningPath)
 	}
@@ -64,9 +66,9 @@ func (h Host) Exchange(_ context.Context, in Delivery) (trust.Records, error) {
 
 // Fingerprint is the handler of GetFingerprint.
 func (h Host) Fingerprint(context.Context, rpc.None) (string, error) {
-	print, err := identity.NodeFingerprint(h.Env.FS)
+	fingerprint, err := identity.NodeFingerprint(h.Env.FS)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
-	return print, err
+	return fingerprint, err
 }

@@ -1,5 +1,10 @@
 // Package truststore keeps the files that say whom this node trusts: the certificates of ricci's clients, the
 // invitations, and the revocations of both. It also wipes a node that has left its cluster.
+//
+// ricci is the daemon through which consoles manage a node. A "trust" is one way to be let in: the file of a client's
+// certificate, a certificate authority, a client that such an authority has signed, an invitation for a new node, or
+// the key that the members share. A "note" is a file with what a client's certificate does not say. For a signed
+// client it is the only file, and has its chain.
 package truststore
 
 import (
@@ -32,39 +37,42 @@ func (c *Clients) ids(prefix string) (ids []string, err error) {
 	return ids, err
 }
 
-// List returns all that this node trusts. conf is its cluster.conf, or nil.
+// List returns all that this node trusts. conf is its cluster.conf, or nil. After an error, it still returns what it
+// could read.
 func (c *Clients) List(conf *config.Config, now time.Time) (all []trust.Trust, err error) {
 	add := func(t trust.Trust, valid bool) {
 		if valid && !slices.ContainsFunc(all, func(o trust.Trust) bool { return o.ID == t.ID }) {
 			all = append(all, t)
 		}
 	}
-	files, err := c.files()
+	files, filesErr := c.files()
 	for _, f := range files {
 		add(c.client(f, now))
 	}
 	for _, cert := range c.authorities() {
 		add(c.authority(cert, now))
 	}
-	noted, err2 := c.ids(notePrefix)
+	noted, notesErr := c.ids(notePrefix)
 	for _, id := range noted {
-		if chain, _ := x509.ParseCertificates(slices.Concat(c.note(id).Chain...)); len(chain) > 0 {
+		chain, _ := x509.ParseCertificates(slices.Concat(c.note(id).Chain...)) // A damaged chain gives no trust.
+		if len(chain) > 0 {
 			add(c.signed(chain, now))
 		}
 	}
 	if conf == nil {
-		return all, cmp.Or(err, err2)
+		return all, cmp.Or(filesErr, notesErr)
 	}
-	invited, err3 := readInvitations(c.FS)
+	invited, invitationsErr := readInvitations(c.FS)
 	for _, id := range slices.Sorted(maps.Keys(invited)) {
-		if i := invited[id]; i.fits(conf, confWritten(c.FS)) {
+		i := invited[id]
+		if i.fits(conf, confWritten(c.FS)) { // Its node has been in cluster.conf ever since the invitation.
 			add(c.applyRevocation(i.trust(c.FS, id, now), now))
 		}
 	}
-	return append(all, c.key(conf)), cmp.Or(err, err2, err3)
+	return append(all, c.key(conf)), cmp.Or(filesErr, notesErr, invitationsErr)
 }
 
-// key describes the secret of the members.
+// key returns the trust that corosync's key gives: whoever has that key counts as a member.
 func (c *Clients) key(conf *config.Config) trust.Trust {
 	file, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 	key, _ := c.FS.ReadFile(file) // The result is only shown, and says below if there is no key.
@@ -79,8 +87,8 @@ func (c *Clients) key(conf *config.Config) trust.Trust {
 	return t
 }
 
-// Records returns what this node trusts, and the revocations that it passes on in the cluster of conf.
-// conf may be nil.
+// Records returns what this node trusts, the certificates with which it can be a client itself, and the revocations
+// that it passes on in the cluster of conf. conf may be nil.
 func (c *Clients) Records(conf *config.Config, now time.Time) (r trust.Records, err error) {
 	r.Held = heldCertificates(c.FS, "/root")
 	r.Trusts, err = c.List(conf, now)
@@ -103,7 +111,8 @@ func (c *Clients) Revocations(cluster string) (all []trust.Revocation, err error
 	return all, err
 }
 
-// Revoke carries out revocations and keeps them, unless it has later ones. One without a time is decided now.
+// Revoke carries out revocations and saves them, unless it has later ones with the same IDs. One without a time is
+// dated now. It goes on after an error, and returns the first.
 func (c *Clients) Revoke(conf *config.Config, now time.Time, ends ...trust.Revocation) error {
 	var faults []error
 	for _, e := range ends {
@@ -131,6 +140,7 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 		return err
 	}
 	if e.At.IsZero() {
+		// Date it after all that it overrules, even if that was dated by a clock that is ahead.
 		e.At = trust.After(now, all, []trust.Revocation{old})
 	}
 	follow, err := c.followers(e, all, now)
@@ -138,9 +148,14 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 		err = errors.Join(err, c.revoke(conf, now,
 			trust.Revocation{ID: id, Cluster: e.Cluster, At: e.At, Until: e.Until}))
 	}
-	if e.Until.IsZero() { // The ricci of RHEL 6 knows no revocations, so the client's file must go.
-		err = errors.Join(err,
-			c.removeIf(func(f clientFile) bool { t, _ := c.client(f, now); return t.ID == e.ID && e.Concerns(t) }))
+	// Without Until, the revocation takes effect at once. The ricci of RHEL 6 knows no revocations, so the client's
+	// file must go.
+	if e.Until.IsZero() {
+		isRevoked := func(f clientFile) bool {
+			t, _ := c.client(f, now) // The file goes whether or not it is still valid.
+			return t.ID == e.ID && e.Concerns(t)
+		}
+		err = errors.Join(err, c.removeIf(isRevoked))
 	}
 	if err == nil {
 		err = c.FS.MkdirAll(StateDir, 0o755)
@@ -149,7 +164,7 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 		err = c.FS.MkdirAll(CertDir, 0o700)
 	}
 	if err != nil {
-		return err // it is not kept, so the next attempt does it all again
+		return err
 	}
 	return save(c.FS, revocationPrefix+e.ID, e, 0o644) // root writes it, and the listener reads it
 }
@@ -157,7 +172,7 @@ func (c *Clients) revoke(conf *config.Config, now time.Time, e trust.Revocation)
 // followers returns the IDs of the trusts that end together with e. all is the result of List. After an error, it
 // returns those that it has found.
 func (c *Clients) followers(e trust.Revocation, all []trust.Trust, now time.Time) (ids []string, err error) {
-	if e.Node != "" {
+	if e.Node != "" { // The revocation is about a whole machine.
 		for _, t := range all {
 			if e.Concerns(t) {
 				ids = append(ids, t.ID)
@@ -196,10 +211,11 @@ func (c *Clients) Exchange(conf *config.Config, now time.Time, ends []trust.Revo
 	return c.Records(conf, now)
 }
 
-// minID is how much of an ID says which one is meant.
+// minID is the length of the shortest prefix by which a user may name an ID.
 const minID = 8
 
-// Select returns the one ID of all that begins so, or "" if there is none.
+// Select returns the ID in all that begins with start, or "" if there is none. It fails if start is too short, or fits
+// several different IDs.
 func Select(all []string, start string) (string, error) {
 	if len(start) < minID {
 		return "", fmt.Errorf("%q is too short: give at least the first %d characters of the fingerprint",

@@ -1,6 +1,9 @@
 // This file spreads revocations through the cluster's record of keys and secrets, which all members exchange. ricci's
 // listener cannot read that record, so each node also has the revocations as files, and Sync keeps the two in step.
 // The record also says which node holds the private key of which client, so that removing a node revokes its clients.
+//
+// ricci is the management server on each node. Its clients, such as the console luci and the command ccs, are trusted
+// by their certificates. A "holding" is the fact that a node has the private key of such a client.
 
 package truststore
 
@@ -29,8 +32,8 @@ const (
 	revocationKind secrets.Kind = "revocation"
 )
 
-// RecordClients makes r list the clients that the nodes trust, and reports whether that has changed it. It drops a
-// client only if the survey has missed no node.
+// RecordClients makes r list the clients that the nodes trust, and reports whether that has changed it. survey has
+// what the nodes have answered when they were asked whom they trust. A client is dropped only if all have answered.
 func RecordClients(r *secrets.Record, conf *config.Config, survey trust.Report, by secrets.Origin) (changed bool) {
 	for _, t := range survey.Trusts {
 		id := secrets.ID{Kind: trustKind, Name: t.ID}
@@ -51,6 +54,8 @@ func RecordClients(r *secrets.Record, conf *config.Config, survey trust.Report, 
 	return changed
 }
 
+// recordRevocation adds a revocation to r and to its history. One that ends the trust in a single client at once also
+// takes that client off the list of trusted ones.
 func recordRevocation(r *secrets.Record, conf *config.Config, e trust.Revocation, by secrets.Origin) {
 	put(r, secrets.ID{Kind: revocationKind, Name: e.ID}, e, by)
 	switch client := r.Get(secrets.ID{Kind: trustKind, Name: e.ID}); {
@@ -89,12 +94,13 @@ func (h Holding) Entry() secrets.ID { return secrets.ID{Kind: clientKind, Name: 
 // Record adds the holding to r.
 func (h Holding) Record(r *secrets.Record, by secrets.Origin) { put(r, h.Entry(), h, by) }
 
-// removedFrom reports whether the node has left a configuration. An older one may only not have it yet.
+// removedFrom reports whether the node was removed from conf. Only a newer configuration can show that: an older one
+// may be from before the node was added.
 func (h Holding) removedFrom(conf *config.Config) bool {
 	return conf.Version > h.Version && conf.Node(h.Node) == nil && conf.NodeByID(h.NodeID) == nil
 }
 
-// Holdings returns those of a cluster.
+// Holdings returns the holdings that r has for a cluster.
 func Holdings(r secrets.Record, cluster string) []Holding {
 	return slices.DeleteFunc(values[Holding](r, clientKind), func(h Holding) bool { return h.Cluster != cluster })
 }
@@ -104,6 +110,7 @@ func put(r *secrets.Record, id secrets.ID, value any, by secrets.Origin) {
 	r.Set(id, text, by)
 }
 
+// values decodes the entries of a kind. It skips those that cannot be decoded.
 func values[T any](r secrets.Record, kind secrets.Kind) (all []T) {
 	for _, e := range r.Of(kind) {
 		var value T
@@ -121,7 +128,7 @@ func (c *Clients) Sync(r *secrets.Record, conf *config.Config, by secrets.Origin
 	recorded := slices.DeleteFunc(values[trust.Revocation](*r, revocationKind),
 		func(e trust.Revocation) bool { return e.Cluster != conf.Name })
 	failure := c.Revoke(conf, by.Time, recorded...)
-	// The loop may add revocations, so they are read again after it. That call reports the error.
+	// The loop may add revocations, so they are read again after it. An error is reported from that second read.
 	own, _ := c.Revocations(conf.Name)
 	for _, h := range Holdings(*r, conf.Name) {
 		if !h.removedFrom(conf) {
@@ -170,7 +177,7 @@ func certificateID(files platform.FS, dir string) string {
 	if info, err := files.Stat(file); err != nil || !mayBeCertificate(info) {
 		return ""
 	}
-	text, _ := files.ReadFile(file) // Nothing is no certificate.
+	text, _ := files.ReadFile(file) // A file that cannot be read has no certificate.
 	if block, _ := pem.Decode(text); block != nil {
 		return trust.ID(block.Bytes)
 	}

@@ -1,5 +1,8 @@
 // This file wipes a machine that has left its cluster. It removes each copy of that cluster's configuration, keys and
 // secrets, so that the machine can neither start the cluster again nor use its fence devices.
+//
+// ricci is the agent through which a node is managed. Its clients are the consoles whose certificates it trusts, such
+// as luci and the command ccs. ccs keeps its key and its backups of cluster.conf in ~/.ccs.
 
 package truststore
 
@@ -26,7 +29,7 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// ErrRunning is why a node is not wiped.
+// ErrRunning means that a node cannot be wiped, because the cluster is running on it.
 var ErrRunning = errors.New(
 	`the cluster is running on this node: run "systemctl disable --now haobox-cluster.target" first`)
 
@@ -52,7 +55,7 @@ func confOfFile(files platform.FS, name string) *config.Config {
 	if info, err := files.Stat(name); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	text, _ := config.Read(files, name)
+	text, _ := config.Read(files, name) // A file that cannot be read does not parse.
 	doc, err := config.Parse(name, text)
 	if err != nil || doc.Root.Name != "cluster" {
 		return nil
@@ -81,9 +84,9 @@ func isClusterFile(files platform.FS, name string) bool {
 		return true
 	case slices.Contains(config.FenceFiles(), name), strings.HasPrefix(name, config.FenceKeyFile+"."):
 		return true
-	case name == corosyncconf.KeepPath:
+	case name == corosyncconf.KeepPath: // It marks a corosync.conf that is maintained by hand.
 		return true
-	case dir == qnetd.Database+"/" && qnetd.Installed(files) != "":
+	case dir == qnetd.Database+"/" && qnetd.Installed(files) != "": // It has the certificates for the quorum device.
 		return true
 	case strings.Contains(base, "cluster.conf"): // It is a damaged copy, or an editor's.
 		return true
@@ -91,6 +94,7 @@ func isClusterFile(files platform.FS, name string) bool {
 	return dir == "/etc/corosync/" && strings.Contains(base, "authkey")
 }
 
+// findCopies lists the files of a cluster on this machine. homes are the home directories with backups of ccs.
 func findCopies(env platform.Env, cluster string, homes []string) (c copies, err error) {
 	dirs := []string{haoboxState, haoboxRun, "/etc/corosync", "/etc/cluster"}
 	for _, home := range homes {
@@ -109,7 +113,7 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 		switch conf := confOfFile(env.FS, name); {
 		case conf != nil && conf.Name == cluster:
 			var elsewhere config.SecretSources
-			config.NewRedactor().LearnConfig(conf.Doc, &elsewhere)
+			config.NewRedactor().LearnConfig(conf.Doc, &elsewhere) // It lists the files that hold passwords.
 			key, _ := corosyncconf.KeyFile(conf, corosyncconf.Options{})
 			c.confs = append(c.confs, name)
 			c.named = append(c.named, key)
@@ -119,7 +123,8 @@ func findCopies(env platform.Env, cluster string, homes []string) (c copies, err
 		case isClusterFile(env.FS, name):
 			c.others = append(c.others, name)
 		case path.Dir(name) == "/etc/corosync":
-			if text, _ := env.FS.ReadFile(name); corosyncconf.Ours(text) {
+			text, _ := env.FS.ReadFile(name) // A file that cannot be read is not shown to be ours, and stays.
+			if corosyncconf.Ours(text) {
 				c.others = append(c.others, name)
 			}
 		}
@@ -135,21 +140,23 @@ func Wipe(env platform.Env, cluster, keep, home string, stop func() error) (r tr
 	if conf := confOfFile(env.FS, config.Path); conf != nil && conf.Name != cluster {
 		return r, fmt.Errorf("this machine belongs to cluster %s, not to %.40q", conf.Name, cluster)
 	}
-	const sure = false
-	return wipe(env, cluster, keep, home, stop, sure)
+	const evenWithoutConf = false
+	return wipe(env, cluster, keep, home, stop, evenWithoutConf)
 }
 
 // WipeOwn is Wipe for root on this machine, when the daemons have ended. cluster is "" if no configuration can be
 // read. left is what a person still has to do.
 func WipeOwn(env platform.Env, cluster string) (left []string, err error) {
-	const keep, home, sure = "", "", true
-	r, err := wipe(env, cluster, keep, home, func() error { return nil }, sure)
+	const keep, home, evenWithoutConf = "", "", true
+	r, err := wipe(env, cluster, keep, home, func() error { return nil }, evenWithoutConf)
 	return r.Left, err
 }
 
-// wipe does the work of Wipe. Unless sure is true, it removes nothing if it finds no configuration of the cluster,
-// because the other files could then belong to another cluster.
-func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure bool) (r trust.Report, err error) {
+// wipe does the work of Wipe. Unless evenWithoutConf is true, it removes nothing if it finds no configuration of the
+// cluster, because the other files could then belong to another cluster.
+func wipe(
+	env platform.Env, cluster, keep, home string, stop func() error, evenWithoutConf bool,
+) (r trust.Report, err error) {
 	homes := slices.Compact([]string{"/root", cmp.Or(home, env.Getenv("HOME"), "/root")})
 	for _, id := range heldCertificates(env.FS, homes...) {
 		r.Trusts = append(r.Trusts, trust.Trust{ID: id})
@@ -158,9 +165,9 @@ func wipe(env platform.Env, cluster, keep, home string, stop func() error, sure 
 	if err != nil {
 		return r, fmt.Errorf("look for copies: %w", err)
 	}
-	if len(c.confs) == 0 && !sure { // nothing says that the rest is this cluster's
+	if len(c.confs) == 0 && !evenWithoutConf {
 		for _, name := range c.others {
-			if _, gone := env.FS.Lstat(name); gone == nil && strings.HasPrefix(name, "/etc/") {
+			if _, err := env.FS.Lstat(name); err == nil && strings.HasPrefix(name, "/etc/") {
 				r.Left = append(r.Left, fmt.Sprintf("remove %s if it belongs to cluster %s", name, cluster))
 			}
 		}
@@ -207,7 +214,8 @@ func (c copies) removeFiles(files platform.FS, keep string) error {
 }
 
 // removeKeys deletes the private keys that have served only this cluster, and returns what a person still has to do.
-// Consoles know the machine by ricci's key, so that goes only on a cloned guest, where it is the original's.
+// ricci's key normally stays, because consoles know the machine by it. It is removed only on a guest that was cloned
+// from a node, where it is a copy of that node's key. ricci is then restarted.
 func removeKeys(env platform.Env, cluster, keep string, homes []string) (left []string) {
 	report := func(err error) {
 		if err != nil {
