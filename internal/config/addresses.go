@@ -13,12 +13,14 @@ type ServiceAddress struct {
 	Addr    netip.Addr
 }
 
-// ServiceAddresses returns those of all ip resources, in the order of the file.
+// ServiceAddresses returns the addresses of all ip resources, in the order of the file.
 func (c *Config) ServiceAddresses() (all []ServiceAddress) {
-	for _, top := range c.Set(resource.Builtin()).Tree {
-		top.All(func(n *resource.Node) {
-			if a, ok := parseAddr(n.Resource.Value("address")); ok && n.Resource.Rule.Type == "ip" {
-				all = append(all, ServiceAddress{top.Resource.Rule.Type + ":" + top.Resource.Value("name"), a})
+	for _, service := range c.Set(resource.Builtin()).Tree {
+		service.All(func(n *resource.Node) {
+			addr, ok := parseAddr(n.Resource.Value("address"))
+			if ok && n.Resource.Rule.Type == "ip" {
+				name := service.Resource.Rule.Type + ":" + service.Resource.Value("name")
+				all = append(all, ServiceAddress{Service: name, Addr: addr})
 			}
 		})
 	}

@@ -15,7 +15,7 @@ import (
 // defaultAlertTimeout is how many seconds one attempt to deliver an alert may take. The value is our choice.
 const defaultAlertTimeout = 30
 
-// Alert is an element alert below logging: a program or a webhook that is told of events.
+// Alert is an <alert> in <logging>: a program or a webhook that is told of events.
 type Alert struct {
 	Elem *xmldoc.Element
 	Name string
@@ -27,7 +27,7 @@ type Alert struct {
 	Headers []Arg
 	// CA is a file of certificates to trust for URL; "" means those of the system.
 	CA string
-	// Proxy is the URL of the proxy for URL, and a secret too. Direct says that there is none. Without both, the
+	// Proxy is the URL of the proxy for URL, and a secret too. Direct says that there is none. If neither is set, the
 	// environment of the sender decides.
 	Proxy  string
 	Direct bool
@@ -72,7 +72,7 @@ func (c *Config) Alerts() (all []Alert) {
 	return all
 }
 
-// AlertOf decodes an element alert.
+// AlertOf decodes an <alert>.
 func AlertOf(e *xmldoc.Element) Alert {
 	var headers []Arg
 	for _, h := range e.ChildrenNamed("header") {
@@ -171,7 +171,8 @@ func (v *validator) alert(a Alert) {
 		v.header(h)
 	}
 	for _, pattern := range a.Events {
-		if !slices.ContainsFunc(eventKinds, Alert{Events: []string{pattern}}.Wants) {
+		onlyThis := Alert{Events: []string{pattern}}
+		if !slices.ContainsFunc(eventKinds, onlyThis.Wants) {
 			v.err(a.Elem, "events", "no event matches %q; the events are %v", clip(pattern), eventKinds)
 		}
 	}
@@ -181,12 +182,12 @@ func (v *validator) alert(a Alert) {
 func isLiteral(value string) bool { return value != "" && !isReference(value) }
 
 func (v *validator) header(h *xmldoc.Element) {
-	ours := []string{"host", "content-length", "transfer-encoding", "connection", "webhook-id", "webhook-timestamp",
-		"webhook-signature"}
+	setBySender := []string{"host", "content-length", "transfer-encoding", "connection", "webhook-id",
+		"webhook-timestamp", "webhook-signature"}
 	switch name := strings.ToLower(h.Get("name")); {
 	case strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789-_.") != "":
 		v.err(h, "name", "a header name may contain only letters, digits and hyphens")
-	case slices.Contains(ours, name):
+	case slices.Contains(setBySender, name):
 		v.err(h, "name", "the header %s is set by the sender", name)
 	case h.Get("value") == "" || strings.ContainsFunc(h.Get("value"), unicode.IsControl):
 		v.err(h, "", "a header value must be a single line")

@@ -14,19 +14,23 @@ import (
 // commandNames are the names of attributes and settings that hold a command or a connection string.
 const commandNames = `[\w.]*(?:[_.](?:command|cmd|script|program|hook)|conninfo|dsn|conn(?:ect|ection)?_?str(?:ing)?)`
 
-// commandSyntax finds commands.
+// commandSyntax holds the regular expressions that find commands.
 type commandSyntax struct {
-	// attribute matches the name of an attribute that holds one.
+	// attribute matches the name of an attribute that holds a command.
 	attribute *regexp.Regexp
-	// plain matches one that has no room for a secret: a program without arguments, or a built-in heuristic.
+	// plain matches a command that has no room for a secret: a program without arguments, or a built-in heuristic.
 	plain *regexp.Regexp
-	// inText has the command as the first group that matches. Where its end is unclear, it takes the rest of the line.
+	// inText finds a command in a line of text. Each of its alternatives captures the command in a group of its own.
+	// Where the end of a command is unclear, it takes the rest of the line.
 	inText *regexp.Regexp
-	// placeholder matches what PostgreSQL replaces before it runs one, and variable an assignment of the shell.
-	placeholder, variable *regexp.Regexp
+	// placeholder matches what PostgreSQL replaces before it runs a command, such as %p.
+	placeholder *regexp.Regexp
+	// variable matches an assignment of the shell, such as PGPASSWORD=x.
+	variable *regexp.Regexp
 }
 
-// commandHints are in lower case. One of them is in each line that commandSyntax.inText matches.
+// commandHints allow a cheap test before the regular expressions. Each line that commandSyntax.inText matches contains
+// one of them, when it is in lower case.
 var commandHints = []string{"command", "cmd", "script", "program", "hook", "conn", "dsn"}
 
 var commands = sync.OnceValue(func() commandSyntax {
@@ -43,8 +47,12 @@ var commands = sync.OnceValue(func() commandSyntax {
 	return commandSyntax{
 		attribute: regexp.MustCompile(`(?i)^(?:` + commandNames + `|command|cmd|program|cmdline(?:_options)?)$`),
 		plain:     regexp.MustCompile(`^(?:[\w./+-]*|(?:ping|tcp|link|file):[\w.:/%\[\],-]*)$`),
-		inText: regexp.MustCompile(`(?i)\b` + commandNames + `(?:=| += *)(?:'((?:[^']|'')*)'` + end +
-			`|&(?:apos|quot);(\*\*\*)&|"((?:[^"\\]|\\.)*)"(?:[\s/>,]|$)|([\w./+*-]+)(?:\s*$|"|\s+[\w.]+=)|(.+))` +
+		inText: regexp.MustCompile(`(?i)\b` + commandNames + `(?:=| += *)(?:` +
+			`'((?:[^']|'')*)'` + end + // 1
+			`|&(?:apos|quot);(\*\*\*)&` + // 2
+			`|"((?:[^"\\]|\\.)*)"(?:[\s/>,]|$)` + // 3
+			`|([\w./+*-]+)(?:\s*$|"|\s+[\w.]+=)` + // 4
+			`|(.+))` + // 5
 			// These are messages of PostgreSQL.
 			`|\bcommand was: (.+)|\b` + commandNames + `(?:" changed to)? "(.+)"`),
 		placeholder: regexp.MustCompile(`%[a-z]`),
@@ -108,8 +116,9 @@ func (r *Redactor) learnCommands(attr, value string) {
 	})
 }
 
-// learnCommand learns the forms in which a command gets into logs. It leaves out single words, because one may as
-// well be the name of a node or a folder.
+// learnCommand learns the forms in which a command gets into logs: the pieces between its placeholders, the whole
+// command with and without its passwords, and each assignment of a variable in it. It leaves out short forms and
+// single words, because those may as well be the name of a node or a folder.
 func (r *Redactor) learnCommand(command string) {
 	forms := append(commands().placeholder.Split(command, -1), command, WithoutPasswords(command))
 	for _, form := range append(forms, commands().variable.FindAllString(command, -1)...) {

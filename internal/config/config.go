@@ -66,11 +66,13 @@ type Config struct {
 	nodeByID     map[int]*Node
 	deviceByName map[string]*FenceDevice
 
+	// These compute their results at the first call.
 	redactor func() *Redactor
 	outline  func() *resource.Set
 }
 
-// Node is a clusternode.
+// Node is the element clusternode. A "ring" is one of the networks over which corosync connects the nodes. Elem, here
+// and in the other types, is the element that the value was decoded from.
 type Node struct {
 	Name  string
 	ID    int
@@ -139,11 +141,9 @@ func (a Arg) String() string { return a.Name + "=" + RedactValue("fencedevice", 
 // LogValue is String, for slog.
 func (a Arg) LogValue() slog.Value { return slog.StringValue(a.String()) }
 
-// FenceArgs returns what a fence agent reads on its standard input for a
-// device: the device's attributes, nodename unless the text has "nodename="
-// already, then the fence device's attributes. Nothing is overridden or left
-// out: a name in both places is there twice (fenced(8)). The text holds
-// secrets.
+// FenceArgs returns what a fence agent reads on its standard input: the attributes of d, then the victim as nodename
+// unless "nodename=" occurs anywhere in those, then the attributes of fd. Nothing is overridden or left out, so a name
+// in both places is there twice (fenced(8)). The text holds secrets.
 func FenceArgs(d Device, fd FenceDevice, victim string) []byte {
 	var b strings.Builder
 	for _, a := range d.Args {
@@ -178,10 +178,10 @@ type Cman struct {
 	Multicast string
 }
 
-// Totem is the element totem.
+// Totem is the element totem, which has the settings of corosync's membership protocol (corosync.conf(5)).
 type Totem struct {
 	Token     time.Duration
-	TokenSet  bool // the file has it
+	TokenSet  bool // The file has the attribute token.
 	Join      time.Duration
 	Consensus time.Duration
 	RRPMode   string
@@ -193,18 +193,26 @@ type Totem struct {
 // Quorumd is the element quorumd. Times are as configured or, if they are not,
 // computed from the token as qdisk(5) says.
 type Quorumd struct {
-	Interval                              time.Duration
-	TKO, TKOUp, UpgradeWait, MasterWait   int
-	Votes                                 int
-	VotesAuto                             bool // not configured: one less than there are nodes
-	MinScore                              int
+	// Interval is the length of one cycle of qdiskd.
+	Interval time.Duration
+	// These count cycles: how long a node may be silent (TKO), how long it must be heard before it counts (TKOUp), how
+	// long it waits before it bids for master (UpgradeWait), and how long a bid lasts at least (MasterWait).
+	TKO, TKOUp, UpgradeWait, MasterWait int
+	Votes                               int
+	// VotesAuto says that the file gives no votes. The disk then has one less than there are nodes.
+	VotesAuto bool
+	// MinScore is the score that a node must earn with the Heuristics. 0 means more than half.
+	MinScore int
+	// These are the attributes of the same names in qdisk(5).
 	Device, Label, CmanLabel, StatusFile  string
 	Scheduler                             string
 	Priority                              int
 	Reboot, StopCman, IOTimeout, Paranoid bool
 	AllowKill, UseUptime                  bool
-	MasterWins, MasterWinsSet             bool
-	MaxErrorCycles                        int
+	// MasterWins gives the disk's votes to the master alone. MasterWinsSet says that the file has that attribute.
+	MasterWins, MasterWinsSet bool
+	// MaxErrorCycles is how many failed cycles in a row end qdiskd, or 0 for no limit.
+	MaxErrorCycles int
 	// Site says where the disk is: in the Site of that name, or else at a third place. It is "" if unknown.
 	Site string
 	// Watchdog is the path of the watchdog, or empty. WatchdogTimeout is set in any case.
@@ -240,7 +248,8 @@ func MinWatchdog(interval time.Duration, tko int) time.Duration {
 // ringRecovery returns how long the ring may carry no messages when a node fails.
 func ringRecovery(t Totem, q *Quorumd) time.Duration { return t.Token + t.Consensus + q.SyncTimeout() }
 
-// Heuristic is a program that earns score.
+// Heuristic is a program that qdiskd runs at each Interval to test whether its node is fit. The node has its Score
+// until it fails TKO times in a row.
 type Heuristic struct {
 	Program  string
 	Score    int
@@ -249,7 +258,8 @@ type Heuristic struct {
 	Elem     *xmldoc.Element
 }
 
-// FenceDaemon is the element fence_daemon. A delay of -1 s means forever.
+// FenceDaemon is the element fence_daemon (fenced(8)). Its times are never negative: only the command line of fenced
+// can ask for an endless delay.
 type FenceDaemon struct {
 	PostJoinDelay, PostFailDelay time.Duration
 	OverrideTime                 time.Duration
@@ -286,9 +296,8 @@ type RM struct {
 	StatusPollSet      bool
 	// StatusChildMax is 0 for no limit.
 	StatusChildMax int
-	// StatusMax is how many clients may ask for the state of services at a time,
-	// at least 3, or 0 for no limit. Differs from rgmanager: 5 without the
-	// attribute.
+	// StatusMax is how many clients may ask for the state of services at a time. It is at least 3, or 0 for no limit.
+	// The default is 0, whereas that of the original rgmanager was 5.
 	StatusMax         int
 	CentralProcessing bool
 	Disabled          bool
@@ -334,7 +343,8 @@ func (c *Config) DeviceVotes() int {
 	return 0
 }
 
-// ExpectedVotes returns the configured number, else the sum of the votes of the nodes and of Qdevice.
+// ExpectedVotes returns the configured number, or else the sum of the votes of the nodes and of Qdevice. The votes of
+// a quorum disk are not part of that default.
 func (c *Config) ExpectedVotes() int {
 	if c.Cman.ExpectedVotes > 0 {
 		return c.Cman.ExpectedVotes
@@ -352,7 +362,8 @@ func (c *Config) Quorum(total int) int {
 	if c.Cman.TwoNode && len(c.Nodes) <= 2 {
 		return 1
 	}
-	return max((c.ExpectedVotes()+2)/2, (total+2)/2)
+	majority := func(votes int) int { return (votes + 2) / 2 }
+	return max(majority(c.ExpectedVotes()), majority(total))
 }
 
 // ClusterID returns the id that cman computes from a cluster's name: 32 bit
@@ -385,13 +396,13 @@ func HashClusterID(name string) int {
 }
 
 // MulticastAddress returns the address that cman computes for a cluster id. The last byte is modulo 255 and not 256,
-// because cman has it so. [quirk]
+// because cman has it so, and the address must be the same.
 func MulticastAddress(id int) string {
 	return fmt.Sprintf("239.192.%d.%d", id>>8&0xFF, id%255)
 }
 
-// Set loads the resources of the configuration with these rules, which are
-// changed by resource-defaults.
+// Set loads the resources of the configuration. rules describe the resource types. The call modifies them if the file
+// has <resource-defaults>, so a caller that needs them again passes a clone.
 func (c *Config) Set(rules resource.Rules) *resource.Set { return resource.Load(rules, c.Doc.Root) }
 
 // Outline returns the services, virtual machines and failover domains, without the resources in them. They are loaded

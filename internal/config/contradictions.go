@@ -1,4 +1,8 @@
 // This file finds the faults that the grammar cannot express: parts of a file that contradict each other.
+//
+// v.err and v.warn take the element, the attribute or "", and a message. v.add takes a severity too, and after the
+// message what is allowed and what was found. The methods of xmldoc.Element and of reader accept a missing element. A
+// resource.Set is the loaded <rm> section, and a resource.Node is one resource in it, and not a machine.
 
 package config
 
@@ -19,7 +23,7 @@ import (
 const (
 	// minQdiskToken is the shortest explicit token that qdiskd works with.
 	minQdiskToken = 10 * time.Second
-	// minTKO is the shortest patience that qdiskd does not call too low.
+	// minTKO is the lowest tko without a warning. tko is how many cycles a node may miss before qdiskd evicts it.
 	minTKO = 4
 	// maxMethods and maxDevices are how many of each are used (fenced(8)).
 	maxMethods = 8
@@ -75,7 +79,7 @@ func (v *validator) controlCharacters(e *xmldoc.Element) {
 	}
 }
 
-// forDuplicates calls dup for every element whose key was there before.
+// forDuplicates calls dup for every element whose key was there before. It skips elements with an empty key.
 func forDuplicates[T any](list []T, key func(T) string, dup func(again, first T)) {
 	seen := make(map[string]T, len(list))
 	for _, x := range list {
@@ -95,12 +99,13 @@ func (v *validator) nodes(c *Config) {
 	forDuplicates(c.Nodes, func(n Node) string { return n.Name }, func(n, first Node) {
 		v.err(n.Elem, "name", "node %s is already defined in line %d", n.Name, lineOf(first.Elem))
 	})
-	forDuplicates(c.Nodes, func(n Node) string {
+	validID := func(n Node) string {
 		if n.ID <= 0 {
-			return "" // the grammar has said so
+			return "" // The check of the grammar has reported it.
 		}
 		return fmt.Sprint(n.ID)
-	}, func(n, first Node) {
+	}
+	forDuplicates(c.Nodes, validID, func(n, first Node) {
 		v.err(n.Elem, "nodeid", "nodeid %d is already used by node %s in line %d",
 			n.ID, first.Name, lineOf(first.Elem))
 	})
@@ -151,8 +156,8 @@ func (v *validator) votes(c *Config) {
 	}
 	all := c.NodeVotes() + c.DeviceVotes()
 	want := c.Cman.ExpectedVotes
-	counted := want != 0 && !c.Cman.TwoNode
-	tooFew := want < all && c.Qdevice == nil // With a quorum device, that is an error where it matters.
+	counted := want != 0 && !c.Cman.TwoNode  // 0 means that it is not set.
+	tooFew := want < all && c.Qdevice == nil // With a quorum device, v.qdevice judges that.
 	switch {
 	case counted && want > all:
 		v.warn(cman, "expected_votes",
@@ -220,11 +225,12 @@ func (v *validator) quorumDisk(c *Config) {
 	for _, h := range q.Heuristics {
 		total += h.Score
 	}
-	total = max(total, 1)
+	total = max(total, 1) // Without heuristics, a node has a score of 1.
 	if q.MinScore > total {
 		v.warn(q.Elem, "min_score", "a score of %d can never be reached: all heuristics together give %d",
 			q.MinScore, total)
 	}
+	// The file asks for master_wins, but Decode has turned it off.
 	if (reader{q.Elem}).flag("master_wins", false) && !q.MasterWins {
 		v.warn(q.Elem, "master_wins", "master_wins has no effect with heuristics or more than two nodes")
 	}
@@ -284,6 +290,7 @@ func (v *validator) network(c *Config) {
 	if c.Cman.Transport == "rdma" {
 		v.err(cman, "transport", "corosync 3 has no transport rdma: remove it")
 	}
+	broadcast := netip.AddrFrom4([4]byte{255, 255, 255, 255})
 	addr := map[string]netip.Addr{}
 	for _, name := range []string{"multicast", "altmulticast"} {
 		e := cman.Child(name)
@@ -294,7 +301,7 @@ func (v *validator) network(c *Config) {
 		switch {
 		case err != nil:
 			v.add(severity.Problem, e, "addr", "not an IP address", "a multicast address", e.Get("addr"))
-		case !a.IsMulticast() && a != netip.AddrFrom4([4]byte{255, 255, 255, 255}):
+		case !a.IsMulticast() && a != broadcast:
 			v.add(severity.Problem, e, "addr", "not a multicast address", "224.0.0.0 to 239.255.255.255, or ff00::/8",
 				e.Get("addr"))
 		default:
@@ -305,7 +312,7 @@ func (v *validator) network(c *Config) {
 	alt := reader{cman.Child("altmulticast")}.num("port", defaultPort)
 	a, ok := addr["altmulticast"]
 	sameAddress := ok && a == addr["multicast"]
-	adjacentPorts := alt >= port-1 && alt <= port+1
+	adjacentPorts := alt >= port-1 && alt <= port+1 // A ring also uses the port below its own.
 	if sameAddress && adjacentPorts {
 		v.err(cman.Child("altmulticast"), "addr", "both rings use %v with adjacent ports", a)
 	}
@@ -384,7 +391,7 @@ func (v *validator) deviceList(c *Config, n Node, list []Device, used map[string
 		used[d.Name] = true
 		fd := c.FenceDevice(d.Name)
 		if fd == nil {
-			continue // references reports it.
+			continue // v.references reports the unknown name.
 		}
 		if size := len(FenceArgs(d, *fd, n.Name)); size > MaxFenceArgs {
 			v.err(d.Elem, "", "the arguments for the agent are %d bytes long, but the limit is %d", size, MaxFenceArgs)
@@ -398,13 +405,13 @@ func (v *validator) treeFaults(set *resource.Set) {
 		typ := f.Rule.Type
 		switch f.Kind {
 		case resource.FaultMissing:
-			// The grammar names the attribute; rgmanager does more than that.
+			// The grammar has reported the missing attribute. For a service, there is a further consequence.
 			if f.Elem.Parent != nil && f.Elem.Parent.Name == "rm" {
 				v.err(f.Elem, "", "this %s cannot be loaded, nor can any that follow it in the file", typ)
 			}
 		case resource.FaultCollision:
 			if typ == "promote" {
-				v.secondPromote(f.Elem, FullName(f.Value, isNone), f.Other.Elem)
+				v.secondPromote(f.Elem, FullName(f.Value, isNone), f.Other.Elem) // A bare name gets "service:".
 				continue
 			}
 			v.err(f.Elem, f.Attr, "%s %q is already used in line %d, so this %s resource is ignored",
@@ -419,7 +426,7 @@ func (v *validator) treeFaults(set *resource.Set) {
 				typ, clip(f.Value), times(f.Rule.MaxInstances))
 		case resource.FaultLost:
 			v.err(f.Elem, "", "this %s is ignored because of the previous error", typ)
-			v.markIgnored()
+			v.markIgnored() // This error keeps no service from running.
 		case resource.FaultForbidden:
 			v.warn(f.Elem, "", "a %s cannot be used inside a %s, and is ignored", typ, f.Elem.Parent.Name)
 		}
@@ -558,17 +565,19 @@ func (v *validator) addresses(set *resource.Set) {
 	}
 }
 
-// choice checks the value of an attribute that has resource.Choices, or of its twin for a subtree.
+// choice checks an attribute that has a fixed set of values. A name with the prefix "__" applies to a subtree, and has
+// the same values as the one without.
 func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
 	kind := strings.TrimPrefix(attr, "__")
-	if counts, legal := resource.Choose(kind, value); !legal {
-		v.add(severity.Warning, e, attr, "unknown "+what+": it is treated as "+counts,
+	treatedAs, legal := resource.Choose(kind, value)
+	if !legal {
+		v.add(severity.Warning, e, attr, "unknown "+what+": it is treated as "+treatedAs,
 			strings.Join(resource.Choices(kind), ", "),
 			value)
 	}
 }
 
-// timeExpressions checks time expressions, which are 0 where they make no sense.
+// timeExpressions checks durations such as "1h30m", and that a limit on failures or restarts comes with its window.
 func (v *validator) timeExpressions(set *resource.Set) {
 	check := func(e *xmldoc.Element, attr string) {
 		if text := e.Get(attr); strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {

@@ -1,3 +1,7 @@
+// This file turns the XML of cluster.conf into a Config. It reads the values as the original daemons of RHEL 6 did,
+// with their defaults and their lower limits. A missing element is nil, and the methods of xmldoc.Element treat that
+// as an empty one, so chains such as root.Child("a").Get("b") need no checks.
+
 package config
 
 import (
@@ -13,17 +17,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// The defaults of cman(5), qdisk(5), fenced(8), dlm_controld(8) and
-// rgmanager(8). A time of a file is milliseconds where the name
-// has no other unit.
+// These are the defaults and limits of cman(5), qdisk(5), fenced(8), dlm_controld(8) and rgmanager(8).
 const (
 	defaultVotes         = 1
 	defaultPort          = 5405
 	defaultQuorumDevPoll = 10000 * time.Millisecond
 	defaultToken         = 10000 * time.Millisecond
 	defaultJoin          = 60 * time.Millisecond
-	// consensus of up to two nodes is a fifth of the token within limits, of
-	// more the token and two seconds.
+	// With up to two nodes, the default of consensus is a fifth of the token timeout, but between minConsensus and
+	// maxConsensus. With more nodes, it is the token timeout plus extraConsensus.
 	minConsensus   = 200 * time.Millisecond
 	maxConsensus   = 2000 * time.Millisecond
 	extraConsensus = 2000 * time.Millisecond
@@ -55,7 +57,7 @@ const (
 )
 
 // reader takes values from an element that may be nil. Numbers are read as
-// atoi(3) does.
+// atoi(3) does, so a text that is not a number is 0. Each def is the result if the attribute is missing.
 type reader struct{ *xmldoc.Element }
 
 func (r reader) str(name, def string) string {
@@ -72,6 +74,7 @@ func (r reader) num(name string, def int) int {
 	return def
 }
 
+// flag reads a boolean that is written as a number.
 func (r reader) flag(name string, def bool) bool {
 	if r.Has(name) {
 		return resource.Atoi(r.Get(name)) != 0
@@ -79,12 +82,13 @@ func (r reader) flag(name string, def bool) bool {
 	return def
 }
 
-// word is a flag that is written as yes or on.
+// word reads a boolean that is true if it is written as "yes", "on" or "1".
 func (r reader) word(name string) bool {
 	v := r.Get(name)
 	return slices.Contains([]string{"yes", "on", "1"}, v)
 }
 
+// ms reads milliseconds. A negative number counts as 0.
 func (r reader) ms(name string, def time.Duration) time.Duration {
 	if r.Has(name) {
 		return time.Duration(max(r.num(name, 0), 0)) * time.Millisecond
@@ -217,10 +221,11 @@ func decodeTotem(c *Config, root *xmldoc.Element) {
 		Token: r.ms("token", defaultToken), TokenSet: r.Has("token"), Join: r.ms("join", defaultJoin),
 		RRPMode: r.str("rrp_mode", "none"),
 	}
-	t.SecAuth = r.str("secauth", "on") == "on" || r.str("secauth", "on") == "1"
+	secAuth := r.str("secauth", "on")
+	t.SecAuth = secAuth == "on" || secAuth == "1"
 	t.PingInterval = r.ms("knet_ping_interval", 0)
 	if !r.Has("rrp_mode") && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.AltName != nil }) {
-		t.RRPMode = "passive"
+		t.RRPMode = "passive" // An <altname> asks for a second ring.
 	}
 	t.Consensus = t.Token + extraConsensus
 	if len(c.Nodes) <= 2 {
@@ -238,7 +243,8 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	r := reader{e}
 	q := &Quorumd{Elem: e, Interval: time.Duration(max(r.num("interval", defaultQuorumdInterval), 1)) * time.Second}
 	seconds := int(q.Interval / time.Second)
-	// The default of tko follows from the token timeout, and those of tko_up and master_wait from tko (qdisk(5)).
+	// tko is how many intervals a node may be silent on the disk. Its default follows from the token timeout, and
+	// those of tko_up and master_wait follow from tko. The formulas are those of qdisk(5).
 	q.TKO = max(r.num("tko", (int(c.Totem.Token/time.Second)-seconds)/2), 1)
 	q.TKOUp = max(r.num("tko_up", q.TKO/3), minTKOUp)
 	q.UpgradeWait = max(r.num("upgrade_wait", defaultUpgradeWait), 1)
@@ -285,7 +291,7 @@ func decodeQuorumd(c *Config, root *xmldoc.Element) {
 	c.Quorumd = q
 }
 
-// schedulerName reads the first letter, in any case.
+// schedulerName returns the scheduling policy that s names. Only its first letter counts, in upper or lower case.
 func schedulerName(s string) string {
 	switch {
 	case strings.HasPrefix(s, "f"), strings.HasPrefix(s, "F"):
@@ -334,6 +340,7 @@ func decodeDLM(c *Config, root *xmldoc.Element) {
 	}
 }
 
+// protocolName returns the name of a DLM protocol, which the file may also give by its number.
 func protocolName(s string) string {
 	switch s {
 	case "0":
@@ -378,12 +385,12 @@ func (c *Config) Logging(daemon string) Logging {
 	l := Logging{ToSyslog: true, ToLogfile: true, Facility: "local4", SyslogPriority: "info", LogfilePriority: "info",
 		Logfile: "/var/log/cluster/" + strings.ToLower(daemon) + ".log"}
 	if rm := c.Doc.Root.Child("rm"); rm != nil && daemon == "rgmanager" {
-		// What rgmanager read before there was <logging>.
+		// <rm> has older attributes for logging, which <logging> overrides.
 		level := rm.Get("log_level")
-		l.apply(func(name string) string {
-			return map[string]string{"syslog_facility": rm.Get("log_facility"), "syslog_priority": level,
-				"logfile_priority": level}[name]
-		})
+		legacy := map[string]string{
+			"syslog_facility": rm.Get("log_facility"), "syslog_priority": level, "logfile_priority": level,
+		}
+		l.apply(func(name string) string { return legacy[name] })
 	}
 	outer := c.Doc.Root.Child("logging")
 	l.apply(outer.Get)
@@ -398,8 +405,8 @@ func (c *Config) Logging(daemon string) Logging {
 	return l
 }
 
-// apply takes over the attributes that are there. Unknown facilities and
-// priorities are ignored; a priority gets its name of syslog(3).
+// apply overrides the settings for which attr returns a valid value, and ignores the others. A priority is stored
+// under its name in syslog(3).
 func (l *Logging) apply(attr func(name string) string) {
 	flag := func(name, yes, no string, v *bool) {
 		if x := attr(name); x == yes || x == no {

@@ -21,11 +21,12 @@ func (c *Config) disasters(set *resource.Set) []whatif.Answer {
 	return whatif.Cluster{Layout: c.Layout(), Schedule: confined}.AskDisasters()
 }
 
-// confinedTo returns a gap for each service that may run only on some of these nodes.
+// confinedTo returns a gap for each service that may run only on nodes that are among those given.
 func (c *Config) confinedTo(set *resource.Set, nodes []string) (f whatif.Forecast) {
+	isElsewhere := func(n string) bool { return !slices.Contains(nodes, n) }
 	for _, top := range set.Tree {
 		places := c.Places(set, top)
-		if places != nil && !slices.ContainsFunc(places, func(n string) bool { return !slices.Contains(nodes, n) }) {
+		if places != nil && !slices.ContainsFunc(places, isElsewhere) {
 			f.Gaps = append(f.Gaps, whatif.Gap{
 				Topic: whatif.OfService, Service: top.ID(), Remedy: "allow it to run in another location too",
 				Text: strings.TrimPrefix(top.ID(), "service:") + " may run only on " + strings.Join(places, ", "),
@@ -39,15 +40,17 @@ func (c *Config) confinedTo(set *resource.Set, nodes []string) (f whatif.Forecas
 // that no node has in cluster.conf rules none out, because it is set while the cluster runs.
 func (c *Config) Places(set *resource.Set, top *resource.Node) (names []string) {
 	transient := func(name string) bool {
-		return !slices.ContainsFunc(c.Nodes, func(n Node) bool { _, set := n.attribute(name); return set })
+		return !slices.ContainsFunc(c.Nodes, func(n Node) bool { _, has := n.attribute(name); return has })
 	}
 	// A malformed condition is left out here. The validator reports it.
 	required := set.Constraints(top, func(resource.ConstraintAttr, error) {}).Require
 	for _, n := range c.Nodes {
-		if set.Allows(top, n.Name) && !slices.ContainsFunc(required, func(x resource.Condition) bool {
+		rulesOut := func(x resource.Condition) bool {
+			// A condition about another service, or about a transient attribute, may yet come to hold.
 			isFixed := x.Service == "" && !slices.ContainsFunc(x.Attributes(), transient)
 			return isFixed && !x.Holds(n.attribute)
-		}) {
+		}
+		if set.Allows(top, n.Name) && !slices.ContainsFunc(required, rulesOut) {
 			names = append(names, n.Name)
 		}
 	}
@@ -64,7 +67,7 @@ func (n Node) attribute(name string) (value string, set bool) {
 	return "", false
 }
 
-// LayoutWarnings returns the texts of the pitfall "site-lost".
+// LayoutWarnings returns the texts of the warnings that the validator gives under the name "site-lost".
 func (c *Config) LayoutWarnings() (texts []string) {
 	for _, a := range c.layoutGaps(c.Outline()) {
 		texts = append(texts, "the cluster "+a.Clause())
@@ -73,7 +76,7 @@ func (c *Config) LayoutWarnings() (texts []string) {
 }
 
 // layoutGaps returns an answer for each gap of a cluster whose nodes are spread over sites or hosts. A gap that
-// several events share is given for the first kind of them.
+// several kinds of disaster share, such as the loss of a site and that of its host, is given only for the first kind.
 func (c *Config) layoutGaps(set *resource.Set) []whatif.Answer {
 	var all []whatif.Answer
 	for _, a := range c.disasters(set) {
@@ -94,8 +97,8 @@ func (c *Config) layoutGaps(set *resource.Set) []whatif.Answer {
 	return whatif.Merge(all)
 }
 
-// Spread reports whether the layout suggests that the cluster survives the event of an answer: some node is known to
-// be at another place, or the nodes can move between the members of an SSI cluster.
+// Spread reports whether the layout suggests that the cluster is meant to survive the event of an answer: some node is
+// known to be at another place, or the nodes can move between the members of an SSI cluster.
 func (c *Config) Spread(a whatif.Answer) bool {
 	if a.Gap(whatif.OfSpread, whatif.OfState) != nil {
 		return false // No member would be left, or it is not known where the nodes run.
@@ -110,6 +113,7 @@ func (c *Config) Spread(a whatif.Answer) bool {
 	})
 }
 
+// siteLost warns of each gap, at its service if it is about one, and otherwise at <clusternodes>.
 func (p *pitfallFinder) siteLost(warn warnFunc) {
 	for _, a := range p.layoutGaps(p.set) {
 		at := p.Doc.Root.Child("clusternodes")

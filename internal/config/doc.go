@@ -5,14 +5,13 @@
 //	report := config.Validate(doc, config.Options{})
 //	cfg := config.Decode(doc)
 //
-// Three users want three things. A validator wants every fault of the file in
-// one run: Validate. A daemon wants values: Decode, which never fails and reads
-// numbers as the old daemons did. A tool wants to edit: package xmldoc, with
-// Bump for the version.
+// Validate reports all faults of a file in one run. Decode returns the values for the daemons. It never fails, and
+// reads numbers as the daemons of RHEL 6 did. To edit a file, change its document with package xmldoc, and call Bump
+// to increment its version.
 //
-// The grammar is one table (grammar.go) together with the metadata of the
-// resource agents; Validate walks it, and RelaxNG writes it as the RELAX NG
-// grammar conf/cluster.rng, which a test compares with xmllint on a corpus.
-// Sources: cluster.conf(5), cman(5), qdisk(5), fenced(8), rgmanager(8) of the
-// Red Hat cluster suite.
+// The grammar consists of one table (grammar.go) and the metadata of the resource agents. Validate checks a file
+// against it, and RelaxNG writes it as the RELAX NG schema conf/cluster.rng. A test checks on a corpus of files that
+// xmllint with that schema agrees with Validate.
+//
+// Sources: cluster.conf(5), cman(5), qdisk(5), fenced(8), rgmanager(8) of the Red Hat cluster suite.
 package config

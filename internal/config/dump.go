@@ -7,9 +7,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Loaded returns the tree as the cluster manager has it after loading a file:
-// with what it adds to <cman>, the node name of this host (if the file has one)
-// and the id of the cluster.
+// Loaded returns a copy of doc as the cluster manager has it after loading the file. That adds two attributes to
+// <cman>: nodename, if this host is one of the nodes, and cluster_id, unless the file sets it.
 func Loaded(doc *xmldoc.Document, hostname string) *xmldoc.Document {
 	doc = doc.Clone()
 	c := Decode(doc)
@@ -23,9 +22,8 @@ func Loaded(doc *xmldoc.Document, hostname string) *xmldoc.Document {
 	return doc
 }
 
-// LocalNode returns the name in the file that a machine of this host name has:
-// exactly, without its domain, or by the short part of the names in the file;
-// "" if there is none.
+// LocalNode returns the name of the node that has this host name, or "". It tries the full host name, then the host
+// name without its domain, and finally compares that with the nodes' names without their domains.
 func (c *Config) LocalNode(hostname string) string {
 	short, _, _ := strings.Cut(hostname, ".")
 	for _, want := range []string{hostname, short} {

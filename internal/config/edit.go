@@ -16,6 +16,7 @@ func ParseArgs(words []string) ([]Arg, error) {
 	var out []Arg
 	for _, w := range words {
 		name, value, ok := strings.Cut(w, "=")
+		// The name must be fit for an XML attribute. It may have colons, which isNCName alone would refuse.
 		if !ok || !isNCName(strings.ReplaceAll(name, ":", "_")) {
 			return nil, EditError(fmt.Sprintf("'%s' is not of the form name=value", w))
 		}

@@ -57,7 +57,7 @@ func UsualAgentName(agent string) string {
 	return agent
 }
 
-// FenceAgent is what is known of a fence agent without running it. The zero value describes most agents of others:
+// FenceAgent is what is known of a fence agent without running it. The zero value describes most third-party agents:
 // they reboot the node, and have the action "status".
 type FenceAgent struct {
 	// Hypervisor names the driver that the agent belongs to, or is "".
@@ -70,7 +70,7 @@ type FenceAgent struct {
 	HostOption string
 	// OwnHostOnly says that it reaches only the hypervisor that the calling machine runs on.
 	OwnHostOnly bool
-	// Synonyms are names of options that only this agent has, with the usual ones.
+	// Synonyms maps names of options that only this agent has to the usual names.
 	Synonyms map[string]string
 	// UpperCase says that the hypervisor writes the names of guests in capitals.
 	UpperCase bool
@@ -86,8 +86,8 @@ type FenceAgent struct {
 	AsksHost bool
 	// ForGuests is the agent that a z/VM guest needs instead, because this one would switch its whole z/VM off.
 	ForGuests string
-	// CutsOff says that it switches off when no action is given. All others reboot: the agents' API says so, and
-	// the metadata of Debian's fence-agents 4.12 and the manual pages of RHEL 6.
+	// CutsOff says that it switches off when no action is given. All others reboot, according to the
+	// agents' API, the metadata of Debian's fence-agents 4.12 and the manual pages of RHEL 6.
 	CutsOff bool
 	// Reserves says that it takes the node's reservation of disks away, so that the node needs unfencing.
 	Reserves bool
@@ -107,7 +107,7 @@ type FenceAgent struct {
 // An agent may take long to reach its device, and the victim may have rejoined meanwhile.
 func (a FenceAgent) AsksPermit() bool { return a.Builtin && a.Hypervisor != "" }
 
-// zvmSynonyms are not for all agents: fence_ipmilan has another "target".
+// zvmSynonyms apply only to the z/VM agents, because "target" means something else to fence_ipmilan.
 var zvmSynonyms = map[string]string{"target": "plug", "members": "ip"}
 
 // fenceAgentTable has the agents that differ from the zero value. The names of a row are separated by blanks.

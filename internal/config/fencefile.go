@@ -14,15 +14,16 @@ const (
 	FencePublicKeyFile = FenceKeyFile + ".pub"
 )
 
-// PinnedOption is the option of a fence device that lists the fingerprints of further certificates to trust.
-const PinnedOption = "ssl_fingerprint"
-
 // FenceFiles returns all of these files.
 func FenceFiles() []string {
 	return []string{FenceCAFile, FenceHostsFile, FenceKeyFile, FencePublicKeyFile}
 }
 
-// With returns the options with one value for an option, in the place of those that it had under any of its names.
+// PinnedOption is the option of a fence device that lists the fingerprints of further certificates to trust.
+const PinnedOption = "ssl_fingerprint"
+
+// With returns a copy of the options in which name is set to value. It drops the earlier values of that option, also
+// those under a synonym, such as "port" for "plug". The agent is not known here, so the synonyms of all agents count.
 func (o FenceOptions) With(name, value string) FenceOptions {
 	var rest FenceOptions
 	for _, a := range o {

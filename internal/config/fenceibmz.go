@@ -1,3 +1,7 @@
+// This file validates the fence devices that speak to an HMC, the management console of IBM Z. They name a partition
+// as CPC/PARTITION, where the CPC is the machine. AgentLPAR switches off the partition that a node runs in.
+// AgentHostLPAR only reads whether the partition of a node's z/VM system is off.
+
 package config
 
 import (
@@ -19,7 +23,8 @@ func (c *Config) devicesWith(n Node, agent string) (all []Device) {
 	return all
 }
 
-// partitions returns the names in a device's plug, without their CPCs. A part without both names gives "".
+// partitions returns the partitions that a device's option plug (or port) lists, without their CPCs. An entry that is
+// not of the form CPC/PARTITION gives "".
 func (c *Config) partitions(d Device) (names []string) {
 	options := c.FenceOptions(d)
 	for plug := range strings.SplitSeq(options.Plug(), cmp.Or(options.word("plug_separator"), ",")) {
@@ -37,6 +42,7 @@ func (v *validator) fenceIBMZ(c *Config) {
 	for _, n := range c.Nodes {
 		power, host := c.devicesWith(n, AgentLPAR), c.devicesWith(n, AgentHostLPAR)
 		for _, d := range slices.Concat(power, host) {
+			// A z/VM guest has one address for each z/VM system that can run it. Other nodes have none.
 			switch agent, zvm := c.Agent(d), c.ZVMAddresses(n); {
 			case agent == AgentLPAR && zvm != nil:
 				v.err(d.Elem, "", "%s is a z/VM guest, and %s %s: use %s", clip(n.Name), agent, killsAllGuests,

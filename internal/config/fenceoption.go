@@ -41,7 +41,8 @@ func FenceOptionName(agent, name string) string {
 // FenceOptions are options for a fence agent, in the order in which it reads them.
 type FenceOptions []Arg
 
-// FenceOptions returns the options of a use of a fence device: its own, and then those of the device, with "agent".
+// FenceOptions returns the options of a use of a fence device: its own, and then those of the device, which include
+// "agent".
 func (c *Config) FenceOptions(d Device) FenceOptions {
 	if fd := c.FenceDevice(d.Name); fd != nil {
 		return slices.Concat(d.Args, fd.Args)
@@ -49,7 +50,8 @@ func (c *Config) FenceOptions(d Device) FenceOptions {
 	return d.Args
 }
 
-// Get returns the value that the agent takes for an option under any of its names, which is the last one.
+// Get returns the value that the agent takes for an option under any of its names. If there are several, the last one
+// wins. The option "agent" says whose names apply.
 func (o FenceOptions) Get(name string) (value string) {
 	agent := ""
 	for _, a := range o {

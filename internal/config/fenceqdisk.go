@@ -29,7 +29,8 @@ func QdiskFenceWait(watchdog time.Duration, keptOpen bool) time.Duration {
 	return watchdog * 5 / 2
 }
 
-// QdiskFenceLimit returns when AgentQdisk gives up. Its wait may have to begin again. Our choice.
+// QdiskFenceLimit returns after how long AgentQdisk gives up. Our choice: twice the longest wait, because the wait may
+// have to begin again.
 func QdiskFenceLimit(watchdog time.Duration) time.Duration {
 	const keptOpen = false // That gives the longer wait.
 	return 2 * QdiskFenceWait(watchdog, keptOpen)
@@ -49,11 +50,14 @@ func QuorumNeedsAll(votes []int, quorum int) bool {
 // That includes the time to notice the loss. The cluster must have a quorum disk.
 func (c *Config) QdiskFencedAfter() time.Duration {
 	const keptOpen = true // That is so under systemd.
+	// corosync has formed a ring without the node when its two timeouts have passed.
 	noticed, wait := c.Totem.Token+c.Totem.Consensus, QdiskFenceWait(c.Quorumd.WatchdogTimeout, keptOpen)
 	votes := make([]int, len(c.Nodes))
 	for i, n := range c.Nodes {
 		votes[i] = n.Votes
 	}
+	// If the victim cannot have a quorum of nodes without the others, the wait begins at its last sign of life.
+	// Otherwise it may have fed its watchdog unnoticed, so the wait begins only with the new ring.
 	if QuorumNeedsAll(votes, c.Quorum(c.NodeVotes()+c.DeviceVotes())) {
 		return max(noticed, wait)
 	}
@@ -82,6 +86,7 @@ func (v *validator) fenceQdisk(c *Config) {
 	}
 }
 
+// qdiskDevice reports the settings with which one use of AgentQdisk cannot work.
 func (v *validator) qdiskDevice(c *Config, d Device) {
 	if c.Quorumd == nil {
 		v.err(d.Elem, "", "fence_qdisk needs a quorum disk: add <quorumd>, or remove this device")

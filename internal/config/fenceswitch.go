@@ -11,25 +11,29 @@ import (
 	"strings"
 )
 
-// FenceSwitches are the boolean options of a fence agent that are false by default. Each name of such an option maps
-// to the same one of its names.
+// FenceSwitches are the boolean options of a fence agent that are false by default. An option may have an old and a
+// new name. Each name maps to the old one, so that all of them can be recognised as one option.
 type FenceSwitches map[string]string
 
 // ParseFenceSwitches finds the switches in the metadata of an agent. If the metadata is empty or has no parameters,
 // it returns the standard options that would do harm if the agent took them as true.
 func ParseFenceSwitches(agent, metadata string) FenceSwitches {
-	// Not a parser: the agent's warnings may be mixed in.
+	// The metadata is XML, but the agent's warnings may be mixed in, so no XML parser can read it. Each of params is
+	// the text after one "<parameter".
 	params := regexp.MustCompile(`<parameter\b`).Split(metadata, -1)[1:]
-	// An agent with one of our names is a wrapper of ours, or is known to have other defaults.
+	// The standard options do not apply to an agent that has the name of one of ours. That is either our own wrapper,
+	// or is known to have other defaults.
 	if len(params) == 0 && !FenceAgentNamed(agent).Builtin {
 		return FenceSwitches{"missing_as_off": "missing_as_off", "ssl_insecure": "ssl_insecure"}
 	}
 	attribute := regexp.MustCompile(`\s(\w+)\s*=\s*("[^"]*"|'[^']*')`)
+	// attributes returns those of the tag that text begins in.
 	attributes := func(text string) map[string]string {
 		tag, _, _ := strings.Cut(text, ">")
 		all := map[string]string{}
 		for _, m := range attribute.FindAllStringSubmatch(tag, -1) {
-			all[m[1]] = m[2][1 : len(m[2])-1]
+			name, quoted := m[1], m[2]
+			all[name] = quoted[1 : len(quoted)-1]
 		}
 		return all
 	}
@@ -61,6 +65,7 @@ func isFalse(value string) bool {
 // WithoutFalseSwitches returns the options without the switches that are set to false. The earlier values of such a
 // switch are left out too, because the last one wins. It calls lookUp only if some value looks false.
 func (o FenceOptions) WithoutFalseSwitches(lookUp func() FenceSwitches) (passed FenceOptions) {
+	// The action "off" looks false too, but is not a switch. It must not cause a call of lookUp.
 	looksFalse := func(a Arg) bool { return isFalse(a.Value) && FenceOptionName("", a.Name) != "action" }
 	if !slices.ContainsFunc(o, looksFalse) {
 		return o

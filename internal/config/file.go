@@ -10,8 +10,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Read reads a file for Parse. What is longer than Parse takes, or has no end
-// (a device), is cut behind that length, so that Parse says so.
+// Read reads a file for Parse. It stops one byte after the size that Parse accepts, so that Parse reports a file
+// that is too long, and an endless device does no harm.
 func Read(fsys platform.FS, name string) ([]byte, error) {
 	f, err := fsys.Open(name)
 	if err != nil {
@@ -25,12 +25,12 @@ func Read(fsys platform.FS, name string) ([]byte, error) {
 // path_resolution(7).
 const maxLinks = 40
 
-// Target is the file that is written to replace name: where symlinks lead,
-// because a configuration that is kept elsewhere is to change there.
+// Target follows the symlinks of name, and returns the file that Write replaces. A configuration that is kept
+// elsewhere must change there, and the link must stay.
 func Target(fsys platform.FS, name string) string {
 	for range maxLinks {
 		to, err := fsys.Readlink(name)
-		if err != nil {
+		if err != nil { // It is not a symlink, or does not exist yet.
 			return name
 		}
 		if !path.IsAbs(to) {
@@ -41,10 +41,10 @@ func Target(fsys platform.FS, name string) string {
 	return name
 }
 
-// newMode is that of a file that is made: it may hold passwords.
+// newMode is the mode of a new file. Other users cannot read it, because it may hold passwords.
 const newMode fs.FileMode = 0o640
 
-// Write replaces a file, or makes it. Its mode stays, and symlinks to it.
+// Write replaces or creates a file. An existing file keeps its mode, and symlinks to it stay intact.
 func Write(fsys platform.FS, name string, text []byte) error {
 	target, mode := Target(fsys, name), newMode
 	if info, err := fsys.Stat(target); err == nil {

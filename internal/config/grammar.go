@@ -45,7 +45,7 @@ type attrDef struct {
 
 // childDef is a child that an element may have.
 type childDef struct {
-	def      string // key of the definition; the element's name is its own
+	def      string // the key in grammar.defs, which may differ from the name of the element
 	required bool
 	many     bool
 }
@@ -75,7 +75,7 @@ func (d *elemDef) attr(name string) *attrDef {
 	return nil
 }
 
-// The limits of names and votes.
+// These are limits of values.
 const (
 	// MaxClusterName is the longest cluster name in characters: the kernel's DLM has 64 bytes, with the NUL.
 	MaxClusterName = 63
@@ -90,6 +90,8 @@ const (
 	maxVotes = 255
 	// maxWatchdog is the longest timeout of a watchdog in seconds (the kernel's diag288_wdt).
 	maxWatchdog = 3600
+	// maxPort is the highest port of TCP and UDP.
+	maxPort = 65535
 )
 
 // grammar holds the definitions of all elements by key.
@@ -97,7 +99,7 @@ type grammar struct {
 	defs  map[string]*elemDef
 	order []string // keys in the order of definition
 	rules resource.Rules
-	// inside is what may stand in a resource of a service.
+	// inside are the children that a resource in a service may have.
 	inside []childDef
 }
 
@@ -107,11 +109,14 @@ func (g *grammar) add(key string, d *elemDef) {
 	g.order = append(g.order, key)
 }
 
+// These define optional attributes of one type: any text, integers, natural numbers, and flags that are 0 or 1.
+
 func text(names ...string) []attrDef  { return attrsLike(attrDef{typ: anyText}, names) }
 func ints(names ...string) []attrDef  { return attrsLike(attrDef{typ: integer}, names) }
 func nats(names ...string) []attrDef  { return attrsLike(attrDef{typ: natural}, names) }
 func flags(names ...string) []attrDef { return attrsLike(choice("", "0", "1"), names) }
 
+// attrsLike returns a copy of a for each name.
 func attrsLike(a attrDef, names []string) []attrDef {
 	out := make([]attrDef, len(names))
 	for i, n := range names {
@@ -125,6 +130,7 @@ func choice(name string, values ...string) attrDef {
 	return attrDef{name: name, typ: oneOf, values: values}
 }
 
+// one defines children that may appear at most once.
 func one(defs ...string) []childDef {
 	out := make([]childDef, len(defs))
 	for i, d := range defs {
@@ -133,6 +139,7 @@ func one(defs ...string) []childDef {
 	return out
 }
 
+// many defines children that may appear any number of times.
 func many(defs ...string) []childDef {
 	out := one(defs...)
 	for i := range out {
@@ -151,15 +158,18 @@ func newGrammar(rules resource.Rules) *grammar {
 			{name: "name", typ: shortText, max: MaxClusterName, required: true},
 			{name: "config_version", typ: natural, required: true},
 		},
-		children: append(append(append(
+		children: slices.Concat(
 			one("cman", "totem", "quorumd", "qdevice", "fence_daemon", "fence_xvmd", "dlm", "gfs_controld", "group",
 				"logging", "storage"),
-			many("uidgid")...), childDef{def: "clusternodes", required: true}), one("fencedevices", "rm", "clvmd")...),
+			many("uidgid"),
+			[]childDef{{def: "clusternodes", required: true}},
+			one("fencedevices", "rm", "clvmd")),
 	})
 	g.addCore()
 	g.addFencing()
 	g.addLocking()
 	g.addResources()
+	g.addResourceTypes()
 	return g
 }
 
@@ -169,7 +179,7 @@ func (g *grammar) addCore() {
 		attrs: slices.Concat(flags("two_node"),
 			[]attrDef{{name: "expected_votes", typ: positive}},
 			nats("quorum_dev_poll", "shutdown_timeout", "ccsd_poll", "cluster_id"),
-			[]attrDef{{name: "port", typ: ranged, max: 65535}, choice("hash_cluster_id", yesOn...)},
+			[]attrDef{{name: "port", typ: ranged, max: maxPort}, choice("hash_cluster_id", yesOn...)},
 			text("nodename"),
 			[]attrDef{choice("broadcast", "yes", "no"), choice("transport", "udp", "udpb", "udpu", "rdma")},
 			text("keyfile"), nats("disallowed"),
@@ -180,7 +190,7 @@ func (g *grammar) addCore() {
 		g.add(name,
 			&elemDef{
 				attrs: slices.Concat([]attrDef{{name: "addr", typ: nonEmpty}}, nats("ttl"),
-					[]attrDef{{name: "port", typ: ranged, max: 65535}}),
+					[]attrDef{{name: "port", typ: ranged, max: maxPort}}),
 			})
 	}
 	g.add("uidgid", &elemDef{attrs: text("uid", "gid")})
@@ -200,7 +210,7 @@ func (g *grammar) addCore() {
 		children: many("interface"),
 	})
 	g.add("interface", &elemDef{attrs: slices.Concat(nats("ringnumber"), text("bindnetaddr", "mcastaddr"),
-		[]attrDef{{name: "mcastport", typ: ranged, max: 65535}, choice("broadcast", "yes", "no")})})
+		[]attrDef{{name: "mcastport", typ: ranged, max: maxPort}, choice("broadcast", "yes", "no")})})
 	g.add("quorumd", &elemDef{
 		attrs: slices.Concat(ints("interval", "tko", "tko_up", "upgrade_wait", "master_wait", "votes", "min_score"),
 			text("device", "label", "cman_label", "status_file"), []attrDef{{name: "scheduler", typ: scheduler}},
@@ -223,7 +233,7 @@ func (g *grammar) addCore() {
 		{name: "logfile_priority", typ: oneOf, values: priorities}, choice("debug", "on", "off")}
 	g.add("logging", &elemDef{attrs: logging, children: append(many("logging_daemon", "alert"), one("metrics")...)})
 	g.add("metrics",
-		&elemDef{attrs: slices.Concat([]attrDef{{name: "port", typ: ranged, max: 65535}}, text("allow"),
+		&elemDef{attrs: slices.Concat([]attrDef{{name: "port", typ: ranged, max: maxPort}}, text("allow"),
 			flags("firewall"))})
 	g.add("alert",
 		&elemDef{attrs: slices.Concat([]attrDef{requiredName()},
@@ -265,7 +275,7 @@ func (g *grammar) addFencing() {
 	g.add("attribute", &elemDef{attrs: []attrDef{requiredName(), {name: "value", required: true}}})
 	g.add("altname",
 		&elemDef{
-			attrs: []attrDef{requiredName(), {name: "port", typ: ranged, max: 65535}, {name: "mcast"},
+			attrs: []attrDef{requiredName(), {name: "port", typ: ranged, max: maxPort}, {name: "mcast"},
 				{name: "ttl", typ: natural}},
 		})
 	g.add("fence", &elemDef{attrs: nats("delay"), children: many("method")})
@@ -324,7 +334,10 @@ func (g *grammar) addResources() {
 		text("url", "command", "status", "text", "host", "ca", "interval", "timeout", "grace", "peer", "sockets"),
 		[]attrDef{{name: "threshold", typ: positive}},
 		[]attrDef{choice("type", resource.ReadinessCheck, resource.LivenessCheck)})})
+}
 
+// addResourceTypes adds the three definitions of each type of resource, and the elements that contain them.
+func (g *grammar) addResourceTypes() {
 	var shared, defaults, inner []childDef
 	for _, r := range g.rules {
 		shared = append(shared, childDef{def: "resource:" + r.Type, many: true})
@@ -339,12 +352,12 @@ func (g *grammar) addResources() {
 	g.add("resource-defaults", &elemDef{children: defaults})
 	for _, r := range g.rules {
 		params := make([]attrDef, 0, len(r.Params))
-		var plain []attrDef
+		var defaultable []attrDef // A parameter that identifies a resource cannot have a default.
 		for _, p := range r.Params {
 			needsValue := p.Required && !p.HasDefault
 			params = append(params, attrDef{name: p.Name, required: p.Primary || needsValue})
 			if !p.Primary && !p.Unique {
-				plain = append(plain, attrDef{name: p.Name})
+				defaultable = append(defaultable, attrDef{name: p.Name})
 			}
 		}
 		g.add("resource:"+r.Type,
@@ -357,20 +370,21 @@ func (g *grammar) addResources() {
 				name: r.Type, rule: r, use: true, attrs: slices.Concat(params, occurrence()), open: r.OpenParams,
 				children: inner,
 			})
-		g.add("default:"+r.Type, &elemDef{name: r.Type, attrs: plain})
+		g.add("default:"+r.Type, &elemDef{name: r.Type, attrs: defaultable})
 	}
 	for _, key := range g.topLevel() {
 		g.defs[key].children = slices.Concat(inner, one(resource.HealthCheckElement))
 	}
 }
 
-// occurrence returns the attributes of a place in the tree (rgmanager(8)).
+// occurrence returns the attributes that all types of resources have. They control recovery and timeouts at one place
+// in the tree of a service (rgmanager(8)).
 func occurrence() []attrDef {
 	return text("__independent_subtree", "__enforce_timeouts", "__max_failures", "__failure_expire_time",
 		"__max_restarts", "__restart_expire_time", "__recovery")
 }
 
-// topLevel returns the types that stand directly below <rm>.
+// topLevel returns the keys of the resources that may be children of <rm>.
 func (g *grammar) topLevel() []string {
 	var out []string
 	for _, t := range []string{"service", "vm"} {

@@ -18,7 +18,8 @@ func (v *validator) healthChecks(set *resource.Set) {
 			v.healthCheckKind(e)
 			v.healthCheckValues(e)
 		}
-		// The grammar does not tell a <vm> in a service from one at the top.
+		// The grammar allows a health check in every <vm>, because it cannot tell one in a service from one at the
+		// top.
 		top.All(func(n *resource.Node) {
 			nestedVM := n != top && n.Elem.Name == "vm"
 			if e := n.Elem.Child(resource.HealthCheckElement); e != nil && nestedVM {
@@ -59,6 +60,7 @@ func (v *validator) healthCheckKind(e *xmldoc.Element) {
 	}
 }
 
+// healthCheckValues checks the form of each remaining attribute that is set.
 func (v *validator) healthCheckValues(e *xmldoc.Element) {
 	check := func(allowed string, valid func(string) bool, attrs ...string) {
 		for _, attr := range attrs {
@@ -108,7 +110,7 @@ func redactHealthCheck(attr, value string) string {
 		}
 	case "command":
 		program, arguments, _ := strings.Cut(value, " ")
-		if strings.Contains(program, "=") {
+		if strings.Contains(program, "=") { // The command begins by setting a variable, perhaps to a password.
 			return hidden
 		}
 		if arguments != "" {

@@ -10,7 +10,7 @@ import (
 
 // ineffectiveAttrs are the attributes that old files may have, and that do nothing. Those that
 // package corosyncconf remarks on at a join are not repeated. TestGrammar_EffectOrWarning
-// keeps the list complete.
+// keeps the list complete. elements and attrs are lists of names, separated by blanks.
 var ineffectiveAttrs = []struct{ elements, attrs, why string }{
 	{"cman", "shutdown_timeout ccsd_poll nodename", "only cman used it"},
 	{"totem",
@@ -54,7 +54,7 @@ func (v *validator) ineffective(e *xmldoc.Element) {
 // GrammarAttr is an attribute that cluster.conf may have.
 type GrammarAttr struct {
 	Element, Name string
-	// Values are those that it may have, or nil if they are not a list.
+	// Values are the allowed values, or nil if the attribute is not an enumeration.
 	Values []string
 	// Rule is nil unless the element is a resource.
 	Rule *resource.Rule
@@ -66,11 +66,13 @@ func GrammarAttrs(rules resource.Rules) (all []GrammarAttr) {
 	g := newGrammar(rules)
 	for _, key := range g.order {
 		d := g.defs[key]
+		// An element may have several definitions, under keys other than its name. Of those, only the one for a
+		// resource inside a service is listed.
 		if key != d.name && !d.use {
 			continue
 		}
 		for _, a := range d.attrs {
-			all = append(all, GrammarAttr{d.name, a.name, a.values, d.rule})
+			all = append(all, GrammarAttr{Element: d.name, Name: a.name, Values: a.values, Rule: d.rule})
 		}
 	}
 	return all

@@ -1,5 +1,8 @@
 // This file compares a machine with what the fence devices of a node would switch off. If they name another machine,
 // fencing reports success while the node keeps running.
+//
+// A "plug" is the name by which a fence agent addresses a machine. A mainframe (CPC) is divided into partitions, which
+// its Hardware Management Console (HMC) controls. In the mode DPM, a partition has a long name besides its short one.
 
 package config
 
@@ -99,7 +102,8 @@ func (m Machine) MatchPartition(plug string) Match {
 	return matchOf(name == m.Partition)
 }
 
-// matchPlug compares the machine with one name that an agent is given.
+// matchPlug compares the machine with one plug of an agent. The result is MatchUnknown unless the machine knows a name
+// of the kind that the agent uses.
 func (m Machine) matchPlug(agent FenceAgent, plug string) Match {
 	mayKnowPartition := m.Hypervisor == "" || m.Hypervisor == ZVM
 	isUUID := parseUUID(plug) != nil
@@ -118,7 +122,8 @@ func (m Machine) matchPlug(agent FenceAgent, plug string) Match {
 	return matchOf(plug == m.Guest)
 }
 
-// Plugs returns the names of all machines that a device of a node controls.
+// Plugs returns the names of all machines that a device of a node controls. Without a plug, that is the short name of
+// the node, unless nodename_as_plug is off.
 func (c *Config) Plugs(node string, d Device) (plugs []string) {
 	options := c.FenceOptions(d)
 	text := options.Plug()
@@ -144,17 +149,19 @@ type Comparison struct {
 // CompareDevice says whether a device of a node controls a machine. subject is what the fault calls the machine.
 func (c *Config) CompareDevice(node string, d Device, m Machine, subject string) Comparison {
 	agent, plugs := c.FenceAgent(d), c.Plugs(node, d)
+	// An agent with ForGuests switches whole partitions off. ForGuests names the agent to use for a z/VM guest.
 	if agent.ForGuests != "" && m.Hypervisor == ZVM {
 		fault := fmt.Sprintf("%s is a z/VM guest, and fence device %s %s", subject, d.Name, killsAllGuests)
 		return Comparison{MatchDiffers, fault, fmt.Sprintf("haobox fence set %s agent=%s", d.Name, agent.ForGuests)}
 	}
+	// One plug that matches is enough. The device differs only if each of its plugs is known to differ.
 	for _, match := range []Match{MatchSame, MatchUnknown} {
 		if slices.ContainsFunc(plugs, func(plug string) bool { return m.matchPlug(agent, plug) == match }) {
 			return Comparison{Match: match}
 		}
 	}
 	if plugs == nil {
-		return Comparison{}
+		return Comparison{Match: MatchUnknown}
 	}
 	own, named := cmp.Or(m.Guest, m.UUID), strings.Join(plugs, ",")
 	fault := fmt.Sprintf("%s runs %s as guest %s, not as %s, which fence device %s would switch off for %s",
@@ -201,11 +208,13 @@ func (c *Config) CompareNode(n *Node, m Machine, subject string) (result Compari
 // It leaves out those that are known to say only how to log in, what to do, and how long to wait.
 func (o FenceOptions) Addressing() (all FenceOptions) {
 	agent := o.Get("agent")
-	other := []string{"passw", "username", "ssl", "timeout", "delay", "wait", "retry", "verify", "verbose", "debug",
+	// An option is left out if its name contains one of these.
+	ignored := []string{"passw", "username", "ssl", "timeout", "delay", "wait", "retry", "verify", "verbose", "debug",
 		"action", "method", "agent_limit", "all_systems", "identity_file", "known_hosts", PinnedOption}
 	for _, a := range o {
 		name := FenceOptionName(agent, a.Name)
-		if name != "name" && !slices.ContainsFunc(other, func(s string) bool { return strings.Contains(name, s) }) {
+		isIgnored := slices.ContainsFunc(ignored, func(part string) bool { return strings.Contains(name, part) })
+		if name != "name" && !isIgnored {
 			all = append(all, Arg{Name: name, Value: strings.ToLower(o.Get(name))})
 		}
 	}

@@ -27,8 +27,11 @@ type Metrics struct {
 // must not let everybody in.
 func (c *Config) Metrics() *Metrics {
 	e := c.Doc.Root.Child("logging").Child("metrics")
+	if e == nil {
+		return nil
+	}
 	allow, err := ParseNetworks(e.Get("allow"))
-	if e == nil || err != nil {
+	if err != nil {
 		return nil
 	}
 	r := reader{e}
@@ -49,7 +52,7 @@ func (m *Metrics) Allows(client netip.Addr) bool {
 func ParseNetworks(list string) (all []netip.Prefix, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
 		p, err := netip.ParsePrefix(word)
-		if a, notSingle := netip.ParseAddr(word); notSingle == nil {
+		if a, addrErr := netip.ParseAddr(word); addrErr == nil { // A single address is a network of its own.
 			p, err = a.Prefix(a.BitLen())
 		}
 		if err != nil {
@@ -60,6 +63,7 @@ func ParseNetworks(list string) (all []netip.Prefix, err error) {
 	return all, nil
 }
 
+// metrics reports a faulty list of networks. A missing element is nil, and Child and Get accept that.
 func (v *validator) metrics(c *Config) {
 	e := c.Doc.Root.Child("logging").Child("metrics")
 	if _, err := ParseNetworks(e.Get("allow")); err != nil {

@@ -1,3 +1,6 @@
+// This file finds the named secrets in cluster.conf. A password there may have the form "secret:NAME", which refers to
+// a value that the nodes keep outside the file.
+
 package config
 
 import (
@@ -19,6 +22,7 @@ func (c *Config) NamedSecrets() (names []string) {
 	if c == nil {
 		return nil
 	}
+	// These sections have the elements for which takesNamed can be true.
 	for _, part := range []string{"clusternodes", "fencedevices", "logging", "rm"} {
 		for _, top := range c.Doc.Root.ChildrenNamed(part) {
 			top.Walk(func(e *xmldoc.Element) {
@@ -37,12 +41,13 @@ func (c *Config) NamedSecrets() (names []string) {
 	return slices.Compact(names)
 }
 
-// UsersOf describes the parts of the configuration that need an entry of the record, sorted. c may be nil.
+// UsersOf describes the parts of the configuration that need a secret, a shared file or the cluster key, sorted. An
+// attribute may refer to it as "secret:NAME", or by the path of its file. c may be nil.
 func (c *Config) UsersOf(id secrets.ID) (users []string) {
 	switch {
 	case c == nil:
 		return nil
-	case id.Kind == secrets.Key:
+	case id.Kind == secrets.Key: // Every cluster uses its key for these, whatever cluster.conf says.
 		return []string{"corosync", "node API"}
 	}
 	hasCertificate := c.Qdevice != nil && slices.Contains(CertificateSecrets(c.Qdevice.Certificate), id.Name)

@@ -38,8 +38,11 @@ func (v *validator) ocfAgent(a resource.OCFAgent) *resource.Rule {
 }
 
 // ocfResource checks one resource against the metadata of its agent.
+//
+// An <ocf> element mixes its own attributes, which r.Rule declares, with the agent's parameters. Any parameter may be
+// written with resource.OCFPrefix ("param_"), and one whose name the element itself uses must be.
 func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
-	// attribute is how a parameter of the agent is written.
+	// attribute returns the shortest way to write a parameter of the agent.
 	attribute := func(name string) string {
 		reserved := r.Rule.Param(name) != nil || name == "ref" || strings.HasPrefix(name, resource.OCFPrefix)
 		if reserved {
@@ -57,15 +60,16 @@ func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
 		}
 	}
 	for _, a := range r.Attrs {
-		name, forced := strings.CutPrefix(a.Name, resource.OCFPrefix)
+		name, prefixed := strings.CutPrefix(a.Name, resource.OCFPrefix)
+		// The names that begin with "CRM_meta_" are Pacemaker's meta attributes.
 		general := slices.Contains(ocfGeneral, name) || strings.HasPrefix(name, "CRM_meta_")
 		declared := r.Rule.Param(a.Name) != nil || agent.Param(name) != nil
 		if general || declared {
 			continue
 		}
 		level := severity.Problem
-		if forced {
-			level = severity.Warning // some agents read more than they declare
+		if prefixed {
+			level = severity.Warning // The prefix shows intent, and some agents read more than they declare.
 		}
 		v.add(level, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name),
 			strings.Join(allowed, ", "))

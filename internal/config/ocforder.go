@@ -6,13 +6,15 @@ package config
 
 import "github.com/haobox/haobox/internal/config/resource"
 
-// ocfLike has, for the OCF agents that others build on, the resource type whose place in a start they need.
+// ocfLike maps the OCF agents that provide a volume, a file system or an address to the built-in type that does the
+// same. They would have to start at the level of that type.
 var ocfLike = map[string]string{
 	"LVM": "lvm", "LVM-activate": "lvm", "drbd": "lvm", "Raid1": "lvm", "mdraid": "lvm", "iscsi": "lvm",
 	"crypt": "lvm", "ZFS": "lvm", "Filesystem": "fs", "IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ip",
 }
 
-// startLevel returns the level at which a resource starts its children of a type, or 0.
+// startLevel returns the level at which a resource starts its children of a type, or 0 if the type has none. Lower
+// levels start first.
 func startLevel(parent *resource.Node, typ string) int {
 	if c := parent.Resource.Rule.Child(typ); c != nil {
 		return c.Start
@@ -36,14 +38,14 @@ func (p *pitfallFinder) ocfStartsLast(warn warnFunc) {
 	}
 }
 
-// overtaker returns a sibling that starts before n although it should not, if n is an <ocf>.
-// For an agent that ocfLike lacks, that is a script further down in the file.
+// overtaker returns a sibling that starts before n although it probably needs n. It returns nil if there is none, or
+// if n is not an <ocf> without a level.
 func overtaker(parent, n *resource.Node) *resource.Node {
 	r := n.Resource
 	if r.Rule.Type != "ocf" || startLevel(parent, "ocf") > 0 {
 		return nil
 	}
-	agent, _ := resource.ParseOCFAgent(r.Value("agent")) // ocfParameters reports a bad one
+	agent, _ := resource.ParseOCFAgent(r.Value("agent")) // Another check reports a bad name.
 	like := ocfLike[agent.Type]
 	for _, sibling := range parent.Children {
 		if overtakes(parent, n, sibling, like) {
@@ -64,12 +66,15 @@ func overtakes(parent, n, sibling *resource.Node, like string) bool {
 		return false
 	case typ == "promote" || typ == "ip": // These need nothing of a sibling.
 		return false
-	case typ == "script":
+	case typ == "script": // A script may need anything, so it counts even if the agent is unknown.
 		return laterInFile || like != ""
 	case sibling.Traits().SharedDisk || sibling.Traits().FileSystem:
+		// Storage can lie on a volume, and a file system can be mounted inside another. Only the order in the file
+		// shows whether that is meant.
 		mayMountInside := like == "fs" && typ != "lvm"
 		mayBuildOn := like == "lvm" || mayMountInside
 		return laterInFile && mayBuildOn
 	}
+	// Any other sibling would have started after n if n had been of the built-in type.
 	return like != "" && level > startLevel(parent, like)
 }

@@ -96,12 +96,14 @@ type warnFunc = func(e *xmldoc.Element, attr, format string, args ...any)
 func (v *validator) pitfalls(c *Config, set *resource.Set) {
 	p := &pitfallFinder{Config: c, set: set, opt: v.opt}
 	for _, x := range pitfalls {
+		// The suffix becomes part of a format, so its percent signs are escaped.
+		suffix := strings.ReplaceAll(" ["+x.name+": "+x.source+"]", "%", "%%")
 		x.find(p, func(e *xmldoc.Element, attr, format string, args ...any) {
 			if e == nil {
 				e = c.Doc.Root
 			}
-			v.warn(e, attr, format+strings.ReplaceAll(" ["+x.name+": "+x.source+"]", "%", "%%"), args...)
-			v.issues[len(v.issues)-1].Rule = x.name
+			v.warn(e, attr, format+suffix, args...)
+			v.issues[len(v.issues)-1].Rule = x.name // That is the issue that warn has just added.
 		})
 	}
 }
@@ -176,12 +178,12 @@ func (p *pitfallFinder) fenceUses(yield func(Node, Device) bool) {
 
 func (p *pitfallFinder) kdumpLate(warn warnFunc) {
 	for _, n := range p.Nodes {
-		power := false
+		afterOtherDevice := false
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
 				if !p.FenceAgent(d).AwaitsDump {
-					power = true
-				} else if power {
+					afterOtherDevice = true
+				} else if afterOtherDevice {
 					warn(d.Elem, "", "fence_kdump comes after a device that switches the node off: "+
 						"the crash dump is lost; put it into a method of its own, the first one")
 				}
@@ -251,6 +253,7 @@ func (p *pitfallFinder) fenceNothing(warn warnFunc) {
 func (p *pitfallFinder) wrongAction(warn warnFunc) {
 	for _, n := range p.Nodes {
 		for _, m := range n.Methods {
+			// An empty method has no wrong action, so it gets no warning here.
 			off := len(m.Devices) == 0
 			for _, d := range m.Devices {
 				a := p.FenceOptions(d).Action()
@@ -287,11 +290,14 @@ func (p *pitfallFinder) zvmGuest(warn warnFunc) {
 	}
 }
 
-// ownPlug returns the plug that a use names itself, in lower case.
+// ownPlug returns the plug in a node's <device> element, in lower case. Unlike FenceOptions, it ignores the options of
+// the shared <fencedevice>. The agent is added because it decides which synonyms of "plug" count.
 func (p *pitfallFinder) ownPlug(d Device) string {
 	return FenceOptions(slices.Concat(d.Args, []Arg{{"agent", p.Agent(d)}})).word("plug")
 }
 
+// fenceSelf finds two nodes with the same plug of one device, so that one would switch itself off by fencing the
+// other.
 func (p *pitfallFinder) fenceSelf(warn warnFunc) {
 	type plug struct{ device, port string }
 	seen := map[plug]string{}
@@ -343,7 +349,7 @@ func (p *pitfallFinder) heuristicMissing(warn warnFunc) {
 		return
 	}
 	if q.Site != "" {
-		return // The disk is there to decide between the sites, and no RHEL 6 node reads such a file.
+		return // The disk is there to decide between the sites. RHEL 6 has no sites, so its qdiskd is no concern.
 	}
 	if len(p.Nodes) > 2 && len(q.Heuristics) == 0 {
 		warn(q.Elem, "",
@@ -394,7 +400,9 @@ func (p *pitfallFinder) unstableDevice(warn warnFunc) {
 }
 
 func (p *pitfallFinder) consensusShort(warn warnFunc) {
-	if t := p.Totem; p.Doc.Root.Child("totem").Has("consensus") && t.Consensus*5 < t.Token*6 {
+	t := p.Totem
+	tooShort := t.Consensus*5 < t.Token*6 // less than 1.2 times the token
+	if p.Doc.Root.Child("totem").Has("consensus") && tooShort {
 		warn(p.Doc.Root.Child("totem"), "consensus", "a consensus of %v is less than 1.2 times the token of %v",
 			t.Consensus, t.Token)
 	}
@@ -462,7 +470,7 @@ func (p *pitfallFinder) noForceUnmount(warn warnFunc) {
 
 func (p *pitfallFinder) volumeUnmanaged(warn warnFunc) {
 	if p.Doc.Root.Child("clvmd") != nil {
-		return
+		return // The volume groups are meant to be shared, with cluster-wide locks.
 	}
 	groups := map[string]bool{}
 	for _, r := range resourcesOf(p.set, "lvm") {

@@ -49,7 +49,7 @@ func CertificateSecrets(name string) []string {
 }
 
 // SameQdevice reports whether corosync-qdevice can go on running when a becomes b. Both may be nil. The votes do not
-// count, because corosync takes them at a reload.
+// count, because corosync takes them at a reload. Nor does Site, which is not a setting of corosync-qdevice.
 func SameQdevice(a, b *Qdevice) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -67,7 +67,8 @@ func QdeviceVotes(algorithm string, nodes int) int {
 	return 1
 }
 
-// TwoQuorums reports whether two parts of a cluster can both have quorum, if it has total votes and expects so many.
+// TwoQuorums reports whether two parts of a cluster can both have quorum. Quorum is a majority of the expected votes,
+// and total is the number of votes that really exist.
 func TwoQuorums(expected, total int) bool { return 2*(expected/2+1) <= total }
 
 func qdeviceDef() *elemDef {
@@ -93,7 +94,7 @@ func decodeQdevice(c *Config, root *xmldoc.Element) {
 	c.Qdevice = q
 }
 
-// qdevice refuses the settings with which corosync-qdevice ends, or both sides of a split have quorum.
+// qdevice refuses the settings with which corosync-qdevice would exit, or both sides of a split would have quorum.
 func (v *validator) qdevice(c *Config) {
 	q := c.Qdevice
 	if q == nil {
@@ -118,6 +119,7 @@ func (v *validator) qdevice(c *Config) {
 			"and one fewer while corosync-qnetd is down: remove the quorum device, or add a node", len(c.Nodes))
 	}
 	v.qnetdHost(c)
+	// The name that ends in "-cert" is the longest of the three. If it is valid, so are the others.
 	if q.Certificate != "" && secrets.CheckName(CertificateSecrets(q.Certificate)[1]) != nil {
 		v.err(q.Elem, "certificate", `this is not the name of a certificate: "haobox quorum device add" creates one`)
 	}
@@ -129,9 +131,9 @@ func (v *validator) qdevice(c *Config) {
 			v.err(n.Elem, "votes", "the quorum device counts nodes, so each needs 1 vote, not %d", n.Votes)
 		}
 	}
-	named := c.NodeByID(reader{q.Elem}.num("tie_breaker", 0))
+	tieBreakerNode := c.NodeByID(reader{q.Elem}.num("tie_breaker", 0))
 	isKeyword := q.TieBreaker == "lowest" || q.TieBreaker == "highest"
-	if !isKeyword && named == nil {
+	if !isKeyword && tieBreakerNode == nil {
 		v.err(q.Elem, "tie_breaker", `tie_breaker must be "lowest", "highest" or the nodeid of a node`)
 	}
 }

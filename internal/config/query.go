@@ -57,7 +57,7 @@ func Query(doc *xmldoc.Document, path string) (value string, err error) {
 	return "", ErrNoData
 }
 
-// QueryLite answers a path of the reduced language: names separated by
+// QueryLite answers a path in a small subset of XPath, the reduced language: names separated by
 // slashes, each with at most one predicate [n] or [@a="b"], and at the end
 // possibly @name.
 func QueryLite(doc *xmldoc.Document, path string) (string, error) {
@@ -88,8 +88,8 @@ func Find(doc *xmldoc.Document, path string) (*xmldoc.Element, error) {
 	return list[0], nil
 }
 
-// selectLite returns the elements that a path means, at least one, and the attribute at its
-// end.
+// selectLite returns the elements that a path of the reduced language selects, and the name of the attribute at its
+// end, or "". Unless it fails, there is at least one element.
 func selectLite(doc *xmldoc.Document, path string) (list []*xmldoc.Element, attr string, err error) {
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok || rest == "" {
@@ -102,6 +102,7 @@ func selectLite(doc *xmldoc.Document, path string) (list []*xmldoc.Element, attr
 		if attr, ok := strings.CutPrefix(step, "@"); ok && endsPath {
 			return list, attr, nil
 		}
+		// The first step must match the root. Each later one chooses among the children of the elements so far.
 		candidates := []*xmldoc.Element{doc.Root}
 		if !first {
 			candidates = nil
@@ -135,7 +136,8 @@ func cutStep(path string) (step, rest string) {
 	return path, ""
 }
 
-// selectStep reduces list to the elements that a step's name and predicate select.
+// selectStep reduces list, in place, to the elements that a step's name and predicate select. [n] counts from 1 over
+// the whole list, and not for each parent as in XPath.
 func selectStep(list []*xmldoc.Element, step string) ([]*xmldoc.Element, error) {
 	name, pred, opened := strings.Cut(step, "[")
 	pred, closed := strings.CutSuffix(pred, "]")
@@ -161,7 +163,8 @@ func selectStep(list []*xmldoc.Element, step string) ([]*xmldoc.Element, error) 
 	return slices.DeleteFunc(list, func(e *xmldoc.Element) bool { return !e.Has(attr) || e.Get(attr) != value }), nil
 }
 
-// firstText is the first character data of e that is more than white space.
+// firstText returns the first text node of e without the white space around it. In an indented file, that is mostly
+// "".
 func firstText(e *xmldoc.Element) string {
 	for _, n := range e.Nodes {
 		if n.Kind == xmldoc.KindText {
@@ -171,15 +174,18 @@ func firstText(e *xmldoc.Element) string {
 	return ""
 }
 
-// navigator walks a document for the XPath library. e is nil at the document
-// itself; attr is 1 plus the index of an attribute; text is 1 plus the index
-// of a text node of e.
+// navigator implements xpath.NodeNavigator. It is at the document itself, at an element, or at an attribute or a text
+// node of an element.
 type navigator struct {
-	doc        *xmldoc.Document
-	e          *xmldoc.Element
+	doc *xmldoc.Document
+	// e is the element, or nil at the document itself.
+	e *xmldoc.Element
+	// attr is 1 plus an index into e.Attrs, and text is 1 plus an index into e.Nodes. Both are 0 at the element
+	// itself.
 	attr, text int
 }
 
+// answer returns the result of Query for this position.
 func (n *navigator) answer() string {
 	if n.NodeType() == xpath.ElementNode {
 		return firstText(n.e)
@@ -274,10 +280,9 @@ func (n *navigator) MoveToChild() bool {
 	return n.step(n.e, 0, 1)
 }
 
-// step goes to the first element or text among parent's nodes from index i in
-// direction d.
-func (n *navigator) step(parent *xmldoc.Element, i, d int) bool {
-	for ; i >= 0 && i < len(parent.Nodes); i += d {
+// step goes to the first element or text among parent's nodes, searching from index i. direction is 1 or -1.
+func (n *navigator) step(parent *xmldoc.Element, i, direction int) bool {
+	for ; i >= 0 && i < len(parent.Nodes); i += direction {
 		switch x := parent.Nodes[i]; x.Kind {
 		case xmldoc.KindElement:
 			n.e, n.text = x.Element, 0
@@ -290,7 +295,8 @@ func (n *navigator) step(parent *xmldoc.Element, i, d int) bool {
 	return false
 }
 
-// place returns where n is among its parent's nodes.
+// place returns the parent of n, and the index of n among its nodes. The parent is nil where there are no siblings: at
+// the document, the root element or an attribute.
 func (n *navigator) place() (*xmldoc.Element, int) {
 	if n.text > 0 {
 		return n.e, n.text - 1
@@ -325,8 +331,9 @@ func (n *navigator) MoveTo(other xpath.NodeNavigator) bool {
 	return true
 }
 
-// Host returns what leads to the node on the first ring: its address if it has one, or else its name.
+// Host returns how to reach a cluster node on corosync's first network (ring): its address if it has one, or else its
+// name.
 func (n *Node) Host() string { return cmp.Or(n.Address, n.Name) }
 
-// Names returns what leads to the node on each ring: its Host, and then its AltNames.
+// Names returns how to reach a cluster node on each ring: its Host, and then its AltNames.
 func (n *Node) Names() []string { return append([]string{n.Host()}, n.AltNames...) }

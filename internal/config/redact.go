@@ -5,6 +5,12 @@
 //
 // A "hint" is a plain substring that a line must have for a pattern to match. It spares most lines the regular
 // expression.
+//
+// Three functions judge an attribute, from the narrowest to the widest. Password says that it surely holds a secret.
+// Secret adds those that may hold one by their names, and Sensitive those that the metadata of an agent marks.
+//
+// A "reference" such as "secret:NAME" only names a secret, and may be shown. A "command" is a value that is a command
+// line or a connection string. It may have a secret in any place, so it is hidden unless showsCommands is set.
 
 package config
 
@@ -43,8 +49,9 @@ type knownSecret struct {
 	word bool
 }
 
-// pattern finds a secret, the second group, by what stands before it.
+// pattern finds a secret by the text before it.
 type pattern struct {
+	// re has two groups: the context, and the secret that follows it.
 	re *regexp.Regexp
 	// hints are in lower case. One of them is in every line with such a secret, before it.
 	hints []string
@@ -69,19 +76,26 @@ var nameHints = []string{"pass", "pw", "secret", "community", "key", "token", "c
 // patterns are made when they are needed: most runs of the program show no secret.
 var patterns = sync.OnceValue(func() []pattern {
 	const (
+		// quoted has the alternatives for a quoted text: "...", ''...'', '...' and \"...\". It ends with "|", so that
+		// value and word can add the one without quotes.
 		quoted = `"(?:[^"\\]|\\.)*"|''[^'\s][^']*''|'(?:[^']|'')*'|\\"(?:[^"\\]|\\[^"])*\\"|`
-		// A quote within a word, or one that is never closed, belongs to the secret.
+		// Without quotes, a value ends at white space, a comma or a semicolon, and a word only at white space. A quote
+		// within a word, or one that is never closed, belongs to the secret.
 		value = `(` + quoted + `(?:[^\s,;"']|["']\w)+)`
 		word  = `(` + quoted + `(?:[^\s"']|["']\w)+)`
 	)
 	find := func(re string, hints ...string) pattern { return pattern{re: regexp.MustCompile(re), hints: hints} }
+	byName := func(re string) pattern { return pattern{re: regexp.MustCompile(re), hints: nameHints, named: true} }
 	// option finds the value of an option of programs, by the beginnings of their names.
 	option := func(letters, programs string) pattern {
 		return find(`(\s-(?:`+letters+`)\s*)`+word, strings.Fields(programs)...)
 	}
 	return []pattern{
-		{regexp.MustCompile(`(?i)((?:^|[\s"'])--?(?:` + secretNames + `)(?:=|\s+))` + word), nameHints, true},
-		{regexp.MustCompile(`(?i)((?:\b|_)(?:` + secretNames + `)\\?["']?\s*[:=]\s*)` + value), nameHints, true},
+		// --password SECRET, or --password=SECRET
+		byName(`(?i)((?:^|[\s"'])--?(?:` + secretNames + `)(?:=|\s+))` + word),
+		// password=SECRET, or "password": SECRET
+		byName(`(?i)((?:\b|_)(?:` + secretNames + `)\\?["']?\s*[:=]\s*)` + value),
+		// In a URL: ://user:SECRET@host, ://SECRET@host, and ?key=SECRET
 		find(`(://[^\s/:@]*:)([^\s/]+)@`, "://"),
 		find(`(https?://)([^\s/:@]+):?@`, "http"),
 		find(`(?i)([?&](?:key|sig|signature|auth|code)=)([^\s&"']+)`, "http"),
@@ -95,9 +109,13 @@ var patterns = sync.OnceValue(func() []pattern {
 		option(`a`, "redis-cli valkey-cli check_http"),
 		option(`w`, "ldapsearch ldapwhoami ldapcompare ldapmodify"),
 		option(`[cAX]`, "snmpget snmpwalk snmpset snmpstatus snmpbulk snmptrap"),
+		// Oracle's user/SECRET@database
 		find(`([\s"'][\w$#]+/)("[^"]*"|[^\s"'@/]+)(?:[\s"'@]|$)`, "sqlplus", "rman ", "dgmgrl"),
+		// db2 connect to DATABASE user NAME using SECRET
 		find(`(?i)(\suser\s+\S+\s+using\s+)`+word, "db2"),
+		// echo SECRET | program
 		find(`(\b(?:echo|printf)\s+)([^|;]*[^|;\s])\s*\|(?:[^|]|$)`, "echo ", "printf "),
+		// passwd_script="echo SECRET"
 		find(`(?i)(passw\w*[_-]script\W+(?:[\w/]*/)?(?:echo|printf)\s+)([^"]*[^"\s])`, "passw"),
 	}
 })
@@ -179,6 +197,7 @@ func insideQuotes(line string, from, to int) (int, int) {
 // before is the part of the line in front of the name.
 func knownHarmless(before, name, value string) bool {
 	namesSecret := name == secrets.Prefix && isReference(name+value)
+	// In passwd="secret:NAME", the pattern takes "secret:" for a name, and NAME for its value.
 	if namesSecret && strings.HasSuffix(strings.TrimRight(before, `\"'`), "=") {
 		return true
 	}
@@ -250,7 +269,8 @@ func (r *Redactor) Value(element, attr, value string) string {
 		value = hideCommand(element, value)
 	case element == resource.HealthCheckElement:
 		value = redactHealthCheck(attr, value)
-	case strings.HasSuffix(attr, "_script"): // it may only echo the password
+	// The script may be "echo PASSWORD". The pattern for that needs the attribute's name in front of the value.
+	case strings.HasSuffix(attr, "_script"):
 		if text, ok := strings.CutPrefix(r.Text(attr+"="+value), attr+"="); ok {
 			return text
 		}
@@ -264,9 +284,10 @@ func (r *Redactor) Value(element, attr, value string) string {
 // commands for the shell that print them.
 type SecretSources struct{ Files, Scripts []string }
 
-// LearnConfig learns the secrets of a document, and adds to where the others are.
+// LearnConfig learns the secrets in a document. It appends the files and scripts that hold further ones to the lists
+// in to.
 func (r *Redactor) LearnConfig(doc *xmldoc.Document, to *SecretSources) {
-	readAgents(doc)
+	readAgents(doc) // Sensitive then knows which parameters the agents of doc declare as secrets.
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			name := strings.ToLower(a.Name)
@@ -295,7 +316,9 @@ func (r *Redactor) LearnValue(element, attr, value string) {
 	case Sensitive(element, attr):
 		r.learn(value, Password(element, attr))
 		isShort := value != "" && len(value) <= shortSecret
-		if isShort && !Secret(element, attr) { // No pattern knows this name.
+		// A short value that only may be a secret is not learned, and no pattern knows a name that only an agent has
+		// marked. So the name and the value are learned together.
+		if isShort && !Secret(element, attr) {
 			r.learn(attr+"="+value, surelySecret)
 		}
 	case element == resource.HealthCheckElement && redactHealthCheck(attr, value) != value:
@@ -326,13 +349,14 @@ func (r *Redactor) LearnBroken(text string, to *SecretSources) {
 		}
 		// The fault may be in the secret itself.
 		for _, m := range looseAttr().FindAllStringSubmatch(tag, -1) {
-			r.LearnValue(strings.Fields(tag)[0][1:], m[1], m[2]+m[3])
+			element := strings.Fields(tag)[0][1:] // The tag begins with "<" and the name.
+			attr, value := m[1], m[2]+m[3]        // Only the group of one kind of quotes has matched.
+			r.LearnValue(element, attr, value)
 		}
 	}
 }
 
-// LearnText learns the secrets in a text that has other things as well, as far as
-// the words around them tell them.
+// LearnText learns the secrets that the patterns find in a text.
 func (r *Redactor) LearnText(text string) {
 	lower := lowerASCII(text)
 	for _, p := range patterns() {
@@ -392,7 +416,7 @@ func withForms(list []knownSecret, secret string) []knownSecret {
 	return list
 }
 
-// Text returns a text without the secrets in it.
+// Text returns a text without the secrets in it. A private key in PEM format is replaced as a whole.
 func (r *Redactor) Text(text string) string {
 	var b strings.Builder
 	b.Grow(len(text))

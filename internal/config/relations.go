@@ -2,6 +2,11 @@
 // attribute copies, which has an instance on several nodes. A "role" is a service with <promote>, which promotes the
 // instance of a clone on its node. A "condition" is a word of require, prefer or prefer_at_start. Services that name
 // each other form a graph, which must have no cycle.
+//
+// A plain Node is a machine, while a resource.Node is a service or a resource in the tree of services. Its Instances
+// is 0 for an ordinary service, and negative for copies="all". A resource is "synchronous" if it is a replicated
+// database whose standby rgmanager chooses. With "central processing", scripts place the services instead of
+// rgmanager.
 
 package config
 
@@ -21,7 +26,8 @@ var notCentral = slices.Concat([]string{"copies"}, resource.ConstraintNames(), [
 // isNone is the lookup for FullName that knows no service, so that a bare name gets the type "service".
 func isNone(string) bool { return false }
 
-// nodeAttributes checks what conditions and uses can ask of the nodes. No fault of these keeps a node from joining.
+// nodeAttributes checks the capacity and the attributes of each node, which the placement of services refers to. No
+// fault of these keeps a node from joining.
 func (v *validator) nodeAttributes(c *Config) {
 	for _, n := range c.Nodes {
 		_, err := resource.ParseAmounts(n.Capacity)
@@ -94,10 +100,11 @@ func (v *validator) relations(c *Config, set *resource.Set) {
 	k.cycles()
 }
 
-// syntax reports the words that Set.Relations leaves out.
+// syntax reports the values that cannot be parsed, which Set.Relations silently leaves out.
 func (k *relationChecker) syntax(n *resource.Node) {
 	copies := n.Get("copies")
-	number, err := strconv.ParseUint(copies, 10, 15)
+	const countBits = 15 // This allows up to 32767 instances.
+	number, err := strconv.ParseUint(copies, 10, countBits)
 	isCount := err == nil && number > 0
 	valid := copies == "" || copies == "all" || isCount
 	if !valid {
@@ -142,10 +149,11 @@ func (k *relationChecker) names(n *resource.Node, r resource.Relations) {
 			k.err(n.Elem, attr, "depends on %q, which does not exist", clip(name))
 		case target == nil:
 			k.err(n.Elem, attr, "%s refers to %q, which does not exist", attr, clip(name))
-			if attr != "require" { // n can run without the other service, which may be left out for its own fault.
+			// n can run without the other service, so the error is marked as one that does not keep n from running.
+			if attr != "require" {
 				k.markIgnored()
 			}
-		case attr != "prefer_at_start":
+		case attr != "prefer_at_start": // That one imposes no order on the services, so it cannot close a cycle.
 			k.edges[n] = append(k.edges[n], edge{n, target, attr})
 		}
 	}
@@ -163,17 +171,21 @@ func (k *relationChecker) names(n *resource.Node, r resource.Relations) {
 }
 
 func eachCondition(r resource.Relations, visit func(attr string, c resource.Condition)) {
-	for i, list := range [][]resource.Condition{r.Require, r.Prefer, r.PreferAtStart} {
-		for _, c := range list {
-			visit([...]string{"require", "prefer", "prefer_at_start"}[i], c)
-		}
+	for _, c := range r.Require {
+		visit("require", c)
+	}
+	for _, c := range r.Prefer {
+		visit("prefer", c)
+	}
+	for _, c := range r.PreferAtStart {
+		visit("prefer_at_start", c)
 	}
 }
 
 // opposites finds conditions that exclude each other.
 func (k *relationChecker) opposites(n *resource.Node, r resource.Relations) {
-	seen := map[resource.Condition]string{}
-	required := map[string]resource.Condition{}
+	seen := map[resource.Condition]string{}     // It has the attribute of the service in which each condition stands.
+	required := map[string]resource.Condition{} // It has the required value of each node attribute.
 	eachCondition(r, func(attr string, c resource.Condition) {
 		opposite := c
 		opposite.Not = !c.Not
@@ -287,6 +299,7 @@ func (k *relationChecker) promote(role, p *resource.Node, count int) {
 	if synchronous >= 0 {
 		return
 	}
+	// OCF agents do the promotion, so each one whose metadata is known must have that action.
 	for _, x := range all {
 		a, named := resource.ParseOCFAgent(x.Get("agent"))
 		if x.Resource.Rule.Type != "ocf" || !named {
@@ -326,7 +339,7 @@ func (k *relationChecker) synchronous(n *resource.Node) {
 	case n.Get("copies") == "":
 		k.err(x.Elem, "", `%s is replicated, so its service needs copies="all"; `+
 			"for one server on a shared disk, use postgres-8", x.ID())
-	case n.Instances() > 0:
+	case n.Instances() > 0: // copies is a number, and not "all".
 		k.err(n.Elem, "copies", `%s keeps its data on each node, so it needs copies="all"; `+
 			"choose the nodes with a restricted failover domain", x.ID())
 	case k.promotes[n] == nil:
@@ -338,10 +351,11 @@ func (k *relationChecker) synchronous(n *resource.Node) {
 	}
 }
 
-// cycles reports services that name each other in a circle, each service once.
+// cycles reports services that name each other in a circle, each service once. It is a depth-first search, in which
+// way holds the edges from the starting point to the present service.
 func (k *relationChecker) cycles() {
 	var way []edge
-	at := map[*resource.Node]int{} // where a service is on the way
+	at := map[*resource.Node]int{} // It has the index in way of each service's outgoing edge.
 	done, reported := map[*resource.Node]bool{}, map[*resource.Node]bool{}
 	var visit func(n *resource.Node)
 	visit = func(n *resource.Node) {
@@ -368,6 +382,7 @@ func (k *relationChecker) cycles() {
 	}
 }
 
+// cycle reports the cycle that these edges form. The text names at most the first few services.
 func (v *validator) cycle(way []edge) {
 	const shown = 8
 	plain := !slices.ContainsFunc(way, func(e edge) bool { return e.attr != "depend" })

@@ -1,3 +1,7 @@
+// This file writes the grammar of cluster.conf as RELAX NG. A resource inside a service is either a reference
+// (ref="NAME") or a definition. In both forms it may have the attributes of its "occurrence", such as __max_restarts,
+// which describe that place in the service and not the resource itself.
+
 package config
 
 import (
@@ -52,19 +56,22 @@ func (w *rngWriter) close(tag string) {
 // ref is the name of a definition: an XML name without the colon of a key.
 func ref(key string) string { return strings.ReplaceAll(key, ":", ".") }
 
+// element writes the definition of one element. d.rule is set if it is a resource, and d.use if that resource is
+// inside a service.
 func (w *rngWriter) element(key string, d *elemDef) {
+	required := func(a *attrDef) bool { return a.required }
 	w.open(`<define name="%s">`, ref(key))
 	w.open(`<element name="%s">`, d.name)
 	if d.use {
-		// A reference, beside which everything else is ignored, or a
-		// definition with what it requires.
+		// The first choice is a reference, which needs no other attribute. The second is a definition, which needs the
+		// required ones.
 		w.open(`<choice>`)
 		w.open(`<group>`)
 		w.line(`<attribute name="ref"/>`)
-		w.attributes(d, func(a *attrDef) bool { return a.required }, allOptional)
+		w.attributes(d, required, allOptional)
 		w.close(`</group>`)
 		w.open(`<group>`)
-		w.attributes(d, func(a *attrDef) bool { return a.required }, asDeclared)
+		w.attributes(d, required, asDeclared)
 		w.close(`</group>`)
 		w.close(`</choice>`)
 		w.attributes(d, func(a *attrDef) bool { return !a.required }, asDeclared)
@@ -96,13 +103,13 @@ const (
 	asDeclared  = false
 )
 
-// attributes writes those attributes of d that which selects; loose makes
-// them all optional. Those of an occurrence are written elsewhere.
-func (w *rngWriter) attributes(d *elemDef, which func(*attrDef) bool, loose bool) {
+// attributes writes the attributes of d for which selected returns true. loose makes them all optional. It leaves out
+// the attributes of a resource's occurrence, because shared writes those once for all resources.
+func (w *rngWriter) attributes(d *elemDef, selected func(*attrDef) bool, loose bool) {
 	for i := range d.attrs {
 		a := &d.attrs[i]
 		ofOccurrence := d.rule != nil && strings.HasPrefix(a.name, "__")
-		if !which(a) || ofOccurrence {
+		if !selected(a) || ofOccurrence {
 			continue
 		}
 		switch {
@@ -116,7 +123,7 @@ func (w *rngWriter) attributes(d *elemDef, which func(*attrDef) bool, loose bool
 	}
 }
 
-// others allows attributes of other names.
+// others allows any attribute that d does not declare, if d is open to those.
 func (w *rngWriter) others(d *elemDef) {
 	if !d.open {
 		return
@@ -160,6 +167,7 @@ func (w *rngWriter) attribute(a *attrDef) {
 		}
 		w.close(`</choice>`)
 	case scheduler:
+		// Only the first letter of rr, fifo or other counts.
 		w.line(`<data type="string"><param name="pattern">[rRfFoO].*</param></data>`)
 	case idName:
 		w.line(`<data type="ID"/>`)

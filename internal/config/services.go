@@ -21,14 +21,15 @@ var nonFatalSections = []string{"rm", "logging", "dlm", "gfs_controld", "group",
 // only that service; see Config.Services.
 func (r *Report) FirstFatal() *Issue { return r.firstFatal }
 
-// firstFatal finds the issue that Report.FirstFatal returns.
+// firstFatal finds the issue that Report.FirstFatal returns. The capacity of a node and its <attribute> elements only
+// influence where services are placed, so their faults are not fatal although they are below <clusternodes>.
 func (v *validator) firstFatal() *Issue {
 	for _, i := range v.issues {
 		isCapacity := i.elem.Name == "clusternode" && i.attr == "capacity"
 		onlyPlacement := i.elem.Name == "attribute" || isCapacity
 		harmless := onlyPlacement || slices.Contains(nonFatalSections, i.Section())
 		if i.Severity == severity.Problem && !harmless {
-			i.place(xmldoc.Paths{})
+			i.place(xmldoc.Paths{}) // This fills in its XPath and its line.
 			return &i
 		}
 	}
@@ -54,9 +55,9 @@ type LeftOut struct {
 	Why Issue
 }
 
-// Services loads the resources as Set does, but without the services and
-// virtual machines that have a fault: a service without one of its parts is
-// worse than none, and the others must not suffer.
+// Services loads the resources as Set does, but leaves out the services and virtual machines that have a fault, and
+// lists those. A service without one of its parts is worse than none, and the others must not suffer. Unlike Set, it
+// does not modify rules.
 func (c *Config) Services(rules resource.Rules) (*resource.Set, []LeftOut) {
 	if len(check(c.Doc, Options{Rules: rules}).faulty()) == 0 {
 		return c.Set(rules.Clone()), nil
@@ -64,7 +65,8 @@ func (c *Config) Services(rules resource.Rules) (*resource.Set, []LeftOut) {
 	var out []LeftOut
 	// Removing a shared resource makes the services that refer to it faulty, so the check is repeated. Each round
 	// removes at least one element.
-	for doc := c.Doc.Clone(); ; {
+	doc := c.Doc.Clone()
+	for {
 		cut := check(doc, Options{Rules: rules}).faulty()
 		if len(cut) == 0 {
 			return resource.Load(rules.Clone(), doc.Root), out
@@ -92,14 +94,16 @@ type fault struct {
 	why  Issue
 }
 
-// faulty returns the elements that the faults below <rm> take out, each once.
-// Unknown attributes are ignored, as the original does. A faulty health check must not stop its service either.
+// faulty returns the elements that must be left out for the faults below <rm>, each once. An issue that is marked as
+// ignored, such as an unknown attribute, leaves its service running, as in the original rgmanager. A faulty health
+// check must not stop its service either.
 func (v *validator) faulty() (out []fault) {
 	for _, i := range v.issues {
 		runsAnyway := i.Severity == severity.Warning || i.ignored || i.elem.Name == resource.HealthCheckElement
 		if runsAnyway {
 			continue
 		}
+		// Climb to the service or shared resource that contains the fault.
 		e := i.elem
 		for e.Parent != nil && !slices.Contains([]string{"rm", "resources"}, e.Parent.Name) {
 			e = e.Parent
@@ -108,7 +112,7 @@ func (v *validator) faulty() (out []fault) {
 			continue // It is outside of <rm>.
 		}
 		if e.Parent.Name == "rm" && v.opt.Rules.Find(e.Name) == nil {
-			continue // It is in a failover domain or an event.
+			continue // e is not a resource type, so the fault is in a failover domain or an event.
 		}
 		if !slices.ContainsFunc(out, func(f fault) bool { return f.elem == e }) {
 			out = append(out, fault{e, i})
@@ -117,8 +121,8 @@ func (v *validator) faulty() (out []fault) {
 	return out
 }
 
-// FullName puts the type in front of the name of a service or virtual machine that
-// lacks it. A service comes first, also where there is neither.
+// FullName turns "web" into "service:web", or into "vm:web" if only a virtual machine has that name. has reports
+// whether a full name exists. A name that is empty or already has a type is returned as it is.
 func FullName(name string, has func(fullName string) bool) string {
 	switch {
 	case name == "" || strings.Contains(name, ":"):

@@ -13,7 +13,7 @@ const SiteAttribute = "site"
 
 // Site is a set of nodes that can be lost at once, such as those of one data centre.
 type Site struct {
-	// Name is the value of SiteAttribute, or else the result of Config.Hosts, separated by commas.
+	// Name is the value of SiteAttribute, or else the names of the hosts that may run its nodes, separated by commas.
 	Name string
 	// Named reports whether Name comes from the attribute.
 	Named bool
@@ -29,28 +29,36 @@ func (n Node) NamedSite() string {
 	return ""
 }
 
-// Sites returns the sites in the order of their first nodes. A node without the attribute is in the site of the other
-// guests of its z/VM system or host. A node that has neither the attribute nor a hypervisor is in no site.
+// Sites returns the sites in the order of their first nodes. A host is a z/VM system or another hypervisor that the
+// fence devices of a node name. The site of a node is the first of these that exists:
+//
+//  1. The one in its SiteAttribute.
+//  2. That of the other guests of its host, if it has only one host and their attributes agree.
+//  3. An unnamed one, which it shares with the nodes that have the same hosts.
+//
+// A node that has neither the attribute nor a host is in no site.
 func (c *Config) Sites() (all []Site) {
-	hosts := make([]string, len(c.Nodes))
-	named := map[string][]string{} // the sites that the guests of a single host name
+	hosts := make([]string, len(c.Nodes)) // for each node, separated by commas
+	sitesOfHost := map[string][]string{}
 	for i, n := range c.Nodes {
-		_, names := c.Hosts(n)
+		_, names := c.Hosts(n) // The kind of hypervisor does not matter.
 		hosts[i] = strings.Join(names, ",")
 		site := n.NamedSite()
 		locatesHost := site != "" && len(names) == 1
-		if locatesHost && !slices.Contains(named[hosts[i]], site) {
-			named[hosts[i]] = append(named[hosts[i]], site)
+		if locatesHost && !slices.Contains(sitesOfHost[hosts[i]], site) {
+			sitesOfHost[hosts[i]] = append(sitesOfHost[hosts[i]], site)
 		}
 	}
 	for i, n := range c.Nodes {
-		site := Site{Name: hosts[i]}
-		switch {
+		var site Site
+		switch hostSites := sitesOfHost[hosts[i]]; {
 		case n.NamedSite() != "":
 			site = Site{Name: n.NamedSite(), Named: true}
-		case len(named[hosts[i]]) == 1:
-			site = Site{Name: named[hosts[i]][0], Named: true}
-		case hosts[i] == "":
+		case len(hostSites) == 1:
+			site = Site{Name: hostSites[0], Named: true}
+		case hosts[i] != "":
+			site = Site{Name: hosts[i]}
+		default:
 			continue
 		}
 		k := slices.IndexFunc(all, func(s Site) bool { return s.Name == site.Name })
@@ -89,8 +97,8 @@ func (c *Config) CheckSiteName(name string) error {
 	return nil
 }
 
-// RemoteDisk reports whether some node reaches the quorum disk over a link between sites: it is not in the disk's
-// site, or there are several sites. Several z/VM systems do not count unless cluster.conf names a site.
+// RemoteDisk reports whether some node reaches the quorum disk over a link between sites. If cluster.conf gives the
+// disk's site, that is any node outside it. Otherwise it is enough that there are several sites, and one has a name.
 func (c *Config) RemoteDisk() bool {
 	if c.Quorumd == nil {
 		return false

@@ -5,10 +5,9 @@ import (
 	"strings"
 )
 
-// SplitGuests returns the fence devices that fence a node as the same z/VM
-// guest at different addresses. In an SSI cluster each of them knows only the
-// guests on its own system: one device with all addresses is right. It is nil
-// if there are fewer than two.
+// SplitGuests returns the names of the fence devices that fence a node as the same z/VM guest, but at different
+// addresses, or nil. That is a mistake in an SSI cluster, where a guest can move between z/VM systems: each device
+// would report the guest as off while it runs on another system. One device must have all the addresses.
 func (c *Config) SplitGuests(n Node) []string {
 	type device struct{ name, guest, address string }
 	var all []device
@@ -19,8 +18,8 @@ func (c *Config) SplitGuests(n Node) []string {
 	}
 	var names []string
 	for _, a := range all {
-		if slices.ContainsFunc(all, func(b device) bool { return a.guest == b.guest && a.address != b.address }) &&
-			!slices.Contains(names, a.name) {
+		sameGuestElsewhere := func(b device) bool { return a.guest == b.guest && a.address != b.address }
+		if slices.ContainsFunc(all, sameGuestElsewhere) && !slices.Contains(names, a.name) {
 			names = append(names, a.name)
 		}
 	}

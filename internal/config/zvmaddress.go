@@ -68,6 +68,7 @@ func (c *Config) SplitZVMDevices(n Node, agent string) (partial []Device, addres
 	return partial, addresses
 }
 
+// ssiIgnored warns once about each fence device that ignores the members of an SSI cluster which it cannot reach.
 func (p *pitfallFinder) ssiIgnored(warn warnFunc) {
 	warned := map[string]bool{}
 	for _, d := range p.fenceUses {

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
-// Move is another address for a node on one ring.
+// Move is a change of a node's address on one ring. A ring is here one of corosync's networks.
 type Move struct {
 	// ID is that of the node.
 	ID, Ring int
@@ -41,8 +41,9 @@ func stopFirst(node string) string {
 	return "stop the cluster on " + node + ` first; see "Change the address or name of a node" in cluster.conf(5)`
 }
 
-// moves returns the addresses that change. Cluster.Moves has them, except if the node takes the file alone or the
-// administrator maintains corosync.conf. The names have not been resolved then, so each changed name counts as a move.
+// moves returns the addresses that change. Cluster.Moves has them, except if a daemon reloads the file without the
+// other members (Alone), or the administrator maintains corosync.conf by hand (Kept). The names have not been resolved
+// then, so each changed name counts as a move.
 func (c *comparison) moves() (all []Move) {
 	if !c.live.Alone && !c.live.Kept {
 		return c.live.Moves
@@ -68,7 +69,7 @@ func (c *comparison) addresses() {
 		}
 		what := m.text(node.Name)
 		switch {
-		case c.live.Kept:
+		case c.live.Kept: // corosync.conf is up to the administrator, so no steps are needed.
 			c.add(Live, what, "")
 		case c.member(m.ID):
 			c.Refuse(what+", but it is a member", "undo that in cluster.conf or /etc/hosts, or "+stopFirst(node.Name))
@@ -86,6 +87,7 @@ func (c *comparison) addresses() {
 
 // CheckMoves fails if a node gets another address, and the members resolve its name differently. The node would then
 // reach only some of the members, and the ring would break again and again. plans[i] is the plan of hosts[i].
+// Plan.Absent lists the nodes that are not members, each with the addresses that this host has resolved for it.
 func CheckMoves(hosts []string, plans []Plan) error {
 	first := slices.IndexFunc(plans, func(p Plan) bool { return slices.Contains(p.Steps, Detach) })
 	if first < 0 {

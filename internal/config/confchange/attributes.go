@@ -16,11 +16,11 @@ import (
 type effect uint8
 
 const (
-	atOnce    effect = iota
-	never            // nothing of a running cluster reads it
-	atStart          // corosync or fenced reads it once
-	atDLM            // dlm_controld reads it once, and all nodes must agree
-	byMeaning        // the comparison of nodes, network, disk or votes classifies it, with its default
+	atOnce    effect = iota // the daemons follow a reload
+	never                   // nothing of a running cluster reads it
+	atStart                 // corosync or fenced reads it once
+	atDLM                   // dlm_controld reads it once, and all nodes must agree
+	byMeaning               // not classified here: other comparisons know its meaning and its default
 )
 
 // all stands for every attribute of an element, and for everything inside it.
@@ -33,7 +33,7 @@ type rule struct {
 	effect      effect
 }
 
-// rules cover the grammar; TestGrammar keeps them complete.
+// rules has every attribute that cluster.conf may have. TestGrammar checks that none is missing.
 var rules = []rule{
 	{"", "name", atStart},
 	{"", "config_version", byMeaning},
@@ -95,7 +95,8 @@ var rules = []rule{
 	{"clvmd", all, never},
 }
 
-// values returns what a file has for an attribute, or for all, in each element at the path.
+// values returns the value of an attribute in each element at the rule's path. For the attribute all, it returns the
+// whole text of each element that is not empty.
 func (r rule) values(doc *xmldoc.Document, attr string) (out []string) {
 	found := []*xmldoc.Element{doc.Root}
 	for _, name := range strings.FieldsFunc(r.path, func(c rune) bool { return c == '/' }) {
@@ -118,7 +119,7 @@ func (r rule) values(doc *xmldoc.Document, attr string) (out []string) {
 
 func hasContent(e *xmldoc.Element) bool { return len(e.Attrs) > 0 || len(e.Elements()) > 0 }
 
-// attributes classes the differences that need no knowledge of their meaning.
+// attributes compares the old and the next file by the rules, and records each difference as live or refused.
 func (c *comparison) attributes() {
 	for _, r := range rules {
 		for attr := range strings.FieldsSeq(r.attrs) {
@@ -128,7 +129,7 @@ func (c *comparison) attributes() {
 			what := c.describe(r, attr)
 			switch {
 			case r.effect == atStart:
-				c.Refuse(what, stopAll)
+				c.Refuse(what, stopAll) // The remedy is to restart the whole cluster.
 			case r.effect == atDLM && c.live.DLM:
 				c.Refuse(what+" while dlm_controld is running", "unmount GFS2 and stop dlm.service on all nodes first")
 			case r.effect == never:
@@ -138,6 +139,7 @@ func (c *comparison) attributes() {
 			}
 		}
 	}
+	// The rule for <rm> has recorded this change too, but it also needs a step by the administrator.
 	if c.old.RM.Disabled && !c.next.RM.Disabled {
 		c.add(Live, "rgmanager is no longer disabled", `run "systemctl start haobox-rgmanager" on each node`)
 	}

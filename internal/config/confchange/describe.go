@@ -1,4 +1,7 @@
 // This file names what has changed in the words of an administrator, who may never have seen the XML.
+//
+// A rule covers some attributes of the element at a path below <cluster>. The constant all stands for every
+// attribute of that element, and for everything inside it.
 
 package confchange
 
@@ -35,12 +38,14 @@ func (c *comparison) describe(r rule, attr string) string {
 	if attr != all {
 		return attr + " of " + element + " changes"
 	}
+	// Child finds only a section directly below <cluster>. For a longer path both are nil, which gives the general
+	// text.
 	return describeSection(c.old.Doc.Root.Child(r.path), c.next.Doc.Root.Child(r.path),
 		cmp.Or(sections[r.path], "the settings in "+element+" change"))
 }
 
 // describeSection lists the named objects that differ between two versions of a section, either of which may be nil.
-// other stands for any other difference.
+// other is the text for a difference outside those objects.
 func describeSection(old, next *xmldoc.Element, other string) string {
 	before, after := objectsOf(old), objectsOf(next)
 	both := maps.Clone(before)
@@ -74,6 +79,7 @@ func objectsOf(section *xmldoc.Element) objects {
 	return found
 }
 
+// collect adds the content of e, which is below <cluster> and so has a parent.
 func (o objects) collect(e *xmldoc.Element) {
 	noun := nouns[e.Name]
 	if e.Parent.Name == "resources" {

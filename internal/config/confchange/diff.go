@@ -13,12 +13,12 @@ import (
 // Line is a line of cluster.conf as people may see it. Mark is "+", "-" or "".
 type Line struct {
 	Mark, Text string
-	// real has the secrets, so a changed password shows as a changed line.
+	// real is what lines are compared by. It has the secrets, so a changed password shows as a changed line.
 	real string
 }
 
-// Listing prints one tag per line, without secrets and without comments: people write
-// passwords there, too.
+// Listing returns an element with one tag per line and without secrets. It leaves out comments, because people write
+// passwords there too.
 func Listing(hide *config.Redactor, e *xmldoc.Element, indent string) []Line {
 	tag := Line{Text: indent + "<" + e.Name}
 	tag.real = tag.Text
@@ -36,11 +36,13 @@ func Listing(hide *config.Redactor, e *xmldoc.Element, indent string) []Line {
 		lines = append(lines, Listing(hide, c, indent+"  ")...)
 	}
 	end := indent + "</" + e.Name + ">"
+	// For the comparison, an end tag includes what identifies its element, so that it matches only its own.
 	return append(lines, Line{Text: end, real: end + e.Get("name") + e.Get("ref") + e.Get("address")})
 }
 
-// merge returns all lines of both lists, marked. The library gives up after about 100 changed lines, and reports the
-// rest as one replacement, so merge asks again about each replacement.
+// merge returns the lines of a and b as one list, in which those only in a are marked "-", and those only in b "+".
+// The library gives up after about 100 changed lines, and reports the rest as one replacement. So merge compares each
+// replacement again, as long as that is smaller than a, which ends the recursion.
 func merge(a, b []Line) (all []Line) {
 	next := 0
 	for _, d := range lcs.DiffLines(realTexts(a), realTexts(b)) {
@@ -71,15 +73,15 @@ func marked(mark string, lines []Line) (all []Line) {
 	return all
 }
 
-// Diff returns the changed lines with a few around them.
+// Diff returns the changed lines with a few around them. A line "…" stands for those that are left out after them.
 func Diff(old, now *xmldoc.Document) (lines []Line) {
 	const around, gap = 2, "…"
 	hide := config.RedactorOf(old, now)
 	all := merge(Listing(hide, old.Root, ""), Listing(hide, now.Root, ""))
+	isChanged := func(l Line) bool { return l.Mark != "" }
 	for i, l := range all {
-		if slices.ContainsFunc(all[max(0, i-around):min(len(all), i+around+1)], func(l Line) bool {
-			return l.Mark != ""
-		}) {
+		nearby := all[max(0, i-around):min(len(all), i+around+1)]
+		if slices.ContainsFunc(nearby, isChanged) {
 			lines = append(lines, l)
 		} else if len(lines) > 0 && lines[len(lines)-1].Text != gap {
 			lines = append(lines, Line{Text: gap})

@@ -1,5 +1,8 @@
 // This file classifies a change of the quorum device on the network, and orders its steps. corosync-qdevice runs on
 // each member, and gets its votes from a corosync-qnetd outside the cluster.
+//
+// All members finish a step before the next one begins. Write generates corosync.conf, Reload makes corosync read it,
+// Take hands the new cluster.conf to haobox's daemons, and Settle waits until they use it.
 
 package confchange
 
@@ -26,8 +29,9 @@ func (c *comparison) qdevice() {
 		what, how = "the quorum device is removed", "the votes change, and corosync-qdevice stops on all members"
 		steps = []Step{InstallCertificate, Write, Take, Reload, StopQdevice, Settle}
 	}
+	// Quorum(0) is the quorum that follows from the expected votes alone.
 	switch {
-	case c.live.Kept:
+	case c.live.Kept: // The administrator maintains corosync.conf by hand, so there are no steps.
 		c.add(Live, what, "restart or stop corosync-qdevice yourself, because you maintain corosync.conf")
 	case c.old.Quorumd != nil || c.next.Quorumd != nil:
 		c.Refuse("the change switches between a quorum disk and a quorum device", inTwoChanges)
@@ -37,7 +41,9 @@ func (c *comparison) qdevice() {
 	case now != nil && c.memberVotes(c.next) < c.next.Quorum(0):
 		c.Refuse(what+", and the members would have no quorum until it votes", "start the other nodes first")
 	case c.live.Alone:
-		c.addSteps(what, how) // It refuses the change.
+		// A daemon is reloading the file without the other members, so nobody would carry out the steps. In that
+		// case, addSteps refuses the change.
+		c.addSteps(what, how)
 	case !c.live.Systemd:
 		c.Refuse(what+", and systemd is not running here to start and stop corosync-qdevice", stopAll)
 	default:

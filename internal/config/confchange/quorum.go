@@ -8,6 +8,10 @@
 //
 // Config.Quorum takes the votes that are present, because more votes than expected raise the quorum. Quorum(0) is thus
 // the quorum that follows from the file alone.
+//
+// A comparison has the two files, old and next, and the running cluster, live. Each difference is refused, or added as
+// Live (activating the file is enough) or as Steps (the activation has to carry out c.Steps in order). live.Alone says
+// that a daemon reloads the file by itself, so that nobody could carry out steps.
 
 package confchange
 
@@ -51,7 +55,7 @@ func (c *comparison) disk() {
 		c.add(Live, "the default timeout of the watchdog changes", "each qdiskd applies it at its next restart")
 	case needsRestart(was, now):
 		c.restartDisk()
-	case was.Reboot != now.Reboot:
+	case was.Reboot != now.Reboot: // Switching it on needs a restart, so it is being switched off.
 		c.add(Live, "reboot of <quorumd> is switched off", "")
 	}
 }
@@ -69,7 +73,8 @@ func timing(q *config.Quorumd) string {
 		q.Interval.Seconds(), q.TKO, q.TKOUp, q.UpgradeWait, q.MasterWait)
 }
 
-// MasterWinsEnds reports whether a running qdiskd leaves the mode master-wins by itself (qdisk(5)). Both may be nil.
+// MasterWinsEnds reports whether a running qdiskd leaves the mode master-wins by itself. It does if the mode was only
+// a default, and the votes of the disk change (qdisk(5)). Both arguments may be nil.
 func MasterWinsEnds(was, now *config.Quorumd) bool {
 	if was == nil || now == nil {
 		return false
@@ -80,7 +85,10 @@ func MasterWinsEnds(was, now *config.Quorumd) bool {
 
 // needsRestart reports whether a running qdiskd would keep an old value (qdisk(5)).
 func needsRestart(was, now *config.Quorumd) bool {
-	sameHeuristic := func(a, b config.Heuristic) bool { a.Elem = b.Elem; return a == b }
+	sameHeuristic := func(a, b config.Heuristic) bool {
+		a.Elem = b.Elem // The XML elements belong to different files, and must not count.
+		return a == b
+	}
 	switch {
 	case !slices.EqualFunc(was.Heuristics, now.Heuristics, sameHeuristic), was.MinScore != now.MinScore:
 		return true
@@ -188,13 +196,14 @@ func (c *comparison) canLoseNode(conf *config.Config) bool {
 
 func totalVotes(conf *config.Config) int { return conf.NodeVotes() + conf.DeviceVotes() }
 
-// surplus returns by how many votes the quorum is too low to exclude a second quorate part: with 4 votes and a quorum
-// of 2, it is 1. It is 0 for a safe configuration. It is also 0 with two_node, where both nodes have quorum on
-// purpose, and the one that fences first goes on.
+// surplus returns how many votes there are too many to rule out a second quorate part: with 4 votes and a quorum of 2,
+// it is 1. It is 0 for a safe configuration. It is also 0 with two_node, where both nodes have quorum on purpose, and
+// the one that fences first goes on.
 func surplus(conf *config.Config) int {
 	if conf.Cman.TwoNode {
 		return 0
 	}
+	// Two parts can both have quorum if there are at least twice as many votes as the quorum.
 	return max(0, totalVotes(conf)-2*conf.Quorum(0)+1)
 }
 
@@ -229,7 +238,7 @@ func (c *comparison) leastVotes() int {
 // votes checks quorum during and after the change.
 func (c *comparison) votes() {
 	if c.Err() != nil {
-		return // the numbers would be those of a cluster that never exists
+		return // The change is already refused, so its votes do not matter.
 	}
 	old, next := c.old, c.next
 	// after is the sum of the members' votes when the change is complete.
@@ -237,7 +246,7 @@ func (c *comparison) votes() {
 	needed := next.Quorum(after)
 	what := fmt.Sprintf("the members would have %d of %d votes, and quorum would be %d",
 		after, totalVotes(next), needed)
-	if surplus(next) > surplus(old) {
+	if surplus(next) > surplus(old) { // A configuration that is already unsafe may change, but must not get worse.
 		c.Refuse(fmt.Sprintf("two parts of the cluster could both have quorum, with %d of %d votes",
 			next.Quorum(0), totalVotes(next)),
 			fmt.Sprintf("set expected_votes of <cman> to %d", totalVotes(next)))

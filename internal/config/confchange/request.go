@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// Request asks a node to carry out a change of the configuration.
+// Request asks a node to lead a change of the configuration. The change begins with a preflight, in which the members
+// check the new file. Then the file is activated, and the leader waits for the services.
 type Request struct {
 	// File is the new cluster.conf, and Name what messages call it.
 	File []byte `json:"file,omitempty"`
 	Name string `json:"name,omitempty"`
-	// Stored says that File is the cluster.conf of all members already, and has its version.
+	// Stored says that all members already have File as their cluster.conf, with its final version.
 	Stored bool `json:"stored,omitempty"`
-	// Resume asks for no new change, but for the end of one that its leader has left unfinished.
+	// Resume asks to finish a change that its leader has left unfinished, instead of beginning a new one.
 	Resume bool `json:"resume,omitempty"`
-	// Base, unless it is 0, is the version that must be in force.
+	// Base, unless it is 0, is the version that must be in force for the change to begin.
 	Base int `json:"base,omitempty"`
 	// Check stops after the preflight.
 	Check bool `json:"check,omitempty"`
@@ -25,19 +26,20 @@ type Request struct {
 	// Announced says that the person has been told what the change interrupts.
 	Announced bool `json:"announced,omitempty"`
 	// Wait bounds the wait for the services. With 0 it is the default of the node.
-	Wait   time.Duration `json:"wait,omitempty"`
-	Origin Origin        `json:"origin"`
+	Wait time.Duration `json:"wait,omitempty"`
+	// Origin says who asks for the change.
+	Origin Origin `json:"origin"`
 }
 
 // Outcome is what has become of a Request. It is filled in as far as it is known, also after a failure.
 type Outcome struct {
 	// Old is the file that was in force before. New is the one that was asked for, with its version. New is empty if
-	// it says the same, and both are if no cluster runs.
+	// it does not differ from Old. Both are empty if no cluster is running.
 	Old []byte `json:"old,omitempty"`
 	New []byte `json:"new,omitempty"`
 	// Plan is what the members make of the file.
 	Plan Plan `json:"plan"`
-	// Forecast is from before the change.
+	// Forecast is what was predicted before the change.
 	Forecast Forecast `json:"forecast,omitzero"`
 	// Problems are the reasons for which the preflight has refused the file.
 	Problems []string `json:"problems,omitempty"`
@@ -61,7 +63,7 @@ type Forecast struct {
 	Starts []string `json:"starts,omitempty"`
 }
 
-// Lines returns all of it.
+// Lines returns the interruptions, followed by the starts.
 func (f Forecast) Lines() []string { return slices.Concat(f.Interruptions, f.Starts) }
 
 // Terms are what a member must know to finish a change if the node that leads the change fails.

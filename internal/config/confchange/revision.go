@@ -19,10 +19,10 @@ type Revision struct {
 	Version int `json:"version"`
 	// Replaces is the version that was in force before it, or 0 if the node has not seen that.
 	Replaces int `json:"replaces,omitempty"`
-	// From is the config_version of the file from which it was made, or 0.
+	// From is the config_version of the file that was edited to make it, or 0.
 	From int `json:"from,omitempty"`
 	Origin
-	// Result is "" unless the services did not all run with this version. It then says why, and what was done.
+	// Result says why some services did not run with this version, and what was done about it. It is "" if all ran.
 	Result string `json:"result,omitempty"`
 	// RolledBack says that the next version has taken this one back.
 	RolledBack bool `json:"rolled_back,omitempty"`

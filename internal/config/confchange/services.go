@@ -91,8 +91,9 @@ func hasOther(ids []string, id string) bool {
 	return slices.ContainsFunc(ids, func(other string) bool { return other != id })
 }
 
-// Check returns why the change must not be made now, or nil. A forced change need not be verified, so it may wait for
-// a service. But no change may take a disk from a service that cannot stop.
+// Check returns why the change must not be made now, or nil. A forced change need not be verified, so it may take
+// effect later for a held service. But no change may take a disk from a service that cannot stop. Errors about disks
+// are returned first, because force does not overcome them.
 func (c ServiceChange) Check(active []Service, forced bool) error {
 	recipients, before, after := losers(c.next, c.old), treesByID(c.old), treesByID(c.next)
 	adds := slices.ContainsFunc(c.next.Tree, func(top *resource.Node) bool { return before[top.ID()] == nil })
@@ -137,7 +138,8 @@ func (c ServiceChange) alters(was, now *resource.Node) (altered bool) {
 	}
 	was.All(func(x *resource.Node) { altered = altered || x.NeedStop })
 	now.All(func(x *resource.Node) {
-		// NeedStart of the service itself is left out: without a NeedStop above, it only means a reconfiguration.
+		// NeedStart of the service itself is left out. Unless the old tree has a NeedStop, it only means that the
+		// service is reconfigured while it runs.
 		if x.NeedStart && x != now {
 			altered = true
 		}
@@ -166,6 +168,8 @@ func (c ServiceChange) ranking(d *resource.Domain) (out resource.Domain) {
 		return !slices.Contains(c.lasting, n.Name)
 	})
 	for _, n := range members {
+		// The members are sorted by priority, so the rank is the index of the first one with the same priority. In an
+		// unordered domain, all have the rank 0.
 		rank := slices.IndexFunc(members, func(x resource.DomainNode) bool {
 			return !d.Ordered || x.Priority == n.Priority
 		})

@@ -16,18 +16,17 @@ import (
 //
 // Two releases can disagree on a sum if they disagree on what is secret.
 func Sum(conf *config.Config) string {
-	open, secret := sha256.New(), sha256.New()
+	public, secret := sha256.New(), sha256.New()
+	byName := func(a, b xmldoc.Attr) int { return strings.Compare(a.Name, b.Name) }
 	var add func(e *xmldoc.Element)
 	add = func(e *xmldoc.Element) {
-		fmt.Fprintf(open, "<%s", e.Name)
-		for _, a := range slices.SortedFunc(slices.Values(e.Attrs), func(a, b xmldoc.Attr) int {
-			return strings.Compare(a.Name, b.Name)
-		}) {
-			shown := config.WithoutPasswords(a.Value)
+		fmt.Fprintf(public, "<%s", e.Name)
+		for _, a := range slices.SortedFunc(slices.Values(e.Attrs), byName) {
+			shown := config.WithoutPasswords(a.Value) // An ordinary value may have a password in it.
 			if config.Secret(e.Name, a.Name) {
 				shown = ""
 			}
-			fmt.Fprintf(open, " %s=%q", a.Name, shown)
+			fmt.Fprintf(public, " %s=%q", a.Name, shown)
 			if shown != a.Value {
 				fmt.Fprintf(secret, "%q", a.Value)
 			}
@@ -35,8 +34,8 @@ func Sum(conf *config.Config) string {
 		for _, child := range e.Elements() {
 			add(child)
 		}
-		fmt.Fprint(open, ">")
+		fmt.Fprint(public, ">")
 	}
 	add(conf.Doc.Root)
-	return fmt.Sprintf("%x%x", open.Sum(nil)[:8], secret.Sum(nil)[:2])
+	return fmt.Sprintf("%x%x", public.Sum(nil)[:8], secret.Sum(nil)[:2])
 }

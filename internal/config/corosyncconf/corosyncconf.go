@@ -5,7 +5,8 @@
 //
 // What differs from cman, because corosync 3 has nothing else: all transports
 // become knet, multicast is gone. Each difference that a file asks for is a Note
-// with its place.
+// with its place. cman is the cluster manager of RHEL 6, and knet is the network layer of corosync 3. A link is one
+// network path between the nodes: link 0 uses their names, and each <altname> adds another.
 package corosyncconf
 
 import (
@@ -67,9 +68,9 @@ type Options struct {
 	Expected int
 	Port     int
 	TwoNode  bool
-	// Addresses stand for names that cannot be looked up now.
+	// Addresses maps host names that cannot be looked up now to the addresses to write instead.
 	Addresses map[string]string
-	// Local is the node that Votes is for.
+	// Votes overrides the votes of the node named Local, unless it is 0.
 	Local string
 	Votes int
 	// Detached are the IDs of nodes whose addresses are about to change. A running corosync accepts another address
@@ -136,7 +137,7 @@ func (t *translator) line(text string) {
 	t.b.WriteString(strings.Repeat("    ", t.depth) + text + "\n")
 }
 
-// key writes one value. A line end in it would begin another key.
+// key writes one setting. It refuses a value with a line break or a brace, which could inject other settings.
 func (t *translator) key(name string, value any) {
 	v := fmt.Sprint(value)
 	if strings.ContainsAny(v, "\n\r{}") {
@@ -154,7 +155,7 @@ func (t *translator) fatal(pos xmldoc.Pos, format string, args ...any) {
 	t.add(pos, true, fmt.Sprintf(format, args...))
 }
 
-// add keeps a note; one on something that is not in the file is on its root.
+// add records a note. One about something that is not in the file gets the position of the root element.
 func (t *translator) add(pos xmldoc.Pos, fatal bool, text string) {
 	if pos == (xmldoc.Pos{}) {
 		pos = t.c.Doc.Root.Pos()
@@ -202,7 +203,7 @@ func (t *translator) totem() {
 		t.key("config_version", t.c.Version)
 		t.key("transport", "knet")
 		t.key("token", t.c.Totem.Token.Milliseconds())
-		// The token of the file is the one in use, whatever the number of nodes.
+		// corosync would otherwise lengthen the token timeout with the number of nodes.
 		t.key("token_coefficient", 0)
 		t.key("consensus", t.c.Totem.Consensus.Milliseconds())
 		t.key("join", t.c.Totem.Join.Milliseconds())
@@ -240,7 +241,8 @@ func (t *translator) link(link int) {
 	if link > 0 {
 		port = t.altPort(link)
 	}
-	timeout := t.c.Totem.Token / 2 // corosync takes no interval without a timeout. This is its default.
+	// corosync accepts knet_ping_interval only together with a timeout, so a single link gets corosync's own default.
+	timeout := t.c.Totem.Token / 2
 	if t.links() > 1 {
 		timeout = LinkTimeout(t.c)
 	}
@@ -282,7 +284,7 @@ func (t *translator) number(e *xmldoc.Element, attr string) {
 // altnames returns the further names of a node.
 func altnames(n config.Node) []*xmldoc.Element { return n.Elem.ChildrenNamed("altname") }
 
-// links returns how many links all nodes have.
+// links returns the number of links. It looks at the first node, and checkLinks makes sure that all have as many.
 func (t *translator) links() int {
 	if len(t.c.Nodes) == 0 {
 		return 1
@@ -351,7 +353,7 @@ func (t *translator) nodelist() {
 					id, config.MaxDiskNode)
 			}
 			seen[id] = true
-			if slices.Contains(t.o.Detached, id) {
+			if slices.Contains(t.o.Detached, id) { // The node is listed under the highest ID that is still unused.
 				for t.c.NodeByID(standIn) != nil {
 					standIn--
 				}
@@ -409,21 +411,7 @@ func (t *translator) quorum() {
 			t.key("expected_votes", expected)
 		}
 		if q := t.c.Quorumd; q != nil {
-			votes := t.c.DeviceVotes()
-			if votes <= 0 {
-				t.note(q.Elem.Pos(), "the quorum disk has no votes")
-			}
-			cycle := q.Interval * time.Duration(q.TKO)
-			if t.c.Cman.QuorumDevPoll <= cycle {
-				t.note(cman.Pos(), "quorum_dev_poll %v must be longer than interval x tko of quorumd, %v",
-					phrase.Duration(t.c.Cman.QuorumDevPoll), phrase.Duration(cycle))
-			}
-			t.section("device", func() {
-				t.key("model", "haobox-qdiskd")
-				t.key("votes", votes)
-				t.key("timeout", t.c.Cman.QuorumDevPoll.Milliseconds())
-				t.key("sync_timeout", q.SyncTimeout().Milliseconds())
-			})
+			t.quorumDisk(q, cman)
 		}
 		if q := t.c.Qdevice; q != nil { // The validator refuses it beside a disk.
 			t.qdevice(q)
@@ -431,6 +419,26 @@ func (t *translator) quorum() {
 	})
 }
 
+// quorumDisk writes the quorum device through which qdiskd casts the votes of the disk.
+func (t *translator) quorumDisk(q *config.Quorumd, cman *xmldoc.Element) {
+	votes := t.c.DeviceVotes()
+	if votes <= 0 {
+		t.note(q.Elem.Pos(), "the quorum disk has no votes")
+	}
+	cycle := q.Interval * time.Duration(q.TKO) // After TKO missed heartbeats, qdiskd declares a node dead.
+	if t.c.Cman.QuorumDevPoll <= cycle {
+		t.note(cman.Pos(), "quorum_dev_poll %v must be longer than interval x tko of quorumd, %v",
+			phrase.Duration(t.c.Cman.QuorumDevPoll), phrase.Duration(cycle))
+	}
+	t.section("device", func() {
+		t.key("model", "haobox-qdiskd")
+		t.key("votes", votes)
+		t.key("timeout", t.c.Cman.QuorumDevPoll.Milliseconds())
+		t.key("sync_timeout", q.SyncTimeout().Milliseconds())
+	})
+}
+
+// qdevice writes the quorum device on the network, which corosync-qnetd serves.
 func (t *translator) qdevice(q *config.Qdevice) {
 	t.section("device", func() {
 		t.key("model", "net")
@@ -469,8 +477,8 @@ func (t *translator) logging() {
 				for _, a := range []string{"subsys", "debug", "to_syslog", "to_logfile", "logfile", "syslog_facility",
 					"syslog_priority", "logfile_priority"} {
 					v := e.Get(a)
-					if l, is := platform.ParseLevel(v); is && strings.HasSuffix(a, "_priority") {
-						v = platform.LevelName(l) // corosync knows "err" and not "error"
+					if level, ok := platform.ParseLevel(v); ok && strings.HasSuffix(a, "_priority") {
+						v = platform.LevelName(level) // corosync knows "err" and not "error"
 					}
 					if v != "" {
 						t.key(a, v)

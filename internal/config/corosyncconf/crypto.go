@@ -1,6 +1,10 @@
 // This file chooses the cipher, the hash and the key in corosync.conf. The key comes from a key file. Without one, the
 // nodes use the "public key", which anybody can derive from the cluster's name. It is a shared key that is not secret,
 // and not half of a key pair.
+//
+// A translator turns cluster.conf (t.c) into corosync.conf. Its options (t.o) say what is known about this node:
+// HaveKey that the key file exists, and MustEncrypt that its corosync refuses plain text. SecAuth is the attribute of
+// cluster.conf that asks for encryption.
 
 package corosyncconf
 
@@ -26,7 +30,7 @@ type Crypto struct {
 	Hash   string `json:"hash"`
 }
 
-// none is plain text. corosync's next releases refuse it.
+// none is the cipher and the hash of plain text. corosync's next releases refuse it.
 const none = "none"
 
 // Plain reports whether nothing is encrypted or authenticated.
@@ -36,7 +40,8 @@ func (c Crypto) Plain() bool { return c.Cipher == none && c.Hash == none }
 // membership between nodes of different byte order, although knet reports their links as up. With different hashes the
 // links stay down, so that each node correctly sees the other one as absent.
 func defaultCrypto() Crypto {
-	if bigEndian := binary.NativeEndian.Uint16([]byte{0, 1}) == 1; bigEndian {
+	bigEndian := binary.NativeEndian.Uint16([]byte{0, 1}) == 1
+	if bigEndian {
 		return Crypto{"aes256", "sha384"}
 	}
 	return Crypto{"aes256", "sha256"}
@@ -60,7 +65,8 @@ func CryptoOf(conf []byte) (c Crypto) {
 	return c
 }
 
-// NeedsKey reports whether a corosync.conf was made for a cluster of this name, and for the key in KeyPath.
+// NeedsKey reports whether a corosync.conf was made for a cluster of this name, and relies on the key file KeyPath.
+// That is corosync's default, so such a file encrypts but names no key.
 func NeedsKey(conf []byte, cluster string) bool {
 	values := map[string]string{}
 	for line := range strings.Lines(string(conf)) {
@@ -81,7 +87,8 @@ func PublicKey(cluster string) string {
 	return hex.EncodeToString(a[:]) + hex.EncodeToString(b[:])
 }
 
-// KeyFile returns the key that the translation uses, and whether the file names it.
+// KeyFile returns the path of the key file. named is false if neither the options nor cluster.conf name one, so that
+// the path is the default, KeyPath.
 func KeyFile(c *config.Config, o Options) (name string, named bool) {
 	name = cmp.Or(o.KeyFile, c.Doc.Root.Child("totem").Get("keyfile"), c.Cman.KeyFile)
 	return cmp.Or(name, KeyPath), name != ""

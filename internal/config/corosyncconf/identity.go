@@ -119,9 +119,11 @@ func Compare(id Identity, conf *config.Config, resolve func(names []string) map[
 
 // comparison is one call of Compare.
 type comparison struct {
-	conf          *config.Config
-	found         map[string][]netip.Addr
-	named         map[int]bool // the ids of cluster.conf that are accounted for
+	conf *config.Config
+	// found has the addresses of the names that were resolved.
+	found map[string][]netip.Addr
+	// named has the node IDs that an entry of corosync's nodelist accounts for.
+	named         map[int]bool
 	grave, others []Difference
 }
 
@@ -152,12 +154,13 @@ func RingNames(n *config.Node) (out []string) {
 	return out
 }
 
-// toResolve returns the names whose addresses the comparison needs.
+// toResolve returns the names whose addresses the comparison needs. There are none if each link in corosync is spelled
+// as in cluster.conf. Otherwise a link could belong to any node, so the names of all nodes are needed too.
 func (c *comparison) toResolve(id Identity) (names []string) {
 	for _, n := range id.Nodes {
 		own := RingNames(c.conf.NodeByID(n.ID))
-		plain := func(l string) bool { return own == nil || slices.Contains(own, l) }
-		names = append(names, slices.DeleteFunc(slices.Clone(n.Links), plain)...)
+		needsNoLookUp := func(link string) bool { return own == nil || slices.Contains(own, link) }
+		names = append(names, slices.DeleteFunc(slices.Clone(n.Links), needsNoLookUp)...)
 	}
 	if len(names) == 0 {
 		return nil
@@ -239,8 +242,8 @@ func (c *comparison) node(n Node) {
 	case own == nil:
 		c.differ(minorDifference, "node %v (id %d) is only in corosync", n, n.ID)
 	case hasUnknownName && !slices.Contains(n.Links, own.Name):
-		c.differ(n.Member && !c.reaches(n.Links, own), "node %d is called %s in corosync and %s in cluster.conf",
-			n.ID, n.Name, own.Name)
+		grave := n.Member && !c.reaches(n.Links, own) // With the right address, it is still the same machine.
+		c.differ(grave, "node %d is called %s in corosync and %s in cluster.conf", n.ID, n.Name, own.Name)
 	default:
 		c.links(n, own)
 	}
@@ -261,12 +264,13 @@ func (c *comparison) links(n Node, own *config.Node) {
 	}
 	unknown := func(name string) bool { return len(c.addresses(name)) == 0 }
 	links := strings.Join(n.Links, "/")
+	// A name that does not resolve proves no difference. It matters only if the entry has no name to identify it by.
 	known := !slices.ContainsFunc(slices.Concat(n.Links, RingNames(own)), unknown)
 	switch {
 	case known && own.Address != "":
 		c.differ(minorDifference, "node %s has the address %s in corosync and %s in cluster.conf",
 			own.Name, links, own.Address)
-	case known:
+	case known: // The node is reached by its name, so that name has an address.
 		c.differ(minorDifference, "node %s has the address %s in corosync, but its name resolves to %v",
 			own.Name, links, c.addresses(own.Name)[0])
 	case n.Name == "":

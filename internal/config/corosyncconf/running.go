@@ -20,6 +20,7 @@ var RunningKeys = []string{"totem.", "quorum.", "nodelist.node.", "runtime.confi
 
 // Secret reports whether the nodes use a key that outsiders cannot know.
 func (r Running) Secret() bool {
+	// secauth counts only without crypto_hash. PublicKey is the key that anybody can derive from the cluster's name.
 	authenticated := r["totem.crypto_hash"] != none
 	if r["totem.crypto_hash"] == "" {
 		authenticated = r["totem.secauth"] == "on"
@@ -36,7 +37,7 @@ func (r Running) KeyFile() string {
 	return cmp.Or(r["totem.keyfile"], KeyPath)
 }
 
-// Links returns the numbers of corosync's links.
+// Links returns the numbers of corosync's links. All nodes have the same ones, so the first node stands for all.
 func (r Running) Links() (out []int) {
 	for link := range MaxLinks {
 		if r[fmt.Sprintf("nodelist.node.0.ring%d_addr", link)] != "" {
@@ -46,8 +47,8 @@ func (r Running) Links() (out []int) {
 	return out
 }
 
-// Differences returns the times, votes and links that are not as cluster.conf asks. Compare has the names and
-// addresses.
+// Differences returns the times, votes and links that are not as cluster.conf asks. The names and addresses are left
+// to Compare.
 func (r Running) Differences(c *config.Config) []string {
 	return slices.Concat(r.settingDifferences(c), r.linkDifferences(c), r.voteDifferences(c))
 }
@@ -61,8 +62,9 @@ func (d *differences) compare(what, have, want string) {
 	}
 }
 
-// settingDifferences compares the sections totem and quorum with what Translate would write. The key is left out,
-// because cluster.conf alone does not determine it. A value of totem that corosync does not show is no difference.
+// settingDifferences compares the sections totem and quorum with what Translate would write into corosync.conf. The
+// key is left out, because cluster.conf alone does not determine it. A value of totem that corosync does not show is
+// no difference.
 func (r Running) settingDifferences(c *config.Config) (out differences) {
 	want := settings(c)
 	// These change the quorum, so they must be off in corosync unless Translate sets them.
@@ -76,6 +78,7 @@ func (r Running) settingDifferences(c *config.Config) (out differences) {
 			continue
 		}
 		have := r[key]
+		// An unset key of quorum is a difference, unless the wanted value is what corosync assumes anyway.
 		isDefault := key == "quorum.expected_votes" && want[key] == strconv.Itoa(c.NodeVotes()+c.DeviceVotes())
 		mustBeSet := strings.HasPrefix(key, "quorum.") && want[key] != "0" && !isDefault
 		switch {
@@ -130,13 +133,14 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 	case !has:
 		return nil
 	}
-	for _, x := range [][3]string{ // key, corosync's default, wanted value
+	for _, setting := range []struct{ key, ifUnset, want string }{
 		{"quorum.device.net.host", "unset", q.Host},
 		{"quorum.device.net.algorithm", config.QdeviceFFSplit, q.Algorithm},
 		{"quorum.device.votes", strconv.Itoa(c.NodeVotes() - 1), strconv.Itoa(q.Votes)},
 	} {
-		if have := cmp.Or(r[x[0]], x[1]); have != x[2] {
-			out = append(out, fmt.Sprintf("%s is %s instead of %s", x[0], have, x[2]))
+		have := cmp.Or(r[setting.key], setting.ifUnset)
+		if have != setting.want {
+			out = append(out, fmt.Sprintf("%s is %s instead of %s", setting.key, have, setting.want))
 		}
 	}
 	total := c.NodeVotes() + q.Votes
@@ -147,7 +151,7 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 	} else if err != nil {
 		expected = c.NodeVotes() // At its start, corosync does not add the device's explicit votes.
 	}
-	if config.TwoQuorums(expected, total) {
+	if config.TwoQuorums(expected, total) { // A majority of the expected votes is at most half of the real ones.
 		out = append(out, fmt.Sprintf("it needs quorum.expected_votes %d, or both sides of a split can have quorum",
 			total))
 	}
@@ -156,7 +160,7 @@ func (r Running) QdeviceDifferences(c *config.Config) (out []string) {
 
 // settings returns what Translate writes into the sections totem, quorum and quorum.device.
 func settings(c *config.Config) map[string]string {
-	text, _ := Translate(c, Options{HaveKey: true}) // The notes matter only to whoever writes corosync.conf.
+	text, _ := Translate(c, Options{HaveKey: true}) // Its second result has only notes for the administrator.
 	out := map[string]string{}
 	Walk(text, func(string) {}, func(section, key, value string) {
 		if section == "totem" || strings.HasPrefix(section, "quorum") {

@@ -13,8 +13,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// metadataLimit bounds a fence agent that is asked for its options, ours: Python
-// needs a second to start on a busy machine.
+// metadataLimit is the time limit for a fence agent that is asked for its options. Our choice: Python needs a second
+// to start on a busy machine.
 const metadataLimit = 10 * time.Second
 
 // notAgents are commands that are named like fence agents.
@@ -22,16 +22,17 @@ var notAgents = [...]string{"fence_ack_manual", "fence_check", "fence_domain", "
 	"fence_tool", "fence_virtd", "fence_kdump_send"}
 
 // InstalledFenceAgents returns the files of the fence agents that fenced would
-// find, by their names in cluster.conf.
+// find, by their names in cluster.conf. If several files have the same such name, the first in the search path wins.
 func InstalledFenceAgents(env platform.Env) map[string]string {
 	files := map[string]string{}
 	for _, dir := range append(strings.Split(env.Getenv("PATH"), ":"), "/usr/sbin", "/sbin") {
 		list, _ := env.FS.ReadDir(dir) // PATH may name folders that do not exist
 		for _, f := range list {
-			n := config.UsualAgentName(f.Name())
-			isAgent := strings.HasPrefix(n, "fence_") && !slices.Contains(notAgents[:], n)
-			if isAgent && files[n] == "" {
-				files[n] = path.Join(dir, f.Name())
+			// Some of haobox's own agents are installed under another name than the usual one, which cluster.conf has.
+			name := config.UsualAgentName(f.Name())
+			isAgent := strings.HasPrefix(name, "fence_") && !slices.Contains(notAgents[:], name)
+			if isAgent && files[name] == "" {
+				files[name] = path.Join(dir, f.Name())
 			}
 		}
 	}

@@ -22,7 +22,8 @@ type Command struct {
 	Args, Help string
 
 	action action
-	// path leads from <cluster> to the element, a word per step:
+	// path leads from <cluster> to the element, with one step per word. A number refers to the plain words that follow
+	// the command on the command line, counted from 1:
 	//
 	//	clusternodes            the child of this name, made if something is added
 	//	!quorumd                the child of this name; it must be there
@@ -35,7 +36,7 @@ type Command struct {
 	flags string
 	// message is printed after a success; $1 is word 1.
 	message string
-	// finish is what the path cannot say. It runs last.
+	// finish does the part of the change that path cannot express. It runs last, and may be nil.
 	finish func(*editor) error
 	// NoUnfence keeps addfenceinst from adding the unfencing that some agents need.
 	NoUnfence bool
@@ -104,9 +105,10 @@ func isAttribute(word string) bool {
 	return ok && !strings.ContainsAny(name, "/[")
 }
 
-// arity returns how many plain words follow a command: Args says so.
+// arity returns how many plain words follow a command. It counts them in the synopsis Args, where a word in brackets
+// is optional. Attributes (name=value ...) and options ([--nodeid ID]) are not plain words.
 func (c *Command) arity() (least, most int) {
-	option := false // inside of [--nodeid ID]
+	option := false // It is true from "[--" to the closing bracket.
 	for f := range strings.FieldsSeq(c.Args) {
 		option = option || strings.HasPrefix(f, "[--")
 		isAttrs := strings.Contains(f, "=") || f == "...]"
@@ -176,6 +178,7 @@ type step struct {
 	attrs      []config.Arg // attributes that it gets
 }
 
+// step parses one step of Command.path. Its form is [!]ELEMENT[:KEY:N][=ATTR:N]..., where N is the number of a word.
 func (x *editor) step(text string) (s step) {
 	text, s.required = strings.CutPrefix(text, "!")
 	parts := strings.Split(text, "=")
@@ -226,6 +229,7 @@ func (x *editor) walk() error {
 	}
 	last := steps[len(steps)-1]
 	attrs := x.attrsFor(last)
+	// in says for messages where parent is, such as "in node n1 in cluster.conf".
 	parent, in := x.doc.Root, "in "+x.doc.Name
 	removes := x.c.action == remove || x.c.action == pick
 	for _, s := range steps[:len(steps)-1] {
@@ -265,7 +269,7 @@ func (x *editor) attrsFor(last step) (attrs []config.Arg) {
 	attrs = slices.Concat(attrs, last.attrs, x.attrs)
 	for f := range strings.FieldsSeq(x.c.flags) {
 		value := "0"
-		if slices.Contains(x.words[1:], f) {
+		if slices.Contains(x.words[1:], f) { // The first word is the required name of the element, and never a flag.
 			value = "1"
 		}
 		attrs = append(attrs, config.Arg{Name: f, Value: value})
@@ -296,7 +300,8 @@ func (x *editor) set(parent *xmldoc.Element, last step, found []*xmldoc.Element,
 	return setAttrs(x.e, attrs)
 }
 
-// add adds a child, unless there is one with its key, or just the same.
+// add adds a child to parent. found are the children that the step matches. It refuses if one of them has the same
+// key, or, for a step without a key, the same attributes.
 func (x *editor) add(parent *xmldoc.Element, s step, found []*xmldoc.Element, attrs []config.Arg, in string) error {
 	for _, e := range found {
 		if s.key != "" {
@@ -310,6 +315,7 @@ func (x *editor) add(parent *xmldoc.Element, s step, found []*xmldoc.Element, at
 	return setAttrs(x.e, attrs)
 }
 
+// remove does the actions remove and pick to those of found that have the attributes of the command line.
 func (x *editor) remove(parent *xmldoc.Element, s step, found []*xmldoc.Element, in string) error {
 	found = slices.DeleteFunc(found, func(e *xmldoc.Element) bool { return !hasAttrs(e, x.attrs) })
 	switch {
@@ -328,8 +334,8 @@ func (x *editor) remove(parent *xmldoc.Element, s step, found []*xmldoc.Element,
 	return nil
 }
 
-// addElement adds an element. In the whole configuration the nodes, their fence devices and
-// the services come last.
+// addElement adds a child at the end. Only in <cluster> does it go to the beginning, so that the nodes, the fence
+// devices and the services stay last there.
 func addElement(parent *xmldoc.Element, name string) *xmldoc.Element {
 	if parent.Parent != nil || slices.Contains([]string{"clusternodes", "fencedevices", "rm"}, name) {
 		return parent.Append(xmldoc.NewElement(name))

@@ -1,4 +1,4 @@
-// This file ends an edit of ccs_tool(8).
+// This file completes an edit that ccs_tool(8) has made to cluster.conf: it checks the result, and saves it.
 
 package edit
 
@@ -18,10 +18,13 @@ type Result struct {
 	Unresolved *config.Issue
 }
 
-// Finish increments the version of doc, which is old after an edit. It refuses an edit that brings a fault; faults
-// that were there stay. Only a file that was invalid may get a contradiction, for a later edit to repair.
+// Finish completes an edit. old is the document before it, and doc the one after it. Finish adjusts the votes of doc,
+// increments its version, and looks at the issues that the edit has added. Those that old already had do not count.
+//
+// A new fault, such as a breach of the grammar, is always refused. A new contradiction between elements is refused
+// only if old was valid, because the repair of an invalid file may take several edits.
 func Finish(old, doc *xmldoc.Document) (Result, error) {
-	note := votesNote(old, doc)
+	note := adjustVotes(old, doc)
 	config.Bump(doc)
 	// The document is read again, so that each issue has its place in the new file.
 	again, err := config.Parse(doc.Name, doc.Bytes())
@@ -29,25 +32,26 @@ func Finish(old, doc *xmldoc.Document) (Result, error) {
 		return Result{}, fmt.Errorf("the changed file cannot be read: %w", err)
 	}
 	issues := NewIssues(old, again, config.Options{})
-	fault, open := issues.Fault, issues.Open
-	onlyContradicts := fault == nil && open != nil
+	fault, contradiction := issues.Fault, issues.Open
+	onlyContradicts := fault == nil && contradiction != nil
 	if onlyContradicts && config.Validate(old, config.Options{}).Valid() {
-		fault = open
+		fault = contradiction
 	}
 	if fault != nil {
 		return Result{}, fmt.Errorf("nothing was changed, because the file would be invalid: %v", fault)
 	}
-	return Result{VotesNote: note, Unresolved: open}, nil
+	return Result{VotesNote: note, Unresolved: contradiction}, nil
 }
 
-// votesNote removes two_node when an edit leaves another number of nodes, because no command
+// adjustVotes removes two_node when an edit leaves another number of nodes, because no command
 // of ccs_tool can. It returns what the user must know about the votes, or "".
-func votesNote(old, doc *xmldoc.Document) string {
+func adjustVotes(old, doc *xmldoc.Document) string {
 	conf := config.Decode(doc)
-	switch nodes := len(conf.Nodes); {
+	nodes := len(conf.Nodes)
+	switch {
 	case nodes == len(config.Decode(old).Nodes):
 		return ""
-	case nodes != 2 && RepairTwoNode(doc):
+	case nodes != 2 && RepairTwoNode(doc): // This changes doc, and reports whether it has.
 		return "two_node and expected_votes were removed, because the cluster no longer has two nodes"
 	case !conf.Cman.TwoNode && VotesFor(conf).TwoNode:
 		return "with two nodes, one alone has no quorum; unless you are adding a third, " +
@@ -58,7 +62,7 @@ func votesNote(old, doc *xmldoc.Document) string {
 
 // Save writes a document to a file, and keeps what was there in FILE.old.
 func Save(files platform.FS, file string, doc *xmldoc.Document) error {
-	target := config.Target(files, file)
+	target := config.Target(files, file) // It follows symlinks.
 	info, err := files.Stat(target)
 	if err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("write the configuration: %s is not a file; use -o - for standard output", file)

@@ -18,7 +18,7 @@ import (
 type Identity struct {
 	Name    string
 	Address string
-	// AltNames are its names or addresses on all further rings.
+	// AltNames are its names or addresses on corosync's further networks (rings), one for each.
 	AltNames []string
 }
 
@@ -38,6 +38,7 @@ func SetIdentity(doc *xmldoc.Document, name string, to Identity) error {
 		return fmt.Errorf("node %s has %d additional links: give a name or address for each", name, len(rings))
 	}
 	for _, other := range conf.Nodes {
+		// Host is the address of a node, or else its name. It is never "", so an empty field of to matches nothing.
 		taken := strings.EqualFold(other.Name, to.Name) || other.Host() == to.Address
 		if other.Name != name && taken {
 			return fmt.Errorf("node %s already has that name or address", other.Name)
@@ -59,7 +60,9 @@ func SetIdentity(doc *xmldoc.Document, name string, to Identity) error {
 	return nil
 }
 
-// keepGuest names the guest at each fence device that has gone by the old name of a node.
+// keepGuest makes the fence devices of a renamed node keep fencing the same guest. A device with nodename_as_plug and
+// no guest of its own derives the guest from the node's name, so it gets that guest as its port. node was decoded
+// before the change, so node.Name is still the old name.
 func keepGuest(conf *config.Config, node *config.Node) {
 	for _, m := range node.Methods {
 		for _, d := range m.Devices {
@@ -79,7 +82,7 @@ func keepGuest(conf *config.Config, node *config.Node) {
 // nodeAttributes says which attribute of an element below <rm> has names of nodes, with blanks between them.
 var nodeAttributes = map[string]string{"failoverdomainnode": "name", "promote": "remote", "event": "node"}
 
-// nodeCondition matches a condition on the name of a node.
+// nodeCondition matches a placement condition on the name of a node, up to the end of that name.
 var nodeCondition = regexp.MustCompile(resource.NodeNameAttribute + `=[^\s,():]+`)
 
 // renameIn replaces the name of a node in an element below <rm>.

@@ -24,19 +24,20 @@ type Issues struct {
 
 // NewIssues returns the issues that an edit has added. old and changed are the document before and after it.
 func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues) {
+	// An element counts as unchanged if the old document has one with the same name and attributes.
 	unchanged := map[string]bool{}
 	old.Root.Walk(func(e *xmldoc.Element) { unchanged[startTag(e)] = true })
 	// Several issues may have the same text. To report the right one as new, first pair those whose elements are
-	// unchanged, and then the rest by their text alone.
-	had, has := config.AllIssues(old, opt), config.AllIssues(changed, opt)
-	had, has = cancel(had, has, func(i config.Issue) string { return i.Gist() + startTag(i.Element()) })
-	_, issues.All = cancel(had, has, config.Issue.Gist)
+	// unchanged, and then the rest by their text alone. Gist is the text without line numbers, which an edit shifts.
+	before, after := config.AllIssues(old, opt), config.AllIssues(changed, opt)
+	before, after = dropCommon(before, after, func(i config.Issue) string { return i.Gist() + startTag(i.Element()) })
+	_, issues.All = dropCommon(before, after, config.Issue.Gist)
 	for _, i := range issues.All {
 		inEditedService := i.Section() == "rm" && !unchanged[startTag(i.Element())]
 		switch {
 		case i.Severity == severity.Warning:
 			issues.Warnings = append(issues.Warnings, i)
-		case i.Schema || inEditedService:
+		case i.Schema || inEditedService: // Schema marks a breach of the grammar.
 			issues.Fault = first(issues.Fault, i)
 		default:
 			issues.Open = first(issues.Open, i)
@@ -45,6 +46,7 @@ func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues
 	return issues
 }
 
+// first returns earlier, or i if there is no earlier issue.
 func first(earlier *config.Issue, i config.Issue) *config.Issue {
 	if earlier != nil {
 		return earlier
@@ -52,8 +54,8 @@ func first(earlier *config.Issue, i config.Issue) *config.Issue {
 	return &i
 }
 
-// cancel pairs the issues of two lists that have the same key, and returns those that are left of each.
-func cancel(a, b []config.Issue, key func(config.Issue) string) (restA, restB []config.Issue) {
+// dropCommon pairs the issues of two lists that have the same key, and returns those that are left of each.
+func dropCommon(a, b []config.Issue, key func(config.Issue) string) (restA, restB []config.Issue) {
 	without := func(list, others []config.Issue) (rest []config.Issue) {
 		count := map[string]int{}
 		for _, i := range others {

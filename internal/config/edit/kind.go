@@ -14,12 +14,12 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// setAll sets attributes of a new element. One that it has already is what the
-// command was told to make.
+// setAll adds further attributes to a new element. Those that it has already, such as its name, come from the
+// command's own arguments, so setAll refuses to give them another value.
 func setAll(e *xmldoc.Element, more []config.Arg) error {
 	for _, a := range more {
-		if is, ok := e.Attr(a.Name); ok && is != a.Value {
-			return refuse("%s=%s: the %s is already '%s'", a.Name, a.Value, a.Name, is)
+		if existing, ok := e.Attr(a.Name); ok && existing != a.Value {
+			return refuse("%s=%s: the %s is already '%s'", a.Name, a.Value, a.Name, existing)
 		}
 		e.SetAttr(a.Name, a.Value)
 	}
@@ -31,14 +31,14 @@ type ToolNode struct {
 	Name, ID, Votes, AltName string
 	// Fence is the fence device of its method "single", "" for none.
 	Fence string
-	// FenceArgs are attributes of its use.
+	// FenceArgs are the attributes of the node's <device> element, such as its port.
 	FenceArgs []config.Arg
 }
 
-// Add adds the node, or refuses in the words of the original.
+// Add adds the node, or refuses with the message of RHEL's ccs_tool.
 func (n ToolNode) Add(doc *xmldoc.Document) error {
 	conf := config.Decode(doc)
-	id, _ := strconv.Atoi(n.ID)       // The validator reports what is no number.
+	id, _ := strconv.Atoi(n.ID)       // The validator reports an ID that is not a number.
 	isNew := conf.Node(n.Name) == nil // AddNode refuses a name that is taken.
 	idTaken := id > 0 && conf.NodeByID(id) != nil
 	unknownFence := n.Fence != "" && conf.FenceDevice(n.Fence) == nil
@@ -78,8 +78,10 @@ type Kind struct {
 	Word string
 	// What is its name in messages.
 	What string
+	// elem is the name of its XML element, and attr the attribute that identifies it.
 	elem string
 	attr string
+	// path leads from the root of cluster.conf to its parent.
 	path []string
 }
 
@@ -96,7 +98,7 @@ func Kinds() []Kind {
 	}
 }
 
-// KindOf returns the one of Kinds that has this word.
+// KindOf returns the one of Kinds that has this word. It panics for any other word, so that must not come from a user.
 func KindOf(word string) Kind {
 	all := Kinds()
 	return all[slices.IndexFunc(all, func(k Kind) bool { return k.Word == word })]
@@ -106,7 +108,7 @@ func KindOf(word string) Kind {
 func (k Kind) List(doc *xmldoc.Document) []*xmldoc.Element {
 	parent := doc.Root
 	for _, p := range k.path {
-		parent = parent.Child(p)
+		parent = parent.Child(p) // Child and ChildrenNamed accept a nil element.
 	}
 	return parent.ChildrenNamed(k.elem)
 }
@@ -147,8 +149,9 @@ func (k Kind) Delete(doc *xmldoc.Document, name string) error {
 	return nil
 }
 
-// Create returns the skeleton of a file, version 1. nodes is how many nodes
-// it gets, names to be changed; twoNode sets two_node and expected_votes.
+// Create returns the skeleton of a cluster.conf for the cluster name, with version 1. It gets so many nodes, called
+// node1, node2 and so on. twoNode makes that two, and sets two_node and expected_votes. Unless agent is "", all nodes
+// are fenced by one device with that agent.
 func Create(file, name string, nodes int, twoNode bool, agent string) *xmldoc.Document {
 	root := xmldoc.NewElement("cluster", "name", name, "config_version", "1")
 	doc := xmldoc.New(file, root)

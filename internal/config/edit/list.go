@@ -10,8 +10,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Show answers a command that prints a part of a configuration. Passwords are shown
-// as ***, but not by getconf.
+// Show answers a command of ccs that prints a part of a configuration. Passwords are shown as ***, except by getconf.
+// A missing section prints nothing, because a nil xmldoc.Element has no children.
 func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 	words, _, err := c.Words(args)
 	if err != nil {
@@ -25,14 +25,15 @@ func (c *Command) Show(doc *xmldoc.Document, args []string) (string, error) {
 		return root.Get("config_version") + "\n", nil
 	case "lsnodes":
 		for _, n := range root.Child("clusternodes").Elements() {
-			p.line(0, n.Get("name"), append(p.attrs(n, "nodeid", "", "votes", "1"), p.names("altname", n)...))
+			attrs := p.attrs(n, "nodeid", "", "votes", "1") // These are pairs of an attribute and its default.
+			p.line(0, n.Get("name"), append(attrs, p.names("altname", n)...))
 		}
 	case "lsfencedev":
 		for _, d := range root.Child("fencedevices").Elements() {
 			p.line(0, d.Get("name"), p.attrs(d))
 		}
 	case "lsfenceinst":
-		known := len(words) == 0
+		known := len(words) == 0 // The only argument, which is optional, is the name of a node.
 		for _, n := range root.Child("clusternodes").Elements() {
 			if len(words) == 0 || words[0] == n.Get("name") {
 				known = true
@@ -105,6 +106,7 @@ func (p *printer) attrs(e *xmldoc.Element, names ...string) (out []string) {
 	return out
 }
 
+// names returns "ELEM=NAME" for each child of e that is called elem.
 func (p *printer) names(elem string, e *xmldoc.Element) (out []string) {
 	for _, c := range e.ChildrenNamed(elem) {
 		out = append(out, elem+"="+c.Get("name"))
@@ -124,37 +126,46 @@ func (p *printer) tree(depth int, title string, e *xmldoc.Element) {
 	}
 }
 
+// fencing prints the fence methods of a node and its unfence section, each with its devices.
 func (p *printer) fencing(node *xmldoc.Element) {
 	p.WriteString(node.Get("name") + "\n")
-	use := func(title string, e *xmldoc.Element) {
+	printDevices := func(title string, e *xmldoc.Element) {
 		p.WriteString("  " + title + "\n")
 		for _, d := range e.ChildrenNamed("device") {
 			p.line(2, d.Get("name"), p.attrs(d))
 		}
 	}
 	for _, m := range node.Child("fence").Elements() {
-		use(m.Get("name"), m)
+		printDevices(m.Get("name"), m)
 	}
 	if u := node.Child("unfence"); u != nil {
-		use("(unfence)", u)
+		printDevices("(unfence)", u)
 	}
 }
 
 // misc prints what has no list of its own.
 func (p *printer) misc(root *xmldoc.Element) {
-	for _, m := range [][2]string{{"rm", "Resource Manager"}, {"cman", "CMAN"}, {"multicast", "Multicast"},
+	sections := []struct{ element, title string }{
+		{"rm", "Resource Manager"},
+		{"cman", "CMAN"},
+		{"multicast", "Multicast"},
 		{"altmulticast", "Alternate Multicast"},
-		{"fence_daemon", "Fence Daemon"}, {"totem", "Totem"}, {"uidgid", "UID/GID"}, {"dlm", "DLM"},
-		{"logging", "Logging"}} {
+		{"fence_daemon", "Fence Daemon"},
+		{"totem", "Totem"},
+		{"uidgid", "UID/GID"},
+		{"dlm", "DLM"},
+		{"logging", "Logging"},
+	}
+	for _, section := range sections {
 		parent := root
-		if strings.HasSuffix(m[0], "multicast") {
+		if strings.HasSuffix(section.element, "multicast") {
 			parent = root.Child("cman")
 			if parent == nil {
 				continue
 			}
 		}
-		for _, e := range parent.ChildrenNamed(m[0]) {
-			p.line(0, m[1], p.attrs(e))
+		for _, e := range parent.ChildrenNamed(section.element) {
+			p.line(0, section.title, p.attrs(e))
 			for _, d := range e.ChildrenNamed("logging_daemon") {
 				p.tree(1, d.Name, d)
 			}
@@ -225,7 +236,7 @@ func FenceAgent(name string, metadata []byte) (Agent, error) {
 	return a, nil
 }
 
-// Options lists agents, or with the name of one its parameters.
+// Options lists the agents. If words has the name of one, it lists the parameters of that agent instead.
 func Options(agents []Agent, words []string) (string, error) {
 	var b strings.Builder
 	for _, a := range agents {

@@ -69,7 +69,8 @@ func RemoveNode(doc *xmldoc.Document, name string) error {
 			d.Elem.Parent.Remove(d.Elem)
 		}
 	}
-	// Votes that were written out as qdisk(5) advises follow the nodes, as the default does.
+	// qdisk(5) advises that the quorum disk have one vote less than there are nodes. If its votes were set to that,
+	// keep it so, but leave it at least one. conf still has the removed node.
 	q := conf.Quorumd
 	asAdvised := q != nil && !q.VotesAuto && q.Votes == len(conf.Nodes)-1
 	if asAdvised && q.Votes > 1 {
@@ -79,7 +80,7 @@ func RemoveNode(doc *xmldoc.Document, name string) error {
 	return nil
 }
 
-// checkLastNode names the services that only this node may run.
+// checkLastNode returns an error that names the services which only this node may run, if there are any.
 func checkLastNode(conf *config.Config, node *config.Node) error {
 	var services, domains []string
 	set := conf.Outline()
@@ -88,6 +89,7 @@ func checkLastNode(conf *config.Config, node *config.Node) error {
 		if d == nil || !d.Restricted {
 			continue
 		}
+		// A negative ID marks a name in the domain that is not a node of the cluster.
 		members := slices.DeleteFunc(slices.Clone(d.Nodes), func(n resource.DomainNode) bool { return n.ID < 0 })
 		if len(members) == 1 && members[0].Name == node.Name {
 			services = append(services, top.Resource.Name())

@@ -1,5 +1,18 @@
-// This file has the table of the options of ccs(8), and the edits that a path alone cannot express. Command.path
-// explains the syntax of the paths.
+// This file has the table of the options of ccs(8), and the edits that a path alone cannot express.
+//
+// The "words" of a command are its arguments other than name=value. A path counts them from 1, and the functions
+// below find them in x.words. A path leads from <cluster> to the element that the action works on, in steps like
+// these:
+//
+//	clusternodes         the child of this name, which is created if something is added
+//	!quorumd             the child of this name, which must exist
+//	clusternode:name:1   the child whose attribute name is word 1
+//	altname=name:2       a child whose attribute name is set to word 2
+//	multicast=addr:1?    the same, but word 1 may be missing
+//	$1                   the child whose element name is word 1
+//
+// The action pick removes the element that has the given attributes. finish runs last. With the action custom, it
+// makes the whole edit.
 
 package edit
 
@@ -198,15 +211,15 @@ func unfence(x *editor) error {
 	if slices.ContainsFunc(node.Child("unfence").Elements(), isDevice) {
 		return nil
 	}
-	u := node.Child("unfence")
-	if u == nil {
-		u = node.Append(xmldoc.NewElement("unfence"))
+	section := node.Child("unfence")
+	if section == nil {
+		section = node.Append(xmldoc.NewElement("unfence"))
 	}
-	u = u.Append(xmldoc.NewElement("device"))
+	device := section.Append(xmldoc.NewElement("device"))
 	for _, a := range x.e.Attrs {
-		u.SetAttr(a.Name, a.Value)
+		device.SetAttr(a.Name, a.Value)
 	}
-	u.SetAttr("action", "on")
+	device.SetAttr("action", "on")
 	return nil
 }
 
@@ -301,7 +314,7 @@ func (x *editor) namedResource() (*xmldoc.Element, error) {
 			}
 			attr := "name"
 			if r := rules.Find(c.Name); r != nil && len(r.Params) > 0 {
-				attr = r.Params[0].Name
+				attr = r.Params[0].Name // The first parameter is the primary one, which names the resource.
 			}
 			name, hasName := c.Attr(attr)
 			isResource := hasName && c.Name != "action"
@@ -392,17 +405,17 @@ func expertSet(x *editor) error {
 
 // expertMove swaps an element with its neighbour. Comments stay where they are.
 func expertMove(x *editor) error {
-	place, way := x.words[0], x.words[1]
+	place, direction := x.words[0], x.words[1]
 	e, err := config.Find(x.doc, place)
 	if err != nil {
 		return x.nothingAt(place, err)
 	}
 	siblings := e.Parent.Elements() // The root has a nil parent and so no siblings, which is refused below.
-	step := map[string]int{"up": -1, "down": 1}[way]
-	to := slices.Index(siblings, e) + step
+	offset := map[string]int{"up": -1, "down": 1}[direction]
+	to := slices.Index(siblings, e) + offset
 	inRange := to >= 0 && to < len(siblings)
-	if step == 0 || !inRange {
-		return refuse("cannot move %s %s: there is no element to swap it with", place, way)
+	if offset == 0 || !inRange {
+		return refuse("cannot move %s %s: there is no element to swap it with", place, direction)
 	}
 	for i, n := range e.Parent.Nodes {
 		switch n.Element {

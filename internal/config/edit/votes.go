@@ -18,7 +18,8 @@ type Votes struct {
 func VotesOf(conf *config.Config) Votes { return Votes{conf.Cman.TwoNode, conf.Cman.ExpectedVotes} }
 
 // VotesFor returns the Votes that fit the nodes of a configuration. Two nodes with a vote each and no quorum device
-// get two_node. All other clusters expect the sum of their votes.
+// get two_node. All other clusters expect the sum of their votes. That sum is written out only with a quorum disk
+// (Quorumd), and otherwise left to the default. Qdevice is a quorum device on the network.
 func VotesFor(conf *config.Config) Votes {
 	equalPair := len(conf.Nodes) == 2 && conf.Nodes[0].Votes == 1 && conf.Nodes[1].Votes == 1
 	switch {
@@ -68,8 +69,9 @@ func (v Votes) write(cman *xmldoc.Element) {
 	}
 }
 
-// RepairTwoNode makes the votes fit if doc has a two_node that contradicts the rest, and reports whether it did. It
-// is for the old tools, which leave all other votes, and <cman> itself, to the user.
+// RepairTwoNode makes the votes fit if doc has a two_node that contradicts the rest, and reports whether it did.
+// Unlike FitVotes, it leaves a file without two_node alone and never removes <cman>, because the tools of RHEL 6 leave
+// both to the user.
 func RepairTwoNode(doc *xmldoc.Document) bool {
 	conf := config.Decode(doc)
 	fit := VotesFor(conf)
@@ -77,6 +79,6 @@ func RepairTwoNode(doc *xmldoc.Document) bool {
 	if !conf.Cman.TwoNode || consistent {
 		return false
 	}
-	fit.write(doc.Root.Child("cman"))
+	fit.write(doc.Root.Child("cman")) // It exists, because it has two_node.
 	return true
 }

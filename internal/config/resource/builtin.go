@@ -10,15 +10,15 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Builtin returns the rules of the resource types that haobox knows by
-// itself, without running an agent. Each call returns a new set.
+// Builtin returns the rules of the resource types that haobox knows by itself, without running an agent. A rule
+// describes a type: its parameters, its actions and its children. Each call returns a new set.
 func Builtin() Rules {
 	rules := Rules{}
 	rules.Complete()
 	return rules
 }
 
-// Complete adds the rules of Builtin of which there is none of the type yet.
+// Complete adds the built-in rule of each type for which rs has no rule yet.
 func (rs *Rules) Complete() {
 	for i := range builtinRules {
 		if rs.Find(builtinRules[i].Type) == nil {
@@ -54,16 +54,16 @@ func (r *Rule) Metadata() []byte { return r.emit(forRGManager) }
 // own, and what only rgmanager reads is left out.
 func (r *Rule) OCF() []byte { return r.emit(forPacemaker) }
 
-// ocfTimeout stands for an action without a limit, which Pacemaker does not
-// have: 20 minutes, longer than the start of any agent here but SAPDatabase.
-const ocfTimeout = 1200
+// ocfUnlimitedTimeout is the timeout in seconds for an action that has none, because Pacemaker always needs one. It
+// is longer than the start of any agent here but SAPDatabase.
+const ocfUnlimitedTimeout = 1200
 
-// ocfLeast is the shortest timeout that we advise Pacemaker to use, in seconds: its own
+// ocfMinTimeout is the shortest timeout that we advise Pacemaker to use, in seconds: its own
 // default. Shorter ones are hints of rgmanager, and pcs would make hard limits of them.
-const ocfLeast = 20
+const ocfMinTimeout = 20
 
 // OCFTimeout returns the timeout that we advise Pacemaker to use for the action, in seconds.
-func (a Action) OCFTimeout() int { return max(cmp.Or(a.Timeout, ocfTimeout), ocfLeast) }
+func (a Action) OCFTimeout() int { return max(cmp.Or(a.Timeout, ocfUnlimitedTimeout), ocfMinTimeout) }
 
 func (r *Rule) emit(ocf bool) []byte {
 	var b bytes.Buffer
@@ -97,7 +97,8 @@ func (r *Rule) emit(ocf bool) []byte {
 }
 
 // withDistinctIntervals returns a table in which no two entries have the same name and interval, by which Pacemaker
-// tells operations apart. The deepest check keeps its interval, because it does the work of the others.
+// tells operations apart. It adds seconds to the earlier entry. So the deepest check, which comes last, keeps its
+// interval, because it does the work of the others.
 func withDistinctIntervals(table []Action) []Action {
 	actions := slices.Clone(table)
 	for i := range slices.Backward(actions) {
@@ -163,6 +164,7 @@ func (a Action) emit(line func(string, ...any), ocf bool) {
 		a.Timeout, unit, attrIf(a.Interval != 0, "interval", strconv.Itoa(a.Interval)+unit))
 }
 
+// emitSpecial writes the part of the metadata that only rgmanager reads.
 func (r *Rule) emitSpecial(line func(string, ...any)) {
 	line(`  <special tag="rgmanager">`)
 	attrs := attrIf(r.MaxInstances > 0, "maxinstances", r.MaxInstances) + attrIf(!r.InitOnAdd, "init_on_add", 0) +

@@ -6,6 +6,10 @@
 //  3. Let the agent repair the resource in place, with its action "recover".
 //
 // Only then has the resource failed. Until then the check is "undecided": it stays due, and the last result counts.
+//
+// A Node is one resource in the tree of a service, and not a machine. A walk is one pass through that tree, and its
+// Shell (w.sh) has the caller's settings and hooks. A resource may have several status checks, each with its own
+// interval and depth. A deeper one is more thorough. Exit status 0 means that a check has passed.
 
 package resource
 
@@ -29,7 +33,7 @@ const (
 	// longestCheckGap is the most that the time between two checks adds to an outage. They follow each other closely,
 	// unless this process was paused or the service was frozen.
 	longestCheckGap = 3 * time.Second
-	// flappingFactor times the tolerance is how much longer a resource may be out than it works, over several outages.
+	// flappingFactor times the tolerance is the limit of outage.excess. It ends a series of short outages.
 	flappingFactor = 3
 )
 
@@ -89,7 +93,8 @@ type outage struct {
 
 // note takes the result of a check that has begun at now.
 func (o *outage) note(now time.Time, out bool) {
-	if gap := now.Sub(o.checkedAt); o.active {
+	gap := now.Sub(o.checkedAt)
+	if o.active {
 		o.length += min(gap, longestCheckGap)
 		o.excess += min(gap, longestCheckGap)
 	} else {
@@ -133,32 +138,32 @@ func (w *walk) check(n *Node) int {
 
 // runDueCheck is the main part of check. earlier has the nodes that the walk has visited before n.
 func (w *walk) runDueCheck(n *Node, earlier []*Node) int {
-	now, best := w.now(), -1
+	now, due := w.now(), -1
 	if w.mayBeginCheck() {
-		best = n.deepestDue(now)
+		due = n.deepestDue(now)
 	}
-	// best is the index of the due check in n.Actions. A zero time in n.checkedAt makes a check due at once.
-	if best < 0 {
+	// due is the index of the due check in n.Actions. A zero time in n.checkedAt makes a check due at once.
+	if due < 0 {
 		w.findings.Unfinished = w.findings.Unfinished || n.outage.tolerated(w.sh.Tolerance)
 		return n.lastExit
 	}
-	n.checkedAt[best] = now
-	n.changed = false
-	res := w.ask(n, &n.Actions[best], "status")
+	n.checkedAt[due] = now
+	n.changed = false // Recheck sets it when something is seen to change.
+	res := w.ask(n, &n.Actions[due], "status")
 	if res.Exit == ExitUnknown {
-		n.repeatSoon(best, now)
+		n.repeatSoon(due, now)
 		return n.lastExit
 	}
 	n.unknownChecks = 0
 	n.interrupted = false
 	if res.Fault.OnPurpose() {
-		return w.awaitOrResume(n, best, res.Fault)
+		return w.awaitOrResume(n, due, res.Fault)
 	}
-	n.doubted = w.suspectsEarlier(n, res, earlier)
+	n.doubted = w.suspectsEarlier(n, res, earlier) // The next check of n reads it, and so knows that it repeats.
 	undecided := n.doubted
 	needsRemedy := res.Exit != 0 && res.Fault != Transient
 	if needsRemedy && !undecided {
-		res, undecided = w.remedy(n, &n.Actions[best], res, now)
+		res, undecided = w.remedy(n, &n.Actions[due], res, now)
 	}
 	n.outage.note(now, res.Exit != 0 && res.Fault == Transient)
 	// Moving the service would not help, so the outage starts again at each check and never becomes a failure.
@@ -167,13 +172,13 @@ func (w *walk) runDueCheck(n *Node, earlier []*Node) int {
 	}
 	switch {
 	case undecided || n.outage.tolerated(w.sh.Tolerance):
-		n.checkedAt[best] = time.Time{}
+		n.checkedAt[due] = time.Time{}
 		w.findings.Unfinished = true
 		return n.lastExit
 	case n.outage.active && n.tolerateFailure(now): // The outage has lasted too long, but MaxFailures allows one more.
 		res.Exit = 0
 	}
-	n.lastExit, n.lastCheck = res.Exit, best
+	n.lastExit, n.lastCheck = res.Exit, due
 	return res.Exit
 }
 
@@ -187,7 +192,7 @@ func (w *walk) suspectsEarlier(n *Node, res Step, earlier []*Node) bool {
 	case n.doubted:
 		return false // This check was the repetition, and there is only one.
 	case w.sh.Tolerance <= 0:
-		return false
+		return false // The caller does not want any failure delayed.
 	}
 	return slices.ContainsFunc(earlier, func(x *Node) bool { return x.changed })
 }
@@ -197,6 +202,7 @@ func (w *walk) mayBeginCheck() bool {
 	if w.findings.Unfinished {
 		return false // The resource may depend on the one that is undecided.
 	}
+	// NoStatus is true while too many checks are running.
 	return w.sh.NoStatus == nil || !w.sh.NoStatus()
 }
 
@@ -241,9 +247,11 @@ func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res S
 	if failed.Fault != Repairable && n.tolerateFailure(now) {
 		return Step{}, false // MaxFailures lets the check pass: the exit status is 0.
 	}
-	repair := findAction(n.Actions, "recover", 0)
+	const depth = 0
+	repair := findAction(n.Actions, "recover", depth)
 	if repair == nil && failed.Fault == Repairable {
-		repair = findAction(n.Actions, "start", 0) // for its timeout
+		// The agent can recover although its table has no such entry. That of start only lends its timeout.
+		repair = findAction(n.Actions, "start", depth)
 	}
 	if repair == nil {
 		return failed, false
@@ -254,7 +262,7 @@ func (w *walk) remedy(n *Node, check *Action, failed Step, now time.Time) (res S
 		}
 	}
 	res = w.ask(n, repair, "recover")
-	if res.Exit == 0 && failed.Fault == Repairable { // The repair counts by its result.
+	if res.Exit == 0 && failed.Fault == Repairable { // Another check shows whether the repair has worked.
 		res = w.ask(n, check, "status")
 		// If the same fault is back already, the check is repeated. The next repair then counts as one more failure.
 		undecided = res.Exit == ExitUnknown || res.Fault == Repairable
@@ -284,7 +292,8 @@ func (n *Node) tolerateFailure(now time.Time) bool {
 	return true
 }
 
-// ask runs an agent with the depth and the timeout of an entry of the action table.
+// ask runs an agent with the depth and the timeout of an entry of the action table. Only runAll returns the
+// agent's FaultClass, so it is preferred even for a single call.
 func (w *walk) ask(n *Node, a *Action, action string) Step {
 	c := w.call(n, a, action, a.Depth)
 	if w.runAll == nil {

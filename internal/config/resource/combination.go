@@ -8,14 +8,15 @@ import (
 // NodeNameAttribute is the attribute that every node has by itself. Its value is the name of the node.
 const NodeNameAttribute = "#uname"
 
-// MaxCombined is how many attributes one Combination may test. Our choice: an export writes up to 2^n rules for it.
+// MaxCombined is how many attributes one Combination may test. Our choice: an export to Pacemaker writes up to 2^n
+// rules for n attributes.
 const MaxCombined = 8
 
 // Combination joins conditions on node attributes, as in "any(a,!b)" and "all(site=east,any(a,b))". It is kept as
 // text, so that conditions can be compared.
 type Combination string
 
-// Combine returns the condition that holds where one of some conditions does, or with all set, where each does.
+// Combine joins conditions with "all" if all is true, and otherwise with "any".
 func Combine(all bool, parts []Condition) Condition {
 	if len(parts) == 1 {
 		return parts[0]
@@ -40,9 +41,12 @@ func (c Combination) Parts() (parts []Condition) {
 	if join != "any" && join != "all" {
 		return nil
 	}
+	// n attributes are separated by n-1 commas, however they are nested.
 	if !strings.HasSuffix(rest, ")") || strings.Count(rest, ",") >= MaxCombined {
 		return nil
 	}
+	// A part ends at a comma or at the final parenthesis, unless that is inside a nested combination. parseCondition
+	// checks a nested one by calling Parts for it.
 	depth, from := 0, 0
 	for i, r := range rest {
 		endsPart := r == ',' || i == len(rest)-1
@@ -61,7 +65,8 @@ func (c Combination) Parts() (parts []Condition) {
 			depth--
 		}
 	}
-	if from != len(rest) || len(parts) < 2 {
+	unbalanced := from != len(rest) // The final parenthesis has ended no part.
+	if unbalanced || len(parts) < 2 {
 		return nil
 	}
 	return parts
@@ -87,7 +92,7 @@ func (c Condition) Holds(value func(name string) (text string, set bool)) bool {
 func (c Condition) holdsWithoutNot(value func(name string) (text string, set bool)) bool {
 	if c.Combination == "" {
 		v, set := value(c.Attribute)
-		if c.Value == "" {
+		if c.Value == "" { // A name without a value tests a flag.
 			return set && v != "0"
 		}
 		return set && v == c.Value

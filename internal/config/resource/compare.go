@@ -22,8 +22,8 @@ type Exclusions []string
 func ParseExclusions(text string) (all Exclusions, err error) {
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		pattern := path.Clean(word)
-		_, malformed := path.Match(pattern, "")
-		relative := strings.Index(pattern, "/") > 0
+		_, malformed := path.Match(pattern, "")     // This only checks the syntax.
+		relative := strings.Index(pattern, "/") > 0 // A pattern is an absolute path, or has no slash at all.
 		if malformed != nil || relative {
 			err = fmt.Errorf("'%s' is not a valid pattern; write it like /etc/shop/keys, *.pem or user:shop", word)
 			continue
@@ -47,7 +47,8 @@ func (e Exclusions) Match(name string) bool {
 	if slices.ContainsFunc(e, matches) {
 		return true
 	}
-	return strings.LastIndex(name, "/") > 0 && e.Match(path.Dir(name))
+	hasParent := strings.LastIndex(name, "/") > 0 // The root directory does not count.
+	return hasParent && e.Match(path.Dir(name))
 }
 
 // Exclusions returns the valid patterns in AttrCompareExclude of a node at the top of the tree.

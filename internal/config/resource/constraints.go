@@ -4,7 +4,8 @@ package resource
 // policy embeds it, and so does the scheduler's input. A new field therefore needs no code there, but it does change
 // rgmanager's protocol.
 type Constraints struct {
-	// Require, Prefer and PreferAtStart are the lists of those attributes.
+	// Require, Prefer and PreferAtStart are the conditions on the service's node, from the attributes require, prefer
+	// and prefer_at_start.
 	Require       []Condition `cbor:"1,keyasint,omitempty"`
 	Prefer        []Condition `cbor:"2,keyasint,omitempty"`
 	PreferAtStart []Condition `cbor:"3,keyasint,omitempty"`
@@ -15,10 +16,11 @@ type Constraints struct {
 }
 
 // ConstraintAttr declares an attribute that goes into Constraints. Such an attribute changes without a restart of the
-// service. The validator checks its value, and refuses it together with central processing.
+// service. The validator checks its value, and refuses it in a cluster with central processing, where event scripts
+// place the services.
 type ConstraintAttr struct {
 	Name string
-	// Read adds a value, which is not "", to c. With an error it still adds the good words.
+	// Read parses a value, which is not "", into c. Even if it returns an error, c gets the parts that are valid.
 	Read func(s *Set, c *Constraints, value string) error
 	// Allowed lists the legal forms for the validator's message. Without it, Advice says what to do.
 	Allowed, Advice string
@@ -60,7 +62,7 @@ func ConstraintNames() (names []string) {
 	return names
 }
 
-// Constraints reads them from a service of the set, and calls report for each malformed value. n may be nil.
+// Constraints reads the constraints of the service n, and calls report for each malformed value. A nil n has none.
 func (s *Set) Constraints(n *Node, report func(ConstraintAttr, error)) (c Constraints) {
 	for _, a := range ConstraintAttrs {
 		if value := n.Get(a.Name); value != "" {

@@ -17,8 +17,8 @@ type Defaults struct {
 	Values map[string]map[string]string `json:"values"`
 }
 
-// layouts are by resource type. Most are in the metadata, but Debian's files of PostgreSQL depend on what is
-// installed.
+// layouts returns, for each resource type, where the families of distributions put the files of its server. Most are
+// in the metadata, but Debian's paths for PostgreSQL depend on the installed version.
 func layouts(files platform.FS) map[string][]Layout {
 	all := map[string][]Layout{}
 	for _, traits := range AllTraits() {
@@ -26,27 +26,31 @@ func layouts(files platform.FS) map[string][]Layout {
 	}
 	if cluster := debianPostgres(files); cluster != "" {
 		file := path.Join("/etc/postgresql", cluster, "postgresql.conf")
-		all["postgres-8"] = []Layout{{"debian", file, []LayoutValue{
-			{"config_file", file}, {"postmaster_options", "-D " + path.Join("/var/lib/postgresql", cluster)},
+		all["postgres-8"] = []Layout{{Family: "debian", File: file, Values: []LayoutValue{
+			{Param: "config_file", Value: file},
+			{Param: "postmaster_options", Value: "-D " + path.Join("/var/lib/postgresql", cluster)},
 		}}}
 	}
 	return all
 }
 
-// debianPostgres returns VERSION/NAME of the first cluster of the newest version (pg_createcluster(1)), or "".
+// debianPostgres returns VERSION/NAME of the first database cluster (pg_createcluster(1)) of the newest version, or
+// "". A folder that cannot be read, or whose name is not a version, is skipped.
 func debianPostgres(files platform.FS) (cluster string) {
 	versions, _ := files.ReadDir("/etc/postgresql") // other systems have none
 	newest := 0.0
 	for _, v := range versions {
 		names, _ := files.ReadDir("/etc/postgresql/" + v.Name())
-		if n, _ := strconv.ParseFloat(v.Name(), 64); n > newest && len(names) > 0 {
-			newest, cluster = n, v.Name()+"/"+names[0].Name()
+		version, _ := strconv.ParseFloat(v.Name(), 64) // It looks like 9.6 or 16.
+		if version > newest && len(names) > 0 {
+			newest, cluster = version, v.Name()+"/"+names[0].Name()
 		}
 	}
 	return cluster
 }
 
-// FindDefaults looks at a machine. For a server that is not installed yet, it goes by the distribution.
+// FindDefaults returns the defaults of a machine. For each server, it takes the first layout whose file exists. If the
+// server is not installed yet, it goes by the distribution.
 func FindDefaults(files platform.FS) Defaults {
 	d, release := Defaults{Values: map[string]map[string]string{}}, map[string]string{}
 	text, _ := files.ReadFile("/etc/os-release") // without it, only what is installed counts
@@ -56,8 +60,12 @@ func FindDefaults(files platform.FS) Defaults {
 	}
 	d.System = release["PRETTY_NAME"]
 	families := strings.Fields(release["ID"] + " " + release["ID_LIKE"])
+	isInstalled := func(l Layout) bool {
+		_, err := files.Stat(l.File)
+		return err == nil
+	}
 	for kind, all := range layouts(files) {
-		i := slices.IndexFunc(all, func(l Layout) bool { _, err := files.Stat(l.File); return err == nil })
+		i := slices.IndexFunc(all, isInstalled)
 		if i < 0 {
 			i = slices.IndexFunc(all, func(l Layout) bool { return slices.Contains(families, l.Family) })
 		}

@@ -63,8 +63,8 @@ func sameFlags(a, b *Attr) bool {
 }
 
 // steering are the attributes of a service or virtual machine that no start passes on to what runs. They say where
-// and when it runs, and how it is checked, recovered, migrated and stopped. "copies" is not among them: a service
-// that gets or loses that attribute changes its name.
+// and when it runs, and how it is checked, recovered, migrated and stopped. "copies" is not among them: it makes a
+// service run on several nodes, under another name on each.
 var steering = append(ConstraintNames(),
 	AttrDomain, AttrAutostart, AttrExclusive, "priority", AttrOpenPorts, AttrCompareExclude, AttrCompareAccepted,
 	AttrOnStandby, AttrDepend, AttrDependMode, AttrRecovery, "hardrecovery", "max_restarts", "restart_expire_time",
@@ -97,7 +97,7 @@ func Delta(old, now *Set) {
 		case needsReconfig:
 			r.NeedStart, r.Reconfig = true, true
 			r.users = l.users
-		default:
+		default: // It needs a restart. The type is the same, or r would not be its counterpart.
 			l.NeedStop = true
 			r.NeedStart = true
 		}
@@ -133,8 +133,8 @@ func DeltaNode(old, now *Node) {
 	deltaListeners([]*Node{old}, []*Node{now})
 }
 
-// counterpart finds the resource of the new set that has the type and the
-// primary value of l, with the fall-back of a reference.
+// counterpart returns the resource of the new set that has the type and the name of l, or nil. As with a reference in
+// cluster.conf, the name may also match another attribute that is unique and required.
 func (s *Set) counterpart(l *Resource) *Resource {
 	rule := s.Rules.Find(l.Rule.Type)
 	if rule == nil || rule.Type != l.Rule.Type {
@@ -173,13 +173,14 @@ func deltaNodes(old, now []*Node) {
 			case needsReconfig:
 				r.NeedStart, r.Reconfig = true, true // CondStart then runs the action reconfig instead of start.
 			case unchanged:
-				r.State, r.leftOut = l.State, l.leftOut
+				r.State, r.leftOut = l.State, l.leftOut // leftOut says that a disabled node is to be started again.
 			default:
 				continue
 			}
 			found = true
 			matched[r] = true
-			// The record of whether an occurrence is in use passes from each old node to only one new node.
+			// use records whether an occurrence counts in Resource.users. An old node shares it with only one
+			// successor, and replaced says that it has done so.
 			if r.use == nil && !l.replaced {
 				r.use = l.ownUse()
 				l.replaced = true

@@ -1,3 +1,7 @@
+// This file reads two sections of <rm> in cluster.conf: the failover domains, which say where a service may run, and
+// the events, which trigger the scripts of central processing. Mistakes are handled as rgmanager 3.2 handles them,
+// even where that is odd, because the output of its tool rg_test must stay the same.
+
 package resource
 
 import (
@@ -11,7 +15,9 @@ import (
 
 // Domain is a failover domain.
 type Domain struct {
-	Name                            string
+	Name string
+	// Ordered says that the priorities of the members count. Restricted keeps a service off all other nodes.
+	// NoFailback keeps a running service from moving when a better node appears.
 	Ordered, Restricted, NoFailback bool
 	Nodes                           []DomainNode
 	Elem                            *xmldoc.Element
@@ -22,7 +28,7 @@ type DomainNode struct {
 	Name string
 	// ID is the node's nodeid, -1 for a name that is not in <clusternodes>.
 	ID int
-	// Priority is 1 to 100, 0 for none.
+	// Priority is from 1, the most preferred, to 100. It is 0 if none is given, which ranks even better than 1.
 	Priority int
 }
 
@@ -57,8 +63,7 @@ func (d *Domain) Ranked() []DomainNode {
 	})
 }
 
-// loadDomains reads the failover domains. A domain that has no name or was
-// defined before ends the list, and a node likewise those of its domain.
+// loadDomains reads the failover domains. It stops at the first one that has no name or was defined before.
 func (s *Set) loadDomains(rm, cluster *xmldoc.Element) {
 	s.nodeIDs = nodeIDs(cluster)
 	for _, e := range section(rm, "failoverdomains", "failoverdomain") {
@@ -81,6 +86,7 @@ func (s *Set) loadDomains(rm, cluster *xmldoc.Element) {
 	}
 }
 
+// domainNodes reads the members of a domain. It stops at the first one that has no name or was listed before.
 func (s *Set) domainNodes(d *Domain, e *xmldoc.Element) {
 	seen := map[string]bool{}
 	for _, x := range e.ChildrenNamed("failoverdomainnode") {
@@ -173,7 +179,7 @@ func (s *Set) loadEvents(rm, cluster *xmldoc.Element) {
 		}
 	}
 	def := newEvent("Default")
-	def.Priority, def.File = 100, DefaultEventScript
+	def.Priority, def.File = 100, DefaultEventScript // 100 is the last priority.
 	s.Events = append(s.Events, def)
 }
 
@@ -183,6 +189,7 @@ func newEvent(name string) Event {
 	}
 }
 
+// event reads an <event>, and reports whether it is valid. ids has the ID of each node by its name.
 func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 	ev := newEvent(e.Get("name"))
 	ev.Elem, ev.File = e, e.Get("file")
@@ -216,7 +223,7 @@ func (s *Set) event(e *xmldoc.Element, ids map[string]int) (Event, bool) {
 		if v := e.Get("service_owner"); v != "" {
 			ev.ServiceOwner = owner(v, ids)
 		}
-	default: // "config" and "reconfig" are known and refused as well
+	default: // This includes the classes "config" and "reconfig".
 		s.addMessage(KindStderr, "event %s: class %s unrecognized", ev.Name, class)
 		return ev, false
 	}
@@ -248,8 +255,8 @@ func (ev *Event) readNodeFilter(e *xmldoc.Element, ids map[string]int) {
 	}
 }
 
-// owner reads service_owner: a node name gives its id; digits give 0 or 1,
-// whatever the number. [quirk]
+// owner returns the node ID that a value of service_owner means, or -1 for any node. A node's name gives its ID. As in
+// rgmanager 3.2, every number above 0 gives 1. [quirk]
 func owner(v string, ids map[string]int) int {
 	if id, ok := ids[v]; ok {
 		return id

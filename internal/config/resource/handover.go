@@ -21,12 +21,18 @@ func IsOptional(action string) bool { return action == CheckParallel || action =
 
 // handover reorders the agent calls of a service that promotes a database, so that its clients wait less.
 //
-//   - A start checks for duplicates of the addresses during the promotion. It adds them afterwards, as ever.
+//   - While a start promotes the database, it checks that no other host has the IP addresses. It still adds them only
+//     after the promotion.
 //   - A stop demotes as soon as only addresses are left. So clients are served during the last checkpoint, and hear
 //     that their sessions have ended.
+//
+// Its methods start and stop take the place of runAll, which runs a batch of calls side by side and returns a Step
+// for each. A batch is never empty, and all its calls are the same action on resources of one type. So the first call
+// stands for all.
 type handover struct {
 	// role is the <promote>.
-	role      *Node
+	role *Node
+	// addresses are the <ip> resources of the service.
 	addresses []*Node
 	// users are the other resources that have yet to be stopped. They may need the database.
 	users []*Node
@@ -79,7 +85,9 @@ func (h *handover) stop(calls []Call) []Step {
 	next := calls[0].Node
 	mayDemote := next == h.role || len(h.users) == 0
 	if h.demotion == nil && mayDemote {
-		h.demotion = h.runAll([]Call{h.walk.call(h.role, findAction(h.role.Actions, "stop", 0), "stop", 0)})
+		const depth = 0 // Only status checks have other depths.
+		demote := h.walk.call(h.role, findAction(h.role.Actions, "stop", depth), "stop", depth)
+		h.demotion = h.runAll([]Call{demote})
 	}
 	if next == h.role {
 		return h.demotion

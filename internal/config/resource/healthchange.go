@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// ObsoleteHealthAttrs returns the attributes of a <healthcheck> that no longer apply once attr has a value. An empty
-// URL stands for the removal of the check.
+// ObsoleteHealthAttrs returns the attributes of a <healthcheck> that no longer apply once attr is set to value. A
+// check has either a command or a url, so each makes the other obsolete. An empty url removes the whole check.
 func ObsoleteHealthAttrs(attr, value string) []string {
 	ofHTTP := []string{"status", "text", "host", "ca"}
 	scheme, _, _ := strings.Cut(strings.ToLower(value), ":")
@@ -24,11 +24,11 @@ func ObsoleteHealthAttrs(attr, value string) []string {
 	case scheme == "http":
 		return []string{"command", "ca"}
 	}
-	return append(ofHTTP, "command")
+	return append(ofHTTP, "command") // The URL has a scheme other than HTTP.
 }
 
-// GraceAllowance returns how much longer than by default a command has to wait for the services: twice the longest
-// grace period that is configured, for a start and for the way back.
+// GraceAllowance returns the time that a command adds to its default wait for the services. That is twice the longest
+// grace period in cluster.conf: once for a start, and once for going back to the previous node or file if it fails.
 func (s *Set) GraceAllowance() (longest time.Duration) {
 	for _, top := range s.Tree {
 		if h := top.HealthCheck(); h.GraceSet {

@@ -73,9 +73,9 @@ type HealthCheck struct {
 // HealthCheck reads the health check of a node at the top of the tree. A malformed value counts as its default; the
 // validator reports it.
 func (n *Node) HealthCheck() HealthCheck {
-	e := n.Elem.Child(HealthCheckElement)
+	e := n.Elem.Child(HealthCheckElement) // It may be nil, and then has no attributes.
 	seconds := func(attr string) time.Duration { return time.Duration(max(ParseTime(e.Get(attr)), 0)) * time.Second }
-	on := func(attr string) bool { return e.Get(attr) == "" || IsYes(e.Get(attr)) }
+	onByDefault := func(attr string) bool { return e.Get(attr) == "" || IsYes(e.Get(attr)) }
 	h := HealthCheck{
 		URL: e.Get("url"), Command: e.Get("command"),
 		Status: e.Get("status"), Text: e.Get("text"), Host: e.Get("host"), CA: e.Get("ca"),
@@ -83,7 +83,7 @@ func (n *Node) HealthCheck() HealthCheck {
 		Timeout:   cmp.Or(seconds("timeout"), DefaultHealthTimeout),
 		Threshold: cmp.Or(max(Atoi(e.Get("threshold")), 0), DefaultHealthThreshold),
 		Grace:     cmp.Or(seconds("grace"), DefaultHealthGrace), GraceSet: seconds("grace") > 0,
-		Peer: on("peer"), Sockets: on("sockets"), Liveness: e.Get("type") == LivenessCheck,
+		Peer: onByDefault("peer"), Sockets: onByDefault("sockets"), Liveness: e.Get("type") == LivenessCheck,
 	}
 	if all := n.Addresses(); len(all) > 0 {
 		h.Address = all[0]
@@ -104,14 +104,15 @@ func (h HealthCheck) Port() uint16 {
 	if u.Hostname() != "" && u.Hostname() != h.Address.String() {
 		return 0
 	}
-	port, _ := strconv.ParseUint(cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]), 10, 16)
+	defaultPort := map[string]string{"http": "80", "https": "443"}[u.Scheme]
+	port, _ := strconv.ParseUint(cmp.Or(u.Port(), defaultPort), 10, 16) // Without a URL, there is none, which gives 0.
 	return uint16(port)
 }
 
 // FrontPage returns a check of the page / on the same server. ok is false unless h asks for another page over HTTP.
 func (h HealthCheck) FrontPage() (front HealthCheck, ok bool) {
 	u, err := ParseHealthURL(h.URL)
-	if err != nil || u.RequestURI() == "/" {
+	if err != nil || u.RequestURI() == "/" { // That includes every TCP check.
 		return HealthCheck{}, false
 	}
 	h.URL = (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: "/"}).String()
@@ -139,7 +140,7 @@ func ParseHealthURL(text string) (*url.URL, error) {
 	if !knownScheme || !strings.HasPrefix(text[len(u.Scheme):], "://") {
 		return nil, errors.New("the URL must look like http://:8080/ready, https://HOST/PATH or tcp://:5432")
 	}
-	port, err := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16)
+	port, err := strconv.ParseUint(cmp.Or(u.Port(), "80"), 10, 16) // Any valid number would do for a missing port.
 	switch {
 	case u.User != nil:
 		return nil, errors.New("the URL must not have a user or a password; use a page that needs none, or a command")

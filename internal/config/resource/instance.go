@@ -117,7 +117,7 @@ func (c *Instance) Params(resourceName string) (all []Resolved) {
 	}
 	add(c.Node, "on_node")
 	add(strings.Join(c.Nodes, " "), "nodes")
-	add("0", "clone")
+	add("0", "clone") // These fixed values say that a node has at most one instance, and that all are alike.
 	add(strconv.Itoa(c.Max), "clone_max")
 	add("1", "clone_node_max")
 	add("false", "globally_unique")
@@ -179,8 +179,8 @@ func RebuildAttribute(service string) string {
 // RebuildDeletingOld is the value of RebuildAttribute that also sets Instance.DeleteOld.
 const RebuildDeletingOld = "delete-old"
 
-// Report is what an agent says besides its exit status. All fields but Fault are for synchronous resources, whose
-// actions say which ones they set.
+// Report is what an agent says besides its exit status. The fields from Position to Rebuilt are for synchronous
+// resources, whose actions say which ones they set.
 type Report struct {
 	// Fault says what may end a failure without a restart.
 	Fault FaultClass `json:"-"`
@@ -288,10 +288,12 @@ type Follower struct {
 	Backlog uint64 `json:"backlog_bytes" cbor:"3,keyasint,omitempty"`
 }
 
-// CallFor returns the call of an action that no Op has. Such a call always ends with the timeout of the action table,
-// because the other instances wait for it. It reports false if the agent lacks the action.
+// CallFor returns the call of an action that is not part of an operation on the whole tree (Op), such as the actions
+// at the top of this file. Such a call always ends with the timeout of the action table, because the other instances
+// wait for it. It reports false if the agent lacks the action.
 func (n *Node) CallFor(action string) (Call, bool) {
-	a := findAction(n.Actions, action, 0)
+	const depth = 0 // Only status checks have other depths.
+	a := findAction(n.Actions, action, depth)
 	if a == nil {
 		return Call{}, false
 	}

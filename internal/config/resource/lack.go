@@ -2,6 +2,10 @@
 // An independent subtree (__independent_subtree) is a part of a service that is restarted by itself after a failure. A
 // non-critical one may also stay stopped. A subtree that is "left out" has the state Disabled, and is tried again
 // later.
+//
+// A repair has three steps. A status check marks the failed subtrees with NeedStop and NeedStart. The operation
+// CondStop then stops them, and CondStart starts them again. A subtree with Quiesce becomes Disabled at its next stop.
+// leftOut tells one that is to be tried again from one that waits for a person.
 
 package resource
 
@@ -93,7 +97,8 @@ func (n *Node) mayBeLeftOut() bool {
 	return last == n
 }
 
-// markRoles sets Node.holdsRole.
+// markRoles sets Node.holdsRole on each resource that takes part in a promotion, and on all resources above it. Those
+// are each <promote>, and the resources that it promotes.
 func (s *Set) markRoles() {
 	mark := func(n *Node) {
 		for ; n != nil; n = n.Parent {
@@ -123,7 +128,7 @@ func (w *walk) leaveOut(n *Node) Result {
 	w.note(KindWarning, "Subtree "+n.ID()+" did not start, so the service runs without it")
 	delete(w.batchExits, n) // The stop below must not get the exit status of the start.
 	n.Quiesce, n.leftOut = true, true
-	return w.stop(n) & Failure
+	return w.stop(n) & Failure // A Result is a set of bits, and the others do not concern the whole service.
 }
 
 // LeaveOut makes the next CondStop leave out the subtrees that a status check has marked for a restart.
@@ -155,6 +160,8 @@ func (n *Node) PassedSince(t time.Time) bool {
 		if x.State == Disabled {
 			return
 		}
+		// A resource without a regular check cannot fail the test. For the others, one of their checks must have run
+		// since t, and the last result must be a clear success.
 		checked, recent := false, false
 		for i, a := range x.Actions {
 			if a.isRecurringCheck() && time.Duration(a.Interval)*time.Second <= rareCheck {

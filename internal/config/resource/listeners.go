@@ -8,9 +8,10 @@ import (
 
 // Some agents tell their server, when they start it, to listen on the addresses of its
 // service. Such a server has to start again when those change, although its own
-// attributes are the same. Differs from rgmanager.
+// attributes are the same. The original rgmanager does not restart it.
 
-// listens reports whether n is such a server. What a script or a unit listens on is not known.
+// listens reports whether n is such a server. One whose own parameter names its address is not. Nor is a script or a
+// systemd unit, because nobody knows what that listens on.
 func (n *Node) listens() bool {
 	traits := n.Traits()
 	if traits.AddressParam != "" && n.Resource.Value(traits.AddressParam) != "" {
@@ -19,7 +20,8 @@ func (n *Node) listens() bool {
 	return traits.BindsAddresses
 }
 
-// addresses lists the addresses below n, sorted and without prefix lengths.
+// addresses returns the addresses below n for a comparison: sorted, in their canonical form, and without prefix
+// lengths. Unlike Addresses, it keeps a text that is not a valid address.
 func (n *Node) addresses() (out []string) {
 	n.All(func(x *Node) {
 		if x.Resource.Rule.Type != "ip" {
@@ -40,29 +42,42 @@ func (n *Node) addresses() (out []string) {
 // address is there before the server. It must run after deltaNodes.
 func deltaListeners(old, now []*Node) {
 	after := siblings(now)
-	for _, l := range old {
-		for _, r := range after.named(l) {
-			if l.NeedStop {
-				continue
+	for _, was := range old {
+		for _, next := range after.named(was) {
+			if was.NeedStop {
+				continue // The whole service stops anyway.
 			}
-			changed := !slices.Equal(l.addresses(), r.addresses())
+			changed := !slices.Equal(was.addresses(), next.addresses())
 			if changed {
-				l.eachListener(func(x *Node) bool { return x.NeedStop }, func(x *Node) { x.NeedStop = true })
-				r.eachListener(func(x *Node) bool { return x.NeedStart && !x.Reconfig }, func(x *Node) {
-					x.NeedStart, x.Reconfig, x.Readdressed = true, false, true
-				})
+				restartListeners(was, next)
 			}
-			server, address := false, changed // an address below a new resource has no mark of its own
-			r.All(func(x *Node) {
-				server = server || x.listens()
-				startsAddress := x.Resource.Rule.Type == "ip" && x.NeedStart
-				address = address || startsAddress
-			})
-			if server && address {
-				r.All(func(x *Node) { x.inOrder = true })
+			if needsAddressFirst(next, changed) {
+				next.All(func(x *Node) { x.inOrder = true })
 			}
 		}
 	}
+}
+
+// restartListeners marks the servers for a stop in the old tree of a service, and for a start in its new tree. A full
+// start replaces a reconfiguration that was due.
+func restartListeners(was, next *Node) {
+	stops := func(x *Node) bool { return x.NeedStop }
+	was.eachListener(stops, func(x *Node) { x.NeedStop = true })
+	starts := func(x *Node) bool { return x.NeedStart && !x.Reconfig }
+	next.eachListener(starts, func(x *Node) { x.NeedStart, x.Reconfig, x.Readdressed = true, false, true })
+}
+
+// needsAddressFirst reports whether a service has both a server and an address to start. addressesChanged counts as
+// such an address, because one that is inside a new resource has no NeedStart of its own.
+func needsAddressFirst(service *Node, addressesChanged bool) bool {
+	hasServer, startsAddress := false, addressesChanged
+	service.All(func(x *Node) {
+		hasServer = hasServer || x.listens()
+		if x.Resource.Rule.Type == "ip" && x.NeedStart {
+			startsAddress = true
+		}
+	})
+	return hasServer && startsAddress
 }
 
 // eachListener calls mark for the uppermost servers below n, except in the subtrees that are

@@ -14,17 +14,16 @@ import (
 const (
 	// AgentDir is where rgmanager looks for resource agents.
 	AgentDir = "/usr/share/cluster"
-	// MetadataLimit is the longest time an agent gets to print its metadata.
-	// Our choice: the original waits forever. A shell agent needs about 20 ms.
+	// MetadataLimit is the longest time an agent gets to print its metadata. Our choice: a shell agent needs about 20
+	// ms, and the rgmanager of RHEL 6 waits forever.
 	MetadataLimit = 10 * time.Second
 	// MetadataSize is the longest metadata that is read, in bytes. Our choice.
 	MetadataSize = 1 << 20
 )
 
-// LoadRules asks every agent in dir for its metadata, in the order of the
-// directory, and returns the rules. Agents without usable metadata give none,
-// and say nothing. out gets what is said on the way; it may be nil. The error
-// is that of reading dir.
+// LoadRules asks every agent in dir for its metadata, in the order of the directory, and returns the rules, which
+// describe the resource types. It skips agents without usable metadata. out gets the messages for the user, and may be
+// nil. The only error is that dir cannot be read.
 func LoadRules(
 	ctx context.Context, fsys platform.FS, runner platform.Runner, dir string, out func(Message),
 ) (Rules, error) {
@@ -44,11 +43,15 @@ func LoadRules(
 		if !isProgram || strings.HasSuffix(name, "~") {
 			continue
 		}
-		// The package fence-agents (seen in Debian 13) puts checks for watchdog(8) here. Each run starts Python.
+		// The package fence-agents of Debian 13 puts checks for watchdog(8) here. They are not resource agents, and
+		// running each would start Python.
 		if strings.HasPrefix(name, "fence_") {
 			continue
 		}
-		if ext := path.Ext(name); len(ext) >= 4 && strings.EqualFold(ext[:4], ".rpm") {
+		// rpm leaves copies such as ip.sh.rpmsave and ip.sh.rpmnew behind.
+		const rpm = ".rpm"
+		ext := path.Ext(name)
+		if len(ext) >= len(rpm) && strings.EqualFold(ext[:len(rpm)], rpm) {
 			out(Message{Kind: KindStderr, Text: fmt.Sprintf("Warning: Ignoring %s: Bad extension %s", file, ext)})
 			continue
 		}
@@ -72,10 +75,10 @@ func LoadRules(
 }
 
 // metadata runs "FILE meta-data". Only the output counts, not the status. It returns
-// nothing for an agent that prints too much, or not in time. env is that of platform.Cmd.
+// nothing for an agent that prints too much, or not in time. env is its environment, as in platform.Cmd.
 func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, file string, env []string) []byte {
-	// haobox need not start itself for each of its agents: on a slow guest, that delayed
-	// rgmanager by 20 s.
+	// The built-in agents are links to haobox. Their metadata is compiled in, which saves a process for each: about 20
+	// s in all on a slow guest.
 	if target, err := fsys.Readlink(file); err == nil && path.Base(target) == "haobox" {
 		if text, ok := conf.AgentMetadata(path.Base(file)); ok {
 			return text

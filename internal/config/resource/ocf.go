@@ -20,7 +20,8 @@ const (
 // set their promotion scores in a check, and nothing is promoted before that.
 const cloneCheckSeconds = 10
 
-// checkOftenInClone gives such a resource that interval, unless an <action> sets one.
+// checkOftenInClone gives an <ocf> in a clone the interval cloneCheckSeconds, unless an <action> sets one. It leaves
+// other resources alone.
 func (n *Node) checkOftenInClone() {
 	if n.Resource.Rule.Type != "ocf" {
 		return
@@ -29,13 +30,14 @@ func (n *Node) checkOftenInClone() {
 	for top.Parent != nil {
 		top = top.Parent
 	}
-	if top.Instances() == 0 {
+	if top.Instances() == 0 { // The service is not a clone.
 		return
 	}
-	actions := slices.Clone(n.Actions)
+	actions := slices.Clone(n.Actions) // The table is shared.
 	if a := findAction(actions, "status", 0); a != nil {
 		a.Interval = cloneCheckSeconds
 	}
+	// The <action> elements are applied once more, so that they override the new default.
 	for _, e := range n.Resource.Elem.ChildrenNamed("action") {
 		parseOverride(e).apply(actions)
 	}
@@ -45,7 +47,8 @@ func (n *Node) checkOftenInClone() {
 // OCFAgent names an OCF agent.
 type OCFAgent struct{ Provider, Type string }
 
-// ParseOCFAgent reads "PROVIDER:TYPE", with or without "ocf:" in front.
+// ParseOCFAgent reads "PROVIDER:TYPE", with or without "ocf:" in front. Both parts must be plain file names, because
+// they become a part of the agent's path.
 func ParseOCFAgent(name string) (a OCFAgent, ok bool) {
 	a.Provider, a.Type, _ = strings.Cut(strings.TrimPrefix(name, "ocf:"), ":")
 	plain := func(s string) bool {

@@ -6,6 +6,10 @@
 // subtree is restarted by itself after a failure, and a non-critical one may stay stopped. [quirk] marks odd behaviour
 // that is copied from rgmanager 3.2 on purpose.
 //
+// A Node is one occurrence of a resource in the tree, and not a machine. A reload or a failed check leaves marks on
+// nodes, which a later walk acts on: NeedStop for CondStop, NeedStart for CondStart, Reconfig if the action reconfig
+// replaces that start, and Quiesce if the stop is to leave the subtree Disabled, so that the service runs without it.
+//
 // A "handover" moves the primary of a replicated database. It is the stop or start of the service whose <promote>
 // resource demotes or promotes that database. The walk is the same then, but handover.go runs some agents earlier.
 
@@ -57,8 +61,8 @@ const (
 	Partial
 )
 
-// ExitNotInstalled is the agent's status 5. From rgmanager 3.2 on a resource
-// whose program is missing counts as stopped.
+// ExitNotInstalled is the exit status of an agent whose program is missing. As in rgmanager 3.2, a start with this
+// status does not mark the resource as Failed, and the stop of a Stopped resource succeeds with it.
 const ExitNotInstalled = 5
 
 // Call is one run of an agent.
@@ -131,6 +135,7 @@ func OperateNode(op Op, n *Node, sh Shell) Result {
 	return w.group(n, op)
 }
 
+// group applies op to the resource group, that is the service or virtual machine, whose top is n.
 func (w *walk) group(n *Node, op Op) Result {
 	if op == Migrate {
 		return w.migrate([]*Node{n})
@@ -157,6 +162,7 @@ func (w *walk) stopStrays(top *Node) Result {
 		case n.Traits().FileSystem:
 			mounts = true
 		case n.Resource.Rule.Type == "systemd":
+			// Others counts the other occurrences of the unit that the cluster has started here. Those are not strays.
 			if n.Others() == 0 && w.now().Sub(n.stoppedAt) > recentStop {
 				units = append(units, n)
 			}
@@ -389,10 +395,11 @@ func (w *walk) levels(n *Node, op Op) Result {
 	return res
 }
 
-// node applies op to n if it is meant, and to what is below.
+// node applies op to n and to what is below it, if n is at or below the target. Otherwise it only searches the
+// children for the target. A case that does not return goes on with the children.
 func (w *walk) node(n *Node, op Op) Result {
-	meant := w.inside > 0 || w.target == nil || n.Resource == w.target
-	if !meant {
+	targeted := w.inside > 0 || w.target == nil || n.Resource == w.target
+	if !targeted {
 		return w.children(n, op)
 	}
 	w.inside++
@@ -461,8 +468,9 @@ func (w *walk) startAll(n *Node, op Op, action string) Result {
 		}
 		return Failure
 	}
-	n.setUser(inUse)
+	n.setUser(inUse) // A shared resource counts its started occurrences.
 	n.State = Started
+	// The history of its checks begins again, and the first check is due after its interval.
 	now := w.now()
 	for i := range n.checkedAt {
 		n.checkedAt[i] = now
@@ -514,6 +522,8 @@ func (w *walk) stop(n *Node) Result {
 	}
 	if exit != 0 || res&Failure != 0 {
 		n.State = Failed
+		// If the stop is part of the recovery of a non-critical subtree, its failure must not fail the service. The
+		// subtree is disabled instead.
 		recovering := n.NeedStart || n.Quiesce
 		if n.NonCritical && recovering {
 			w.note(KindWarning, "Failed to stop subtree "+n.ID()+" during non-critical recovery operation")
@@ -545,6 +555,8 @@ func (w *walk) status(n *Node) Result {
 		return 0
 	}
 	res := w.children(n, Status)
+	// An independent n can absorb a failure below it, unless a subtree has already chosen a recovery for the whole
+	// service.
 	if res&Failure != 0 && w.recovery == "" {
 		res = res&^Failure | w.markFailed(n, failureBelow)
 	}

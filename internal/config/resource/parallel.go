@@ -19,8 +19,11 @@ const CheckParallel = "check-parallel"
 // checkParallelLimit bounds CheckParallel, which reads a few directory entries. Our choice.
 const checkParallelLimit = 2 * time.Second
 
-// sameType applies op to siblings of one type and level, side by side where it can.
+// sameType applies op to siblings of one type and level, side by side where it can. A walk is one operation on its way
+// through the tree of a service. The Result is a set of flags.
 func (w *walk) sameType(nodes []*Node, op Op) Result {
+	// runAll is nil if the caller cannot run agents side by side. inside is 0 while the walk is still looking for the
+	// resource that op is meant for, so op may not apply to all of these nodes.
 	canBatch := w.runAll != nil && w.inside > 0 && len(nodes) > 1
 	startsOrStops := op == Start || op == Stop
 	if !canBatch || !startsOrStops {
@@ -48,7 +51,7 @@ func (w *walk) sameType(nodes []*Node, op Op) Result {
 			// failure, or a resource that has started would not be recorded as started.
 			howFar = pastFailures
 		}
-		res |= w.each(batch, op, inFileOrder, howFar)
+		res |= w.each(batch, op, inFileOrder, howFar) // For a stop, the nodes are already reversed.
 		w.batchExits = nil
 	}
 	return res
@@ -65,6 +68,8 @@ func (w *walk) runBatch(batch []*Node, action string) bool {
 		return false
 	}
 	for i, n := range batch {
+		// mayJoinBatch has checked that the node has the action. Both zeros are the depth, which only status checks
+		// use.
 		calls[i] = w.call(n, findAction(n.Actions, action, 0), action, 0)
 	}
 	w.batchExits = map[*Node]int{}
@@ -95,7 +100,8 @@ func (n *Node) mayJoinBatch(action string) bool {
 	return n.State != Disabled && n.hasAction(action)
 }
 
-// needs reports whether n uses a path at or below the mount point of o.
+// needs reports whether n uses a path at or below the mount point of o. If o mounts nothing, only another reference to
+// the same resource conflicts with it.
 func (n *Node) needs(o *Node) bool {
 	point, mounts := o.Value("mountpoint")
 	if !mounts {

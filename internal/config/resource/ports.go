@@ -50,9 +50,9 @@ func ParsePorts(value string) (all []PortRange, err error) {
 	return all, err
 }
 
-// OpenPorts returns the valid words in AttrOpenPorts of a node at the top of the tree.
+// OpenPorts returns the valid ranges in AttrOpenPorts. n must be the top of a resource tree, which is a service.
 func (n *Node) OpenPorts() []PortRange {
-	all, _ := ParsePorts(n.Get(AttrOpenPorts)) // The validator reports it.
+	all, _ := ParsePorts(n.Get(AttrOpenPorts)) // The validator of cluster.conf reports the error.
 	return all
 }
 

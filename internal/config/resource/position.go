@@ -33,7 +33,9 @@ type Position struct {
 	End uint64 `json:"end" cbor:"3,keyasint,omitempty"`
 }
 
-// NewPosition returns a position whose history has no timeline that begins at end or later, except for the first.
+// NewPosition returns the position of a log that ends at end. It drops the last timelines of the history if they begin
+// at end or later, because they hold none of the data yet. The first timeline is exempt from that. Of the rest, it
+// keeps the last MaxTimelines.
 func NewPosition(system string, history []Timeline, end uint64) Position {
 	for len(history) > 1 && history[len(history)-1].Begin >= end {
 		history = history[:len(history)-1]
@@ -71,9 +73,9 @@ func (p Position) Contains(other Position) bool {
 	}
 	i := slices.Index(p.History, other.Timeline())
 	switch {
-	case i < 0:
+	case i < 0: // other is on a branch or a later timeline, or is older than the history.
 		return false
-	case i+1 < len(p.History):
+	case i+1 < len(p.History): // p has left other's timeline, and lacks what was written on it afterwards.
 		return other.End <= p.History[i+1].Begin
 	}
 	return other.End <= p.End
@@ -118,9 +120,9 @@ func ParsePosition(text string) (Position, bool) {
 	system, rest, _ := strings.Cut(text, " ")
 	digits, rest, _ := strings.Cut(rest, " ")
 	end, err := strconv.ParseUint(digits, 10, 64)
-	history, _ := ParseTimelines(rest) // it has none after an error
+	history, _ := ParseTimelines(rest) // It is empty after an error.
 	if err != nil || len(history) == 0 {
-		return Position{}, text == ""
+		return Position{}, text == "" // The empty text is that of the zero value.
 	}
 	return Position{system, history, end}, true
 }

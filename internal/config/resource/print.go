@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// The functions below print what rg_test prints, byte for byte.
+// The functions below print what rg_test, the test tool of RHEL 6's rgmanager, prints, byte for byte. That includes
+// its odd spacing and wording. They ignore write errors.
 
-// PrintRules prints all rules, sorted.
+// PrintRules prints the rules in their order. A rule describes one type of resource.
 func PrintRules(w io.Writer, rules Rules) {
 	for _, r := range rules {
 		r.print(w)
@@ -27,9 +28,9 @@ func (r *Rule) print(w io.Writer) {
 	io.WriteString(w, "Attributes:\n")
 	for i := range r.Params {
 		p := &r.Params[i]
-		fmt.Fprintf(w, "  %s%s",
-			p.Name, flagList(p.Primary, "primary", p.Unique, "unique", p.Required, "required", p.Inherit != "",
-				"inherit", p.Reconfig, "reconfig"))
+		paramFlags := flagList(p.Primary, "primary", p.Unique, "unique", p.Required, "required",
+			p.Inherit != "", "inherit", p.Reconfig, "reconfig")
+		fmt.Fprintf(w, "  %s%s", p.Name, paramFlags)
 		switch {
 		case p.Inherit != "":
 			fmt.Fprintf(w, " default=\"%s\"", p.Inherit)
@@ -89,7 +90,8 @@ func when(condition bool, text string) string {
 	return ""
 }
 
-// flagList formats pairs of a condition and a word as " [ a b ]", or "".
+// flagList formats the words whose conditions hold as " [ a b ]", or returns "" if none does. Its arguments must
+// alternate between a bool and a string.
 func flagList(pairs ...any) string {
 	s := ""
 	for i := 0; i < len(pairs); i += 2 {
@@ -130,10 +132,8 @@ func PrintTree(w io.Writer, tree []*Node) {
 func (n *Node) print(w io.Writer, depth int) {
 	indent := strings.Repeat("  ", depth)
 	io.WriteString(w, indent+n.Resource.Rule.Type)
-	io.WriteString(w,
-		flagList(n.NeedStop, "NEEDSTOP", n.NeedStart, "NEEDSTART", n.Independent, "INDEPENDENT",
-			n.Reconfig, "RECONFIG",
-			n.EnforceTimeouts, "ENFORCE-TIMEOUTS", n.NonCritical, "NON-CRITICAL"))
+	io.WriteString(w, flagList(n.NeedStop, "NEEDSTOP", n.NeedStart, "NEEDSTART", n.Independent, "INDEPENDENT",
+		n.Reconfig, "RECONFIG", n.EnforceTimeouts, "ENFORCE-TIMEOUTS", n.NonCritical, "NON-CRITICAL"))
 	io.WriteString(w, " {\n")
 	for _, v := range n.Values() {
 		if v.Null {
@@ -159,7 +159,7 @@ func PrintDomains(w io.Writer, domains []Domain) {
 	}
 }
 
-// PrintEvents prints the event triggers by priority.
+// PrintEvents prints the event triggers by priority, which is between 1 and 100.
 func PrintEvents(w io.Writer, events []Event) {
 	for p := 1; p <= 100; p++ {
 		first := true

@@ -1,3 +1,7 @@
+// This file reads the attributes that tie a service to nodes and to other services. It also finds the resources that
+// take part in replication: a clone is a service with an instance on each of several nodes, and another service with
+// <promote> makes one of those instances the primary.
+
 package resource
 
 import (
@@ -10,13 +14,14 @@ import (
 const (
 	// AllInstances is Relations.Instances for copies="all".
 	AllInstances = -1
-	// MaxConditions is how many conditions one attribute may have. Our choice: each is a bit of a rank.
+	// MaxConditions is how many conditions one attribute may have. The scheduler ranks a node by a uint32 with
+	// one bit for each condition.
 	MaxConditions = 32
 )
 
 // Condition is one word of require, prefer or prefer_at_start. It is true or false for each node.
 type Condition struct {
-	// Not turns the condition round.
+	// Not negates the condition.
 	Not bool `cbor:"1,keyasint,omitempty"`
 	// Service is "type:name" in a condition about a service, and otherwise "".
 	Service string `cbor:"2,keyasint,omitempty"`
@@ -45,18 +50,20 @@ func (c Condition) String() string {
 // ParseConditions reads a list with blanks between its words. With an error it still returns the good words.
 func ParseConditions(list string) (all []Condition, err error) {
 	for _, word := range strings.Fields(list) {
-		switch c, ok := parseCondition(word); {
-		case len(all) == MaxConditions:
+		if len(all) == MaxConditions {
 			return all, fmt.Errorf("there are more than %d conditions", MaxConditions)
-		case ok:
+		}
+		if c, ok := parseCondition(word); ok {
 			all = append(all, c)
-		default:
+		} else {
 			err = fmt.Errorf("%q is not a condition", word)
 		}
 	}
 	return all, err
 }
 
+// parseCondition reads a service ("service:db"), an attribute ("site" or "site=east"), or a combination ("any(a,b)").
+// Each may begin with "!".
 func parseCondition(word string) (c Condition, ok bool) {
 	rest, not := strings.CutPrefix(word, "!")
 	name, value, hasValue := strings.Cut(rest, "=")
@@ -66,7 +73,8 @@ func parseCondition(word string) (c Condition, ok bool) {
 		valid := knownType && service != "" && !hasValue
 		return Condition{Not: not, Service: name}, valid
 	case IsAttributeName(name):
-		return Condition{Not: not, Attribute: name, Value: value}, hasValue == (value != "")
+		emptyValue := hasValue && value == ""
+		return Condition{Not: not, Attribute: name, Value: value}, !emptyValue
 	}
 	return Condition{Not: not, Combination: Combination(rest)}, Combination(rest).Parts() != nil
 }
@@ -116,12 +124,12 @@ type Relations struct {
 	Instances int
 	// Promotes are the services that its <promote> resources name, in the order of the file.
 	Promotes []string
-	// Depend is the list of that attribute.
+	// Depend are the services that the attribute depend names.
 	Depend []string
 	Constraints
 }
 
-// Relations reads them from a service of the set. It leaves out what is malformed; the validator reports that.
+// Relations returns the relations of the service n. It leaves out what is malformed; the validator reports that.
 // n may be nil.
 func (s *Set) Relations(n *Node) Relations {
 	r := Relations{Instances: n.Instances(), Depend: s.serviceList(n.Get("depend"))}
@@ -137,7 +145,7 @@ func (s *Set) Relations(n *Node) Relations {
 	return r
 }
 
-// Naming returns the first attribute that names a service, or "". It does not look at Promotes.
+// Naming returns the name of the first attribute that mentions the given service, or "". It does not look at Promotes.
 func (r Relations) Naming(service string) string {
 	names := func(c Condition) bool { return c.Service == service }
 	switch {
@@ -155,7 +163,8 @@ func (r Relations) Naming(service string) string {
 	return ""
 }
 
-// serviceList splits a list of services at its blanks, unless all of it is the name of one.
+// serviceList splits a list of services at its blanks. The name of a service may itself contain blanks, so it first
+// checks whether the whole text names one.
 func (s *Set) serviceList(list string) []string {
 	names := strings.Fields(list)
 	if len(names) > 1 {
@@ -235,7 +244,8 @@ func (n *Node) Remote() []string {
 	return strings.Fields(nodes)
 }
 
-// NeedsStandby reports whether the commits of a synchronous resource wait while it has no standby.
+// NeedsStandby reports whether the commits of a synchronous resource wait while it has no standby. min_copies is the
+// number of instances that a commit must reach: 1 for the primary alone, or 2.
 func (n *Node) NeedsStandby() bool {
 	copies, _ := n.Value("min_copies")
 	return n.Synchronous() && copies == "2"

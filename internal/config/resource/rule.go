@@ -1,3 +1,7 @@
+// This file reads the metadata of a resource agent into a Rule, which is rgmanager's word for the description of a
+// resource type: its parameters, its actions and the order of its children. The messages have the wording of rgmanager
+// in RHEL 6.
+
 package resource
 
 import (
@@ -79,7 +83,7 @@ type Rule struct {
 	Type string
 	// Agent is the base name of the agent's program ("ip.sh").
 	Agent string
-	// Params are in the order of slots: the primary one is the first.
+	// Params are in the order of declaration, except that the primary one has changed places with the first.
 	Params  []Param
 	Actions []Action
 	// Children are in the order of declaration.
@@ -90,9 +94,8 @@ type Rule struct {
 	// level element stops the resource. They are honoured only for childless
 	// ones with a migrate action.
 	InitOnAdd, DestroyOnDelete bool
-	// OpenParams is true if the agent also takes attributes that it does not declare,
-	// in the order of the document. Ours, for agents that wrap others:
-	// <special tag="rgmanager"><attributes any="1"/>.
+	// OpenParams is true if the agent also takes attributes that it does not declare, in the order of the document. It
+	// is haobox's extension for agents that wrap others: <special tag="rgmanager"><attributes any="1"/>.
 	OpenParams bool
 	// Short, Long and Version are the agent's descriptions of itself.
 	Short, Long, Version string
@@ -108,8 +111,7 @@ func (r *Rule) Param(name string) *Param {
 	return nil
 }
 
-// Child returns the declaration of the child type, or nil. Types compare
-// without case.
+// Child returns the declaration of the child type, or nil. Types compare without case. r may be nil.
 func (r *Rule) Child(typ string) *Child {
 	if r == nil {
 		return nil
@@ -122,8 +124,8 @@ func (r *Rule) Child(typ string) *Child {
 	return nil
 }
 
-// HasAction reports whether the table has an entry of that name at depth 0,
-// compared without case: what decides whether the agent is run for it.
+// HasAction reports whether the rule has an action of that name at depth 0, compared without case. The agent is run
+// only for such actions.
 func (r *Rule) HasAction(name string) bool { return findAction(r.Actions, name, 0) != nil }
 
 func findAction(table []Action, name string, depth int) *Action {
@@ -143,9 +145,8 @@ func (r *Rule) clone() *Rule {
 	return &c
 }
 
-// ParseRule reads the metadata that an agent printed. agent is the name of
-// its program. Messages are what the loader has to say about it; a rule that
-// comes with an error is void.
+// ParseRule reads the metadata that an agent printed. agent is the name of its program. The messages are for the user,
+// and may also come with an error.
 func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 	doc, err := xmldoc.Parse(agent, text)
 	if err != nil {
@@ -165,8 +166,8 @@ func ParseRule(agent string, text []byte) (*Rule, []Message, error) {
 		Version: strings.TrimSpace(childText(root, "version")),
 		Short:   words(childText(root, "shortdesc")), Long: words(childText(root, "longdesc")),
 	}
-	if text, err := r.parseParams(root); err != nil {
-		return nil, []Message{{Kind: KindError, Text: text}}, fmt.Errorf("%s: %w: type %s", agent, err, typ)
+	if complaint, err := r.parseParams(root); err != nil {
+		return nil, []Message{{Kind: KindError, Text: complaint}}, fmt.Errorf("%s: %w: type %s", agent, err, typ)
 	}
 	var msgs []Message
 	for _, e := range elementsOf(root, "actions", "action") {
@@ -197,14 +198,13 @@ func (r *Rule) parseParams(root *xmldoc.Element) (string, error) {
 		if p.Primary && slices.ContainsFunc(r.Params, isOtherPrimary) {
 			return "Multiple primary definitions for resource type " + r.Type, ErrTwoPrimaries
 		}
-		if old := r.Param(p.Name); old != nil { // A second declaration replaces the first, and keeps its slot.
+		if old := r.Param(p.Name); old != nil { // A second declaration replaces the first, and keeps its place.
 			*old = p
 			continue
 		}
 		r.Params = append(r.Params, p)
 		if p.Primary {
-			// The primary one goes to slot 0; what was there takes the slot
-			// that it would have had.
+			// The primary one changes places with the first.
 			last := len(r.Params) - 1
 			r.Params[0], r.Params[last] = r.Params[last], r.Params[0]
 		}
@@ -231,6 +231,7 @@ func childText(e *xmldoc.Element, name string) string {
 // words joins the words of a description that is broken over lines.
 func words(s string) string { return strings.Join(strings.Fields(s), " ") }
 
+// parseParam reads a <parameter>. It returns false for one without a name.
 func parseParam(e *xmldoc.Element) (Param, bool) {
 	p := Param{
 		Name: e.Get("name"), Primary: metaBool(e.Get("primary")), Unique: metaBool(e.Get("unique")),
@@ -247,14 +248,14 @@ func parseParam(e *xmldoc.Element) (Param, bool) {
 	return p, p.Name != ""
 }
 
-// metaBool reads a flag of metadata: a number other than 0 or a word with "y".
+// metaBool reads a flag of metadata. It is true for a number other than 0, and for a word that begins with "y".
 func metaBool(s string) bool { return Atoi(s) != 0 || strings.HasPrefix(s, "y") }
 
 // declare adds an action of the metadata, or merges it into one of the same
 // name and depth.
 func (r *Rule) declare(e *xmldoc.Element) []Message {
 	o := parseOverride(e)
-	o.Depth = 0 // metadata has no wildcard
+	o.Depth = 0 // Unlike an <action> in cluster.conf, one in metadata never stands for all depths.
 	if hasDepths(o.Name) {
 		o.Depth = Atoi(e.Get("depth"))
 	}
@@ -273,7 +274,8 @@ func hasDepths(name string) bool {
 // anyDepth is the depth of an override that concerns every entry of its name.
 const anyDepth = -1
 
-// override is a change to an action table.
+// override is an <action> element, which changes the timeout or the interval of the matching entries of an action
+// table.
 type override struct {
 	Action
 	hasTimeout, hasInterval bool
@@ -294,7 +296,7 @@ func parseOverride(e *xmldoc.Element) override {
 	}
 	s, o.hasInterval = e.Attr("interval")
 	if o.hasInterval {
-		o.Interval = max(ParseTime(s), 1)
+		o.Interval = max(ParseTime(s), 1) // An interval of 0 means every second; it does not turn the check off.
 	}
 	return o
 }
@@ -322,6 +324,7 @@ func (o override) apply(table []Action) (msgs []Message, found bool) {
 	return msgs, found
 }
 
+// parseSpecial reads <special tag="rgmanager">, which has the limits of the type and its child types.
 func (r *Rule) parseSpecial(s *xmldoc.Element) {
 	if a := s.Child("attributes"); a != nil {
 		if v, ok := a.Attr("maxinstances"); ok {

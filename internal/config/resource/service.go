@@ -1,4 +1,5 @@
-// This file is the one place that reads what a service or virtual machine says about itself.
+// This file is the one place that reads the attributes of a <service> or <vm> in cluster.conf. Here a Node is an
+// element of the resource tree, and the services are at its top. A Set holds all resources of one cluster.conf.
 
 package resource
 
@@ -81,7 +82,8 @@ type Service struct {
 	Domain string
 	// Autostart says that a new service starts without being enabled.
 	Autostart bool
-	// Exclusive is 0 for a service that shares its node. Of the others, the lower number goes first.
+	// Exclusive is 0 for a service that shares its node. Any other value asks for a node of its own. If such
+	// services compete for a node under central processing, the lower number wins.
 	Exclusive int
 	// Recovery is never "".
 	Recovery Recovery
@@ -101,6 +103,7 @@ type Service struct {
 
 // Service reads the attributes of a node at the top of the tree. For nil it returns the defaults.
 func (n *Node) Service() Service {
+	// An illegal value counts as the default here. Reporting it is left to the validation of cluster.conf.
 	mode, _ := Choose(AttrDependMode, n.Get(AttrDependMode))
 	standby, _ := Choose(AttrOnStandby, n.Get(AttrOnStandby))
 	s := Service{
@@ -115,7 +118,7 @@ func (n *Node) Service() Service {
 		Priority:       Atoi(n.Get("priority")),
 		StopsOnStandby: standby == "stop",
 	}
-	if strings.EqualFold(n.Get(AttrExclusive), "yes") { // rgmanager takes no other word here.
+	if strings.EqualFold(n.Get(AttrExclusive), "yes") { // Unlike IsYes, exclusive accepts no other word.
 		s.Exclusive = 1
 	}
 	return s
@@ -126,7 +129,7 @@ func (n *Node) Service() Service {
 func Outline(cluster *xmldoc.Element) *Set {
 	rules := Rules{}
 	for _, program := range []string{"service.sh", "vm.sh"} {
-		rule, _ := BuiltinRule(program)
+		rule, _ := BuiltinRule(program) // Both are compiled in.
 		rules.Add(rule.clone())
 	}
 	return Load(rules, cluster)

@@ -73,12 +73,20 @@ type Node struct {
 	// State is the condition on this machine.
 	State State
 
-	xpath         string
-	use           *use        // shared with the same occurrence before a reload
-	inOrder       bool        // CondStart keeps the order of Start: a server needs an address that starts
-	leftOut       bool        // with Disabled: it is to be started again
-	holdsRole     bool        // it is a <promote>, or what one acts on, or has such a resource inside
-	replaced      bool        // a node of a newer tree shares use
+	// xpath is the place of Elem in cluster.conf.
+	xpath string
+	// use records whether this occurrence counts as a user of its resource. A reload hands it on to the same
+	// occurrence in the new tree, and sets replaced on the old one.
+	use      *use
+	replaced bool
+	// inOrder makes the start of what a reload has added keep the usual order, because a server needs a new address.
+	inOrder bool
+	// leftOut says that a Disabled subtree is to be started again. Otherwise it waits for a person.
+	leftOut bool
+	// holdsRole says that it is a <promote>, or a resource that is promoted, or has one of these below it.
+	holdsRole bool
+
+	// The rest is the history of its checks and stops.
 	failures      []time.Time // the failed checks that were tolerated within FailureWindow
 	restarts      []time.Time // the restarts in place within RestartWindow
 	checkedAt     []time.Time // per entry of Actions: when it was last run
@@ -87,9 +95,9 @@ type Node struct {
 	lastCheck     int         // the entry of Actions that has given lastExit
 	changed       bool        // Recheck was called after its last check began
 	doubted       bool        // its last check has failed, and is repeated because another resource has changed
-	outage        outage
-	interrupted   bool      // its last check has found it down on purpose
-	stoppedAt     time.Time // when a stop of it has last succeeded
+	outage        outage      // measures its transient faults
+	interrupted   bool        // its last check has found it down on purpose
+	stoppedAt     time.Time   // when a stop of it has last succeeded
 }
 
 // ID returns "type:name" of its resource.
@@ -113,7 +121,8 @@ func (n *Node) Get(name string) string {
 	return v
 }
 
-// resolve returns the value of an attribute of n's resource.
+// resolve returns the value of an attribute of n's resource. An inherited attribute holds a reference instead: "name"
+// means that attribute of the parent, and "type%name" that of the nearest ancestor of the type.
 func (n *Node) resolve(a *Attr) (string, bool) {
 	for a.Inherited {
 		typ, name, typed := strings.Cut(a.Value, "%")
@@ -150,7 +159,7 @@ type Resolved struct {
 	Null bool
 }
 
-// Values returns all attributes in the order of slots.
+// Values returns all attributes in the order of the rule's parameters, with the primary one first.
 func (n *Node) Values() []Resolved {
 	out := make([]Resolved, 0, len(n.Resource.Attrs))
 	for i := range n.Resource.Attrs {
@@ -199,8 +208,8 @@ func (n *Node) All(f func(*Node)) {
 // Set is a loaded configuration: what is below <rm>.
 type Set struct {
 	Rules Rules
-	// Resources has the shared ones by rule and document, then the inline ones as the
-	// tree was built.
+	// Resources has the shared ones first, ordered by rule and then as in the document. The inline ones follow in the
+	// order in which the tree was built.
 	Resources []*Resource
 	// Tree holds the top level resource groups.
 	Tree    []*Node
@@ -257,9 +266,9 @@ type Fault struct {
 // are changed by <resource-defaults>; hand in a Clone to keep them.
 func Load(rules Rules, cluster *xmldoc.Element) *Set { return LoadDelta(rules, rules, cluster) }
 
-// LoadDelta reads the second file of "rg_test delta": its resource defaults
-// are applied to the first file's rules, where they have no effect on it, and
-// the messages compare with those. [quirk]
+// LoadDelta is Load for the second file of "rg_test delta". It loads the file with rules, but applies its
+// <resource-defaults> to first, the rules of the other file. So the defaults have no effect on the resources of this
+// file, and their messages name the values of the other one. [quirk]
 func LoadDelta(first, rules Rules, cluster *xmldoc.Element) *Set {
 	s := &Set{Rules: rules, index: newIndex()}
 	rm := cluster.Child("rm")
@@ -463,6 +472,7 @@ func (s *Set) node(parent *Node, rule *Rule, e *xmldoc.Element, xpath string) (*
 		}
 	}
 	if m := r.Rule.MaxInstances; m > 0 && r.Refs >= m {
+		// The message has the name of the primary attribute, and not its value. [quirk]
 		s.addMessage(KindWarning, "Max references exceeded for resource %s (type %s)", r.Attrs[0].Name, rule.Type)
 		s.fault(Fault{Kind: FaultMaxRefs, Elem: e, Attr: "ref", Value: r.Name(), Other: r, Rule: rule})
 		return nil, skipped

@@ -1,10 +1,12 @@
 // This file counts how many started occurrences a shared resource has on this node. The agent gets that number, so
-// that it can leave a resource running that another service still uses.
+// that it can leave a resource running that another service still uses. An occurrence is a Node: one place in the
+// tree of a service that refers to the resource. Resource.users and Node.use are pointers, because after a reload the
+// old tree still stops things, and so shares them with the new one.
 
 package resource
 
-// use records whether one occurrence counts as a user of its resource. State cannot tell:
-// Failed also follows a failed start, and a stop that failed only further down.
+// use records whether one occurrence counts as a user of its resource. The node's State cannot tell that:
+// it is also Failed after a failed start, and after a stop in which only a child has failed.
 type use struct{ counted bool }
 
 // Others returns how many other occurrences of n's resource are started on this node.
@@ -30,6 +32,7 @@ func (n *Node) setUser(user bool) {
 	n.ownUse().counted = user
 }
 
+// ownUse returns n.use, which it creates if necessary.
 func (n *Node) ownUse() *use {
 	if n.use == nil {
 		n.use = &use{}

@@ -1,7 +1,7 @@
 // This file reads the Record from a node's disk, and compares the files with it. The record is the list of the keys,
 // secrets and fence files that all nodes share. Each Entry has the right value and a generation, which counts its
 // changes. The files that other programs read are copies of those values. A file with generation 0 is not recorded
-// yet, and is used as it is.
+// yet, and is used as it is. An entry is lost if this node knows of it, but has no intact copy of its value.
 
 package secrets
 
@@ -43,7 +43,8 @@ const MaxFile = 64 << 10
 // ErrLost means that neither a file nor the record has the value that belongs there.
 var ErrLost = errors.New("is missing or damaged on this node")
 
-// Valid reports whether the name fits the kind. So no entry leads to a file that is not ours.
+// Valid reports whether the name fits the kind. This keeps an entry from naming a file that is not ours. An entry of
+// any other kind has no file, so it may have any name.
 func (id ID) Valid() bool {
 	switch id.Kind {
 	case Secret:
@@ -99,6 +100,7 @@ func (id ID) Remedy() string {
 	return Remedy(id.Name)
 }
 
+// check returns why an entry cannot have a value, or nil.
 func (id ID) check(value []byte) error {
 	sizeFits := len(value) > 0 && len(value) <= MaxFile
 	switch {
@@ -148,7 +150,8 @@ func (e Entry) Damage(files platform.FS) string {
 		return "" // Dir protects the secrets, whatever their modes.
 	}
 	info, err := files.Stat(e.Path())
-	if err == nil && info.Mode()&0o077&^e.Mode() != 0 {
+	const groupAndOthers = 0o077
+	if err == nil && info.Mode()&groupAndOthers&^e.Mode() != 0 { // They have a permission that Mode does not give.
 		return "open to other users"
 	}
 	return ""
@@ -190,7 +193,7 @@ func isPEM(text []byte) bool {
 	return blocks > 0 && blocks == bytes.Count(text, []byte("-----BEGIN "))
 }
 
-// sealed is the content of RecordPath and IndexPath.
+// sealed is the content of RecordPath and IndexPath: a record with its checksum.
 type sealed struct {
 	Sum    string          `json:"sha256"`
 	Record json.RawMessage `json:"record"`
@@ -235,11 +238,12 @@ func Load(files platform.FS) (r Record, err error) {
 			err = unreadable
 		}
 		stored := Decode(text)
+		// If the two copies name different clusters, their generations cannot be compared, and RecordPath wins.
 		if stored.Cluster != "" && r.Foreign(stored.Cluster) {
-			r = Record{} // The generations of two clusters cannot be compared.
+			r = Record{}
 		}
 		r.Cluster = cmp.Or(stored.Cluster, r.Cluster)
-		r.Log(stored.History...)
+		r.Log(stored.History...) // This merges the histories of the two copies.
 		for _, e := range stored.Entries {
 			if !r.Get(e.ID).newer(e) {
 				r.put(e)
@@ -249,6 +253,7 @@ func Load(files platform.FS) (r Record, err error) {
 	if r.Entries == nil {
 		return r, err
 	}
+	// An entry that only the index has lacks its value. Its file provides that, if the checksum matches.
 	for i, e := range r.Entries {
 		if !e.Lost() {
 			continue
@@ -262,7 +267,7 @@ func Load(files platform.FS) (r Record, err error) {
 	return r, nil
 }
 
-// candidates returns all that may have a file on this node.
+// candidates returns the IDs of all files that this node may have, whether they are recorded or not.
 func candidates(files platform.FS) []ID {
 	ids := []ID{KeyID}
 	for _, name := range fenceFiles {
@@ -317,6 +322,7 @@ func ReadFile(files platform.FS, name string) ([]byte, error) {
 	return files.ReadFile(name)
 }
 
+// read returns the recorded value of id, or the content of its file if it is not recorded.
 func read(files platform.FS, id ID) ([]byte, error) {
 	r, _ := Load(files) // Without a record, the file is all that is known.
 	e := r.Get(id)

@@ -1,3 +1,6 @@
+// This file has the overview of the secrets that an administrator sees. It never contains their values. "The record"
+// is the list of the keys, secrets and files that all nodes share. Each change of an entry makes a new generation.
+
 package secrets
 
 import (
@@ -16,7 +19,8 @@ type Holder struct {
 	// Down says that the node is not a member, and Error why a member's secrets are not known.
 	Down  bool   `json:"down,omitempty"`
 	Error string `json:"error,omitempty"`
-	// Has is true for a secret with the value that the asking node has, and false for one with another.
+	// Has has an entry for each secret of the node, by its name. The entry is true if the value equals that of the
+	// asking node, and false if it differs.
 	Has map[string]bool `json:"has,omitempty"`
 }
 
@@ -42,7 +46,7 @@ type Item struct {
 // Inventory says who has which secret. The first holder is the node that has asked.
 type Inventory struct {
 	Holders []Holder `json:"holders"`
-	// Used are the names in cluster.conf.
+	// Used are the names of the secrets that cluster.conf refers to.
 	Used []string `json:"used,omitempty"`
 	// Record has all that the nodes share, including the key.
 	Record []Item `json:"record,omitempty"`
@@ -96,7 +100,7 @@ func (s Inventory) Table() (text string, agreed bool) {
 		}
 		fmt.Fprintln(w, row)
 	}
-	_ = w.Flush() // to memory
+	_ = w.Flush() // It writes to memory.
 	return b.String(), agreed
 }
 

@@ -3,6 +3,9 @@
 // The record lists the keys, secrets and files that all nodes share, and each node has a copy of it. Each change of an
 // entry makes a new generation. When two records are merged, the newer generation of each entry wins. To adopt a file
 // means to record a value that was found on the nodes, and that no command has set.
+//
+// ID.Path returns the file of an entry, or "" for a kind without one. ID.check returns an error for a value that such
+// a file cannot have.
 
 package secrets
 
@@ -106,7 +109,9 @@ func (e Entry) intact() bool {
 	return usable && e.Sum == e.sumOf(e.Value)
 }
 
-// newer orders all generations, so that all nodes choose the same. Clocks decide only between the sides of a split.
+// newer orders all generations, so that all nodes choose the same. Two with the same number were made without knowing
+// of each other, as on the sides of a split. Then a value that a command has set beats an adopted one, and one that
+// was made with quorum beats one without. Only after that do the clocks decide.
 func (e Entry) newer(o Entry) bool {
 	switch {
 	case e.Generation != o.Generation:
@@ -185,11 +190,12 @@ func (r *Record) Set(id ID, value []byte, by Origin) {
 // Remove makes a generation that removes an entry from all nodes.
 func (r *Record) Remove(id ID, by Origin) { r.advance(Entry{ID: id, Removed: true, Origin: by}) }
 
+// advance records e as the next generation of its entry.
 func (r *Record) advance(e Entry) {
 	old := r.Get(e.ID)
 	e.Generation = old.Generation + 1
 	e.Time = e.Time.UTC()
-	if e.Kind != Key { // Nobody can guess a key, and without a salt an earlier one can be recognized.
+	if e.Kind != Key { // A key is too random to be guessed, and Replaces needs its checksums unsalted.
 		e.Salt = rand.Text()
 	}
 	e.Sum = e.sumOf(e.Value)

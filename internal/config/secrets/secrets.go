@@ -1,8 +1,9 @@
 // Package secrets has the record of what all nodes share and cluster.conf must not hold: corosync's key, the files of
 // the fence devices, and the passwords that cluster.conf only names, as passwd="secret:NAME".
 //
-// The Record decides, and the files are copies of it. A file counts by itself until it is recorded, and an edit of it
-// is adopted or reported. This package reads and decides, and package keystore writes.
+// The Record is authoritative, and the files are copies of its values. A file that is not recorded yet is used as it
+// is. If a person edits a recorded file, the new value is either taken into the record or reported. This package reads
+// and decides, and package keystore writes.
 package secrets
 
 import (
@@ -41,7 +42,9 @@ func CheckName(name string) error {
 	if name == "" || len(name) > maxName {
 		return ErrName
 	}
-	if !strings.Contains(letters, name[:1]) || strings.Trim(name, letters+"0123456789-_") != "" {
+	beginsWithLetter := strings.Contains(letters, name[:1])
+	hasOtherCharacters := strings.Trim(name, letters+"0123456789-_") != ""
+	if !beginsWithLetter || hasOtherCharacters {
 		return ErrName
 	}
 	return nil
@@ -53,7 +56,7 @@ func Named(value string) (name string, ok bool) {
 	return name, ok && CheckName(name) == nil
 }
 
-// checkValue refuses what could not be one line for a fence agent, or one header.
+// checkValue refuses a value that would not fit on one line of a fence agent's input, or into an HTTP header.
 func checkValue(value string) error {
 	sizeFits := value != "" && len(value) <= MaxValue
 	isLine := utf8.ValidString(value) && !strings.ContainsFunc(value, unicode.IsControl)
@@ -150,7 +153,7 @@ func (c Change) Check() error {
 	return c.ID().check([]byte(c.Value))
 }
 
-// Command returns the line for the history, which has no value.
+// Command returns the command line for the history. It leaves out the secret value.
 func (c Change) Command() string {
 	if c.Remove {
 		return "haobox security secret remove " + c.Name
@@ -164,13 +167,14 @@ func (c Change) Apply(files platform.FS, r *Record, by Origin, used bool) error 
 		return err
 	}
 	id := c.ID()
-	_, noFile := files.Stat(id.Path())
+	_, statErr := files.Stat(id.Path())
+	hasFile := statErr == nil // A file can be removed even if it was never recorded.
 	switch {
 	case !c.Remove:
 		r.Set(id, []byte(c.Value), by)
 	case used:
 		return fmt.Errorf("cluster.conf uses %v; remove the reference and apply that change first", id)
-	case noFile != nil && !r.Get(id).Exists():
+	case !hasFile && !r.Get(id).Exists():
 		return fmt.Errorf(`there is no secret %s; "haobox security secret list" lists them`, c.Name)
 	default:
 		r.Remove(id, by)

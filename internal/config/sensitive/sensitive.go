@@ -29,16 +29,17 @@ const (
 	// maxAgent is the size of the largest file that is read, in bytes. Our choice: five times the largest script
 	// of resource-agents.
 	maxAgent = 1 << 20
-	// maxKnown and maxEntry bound what other machines can make this one keep. Our choice.
+	// maxKnown bounds the number of entries, and maxEntry their length, because Learn gets them from other machines.
+	// Our choice.
 	maxKnown, maxEntry = 4096, 80
 )
 
 // list is what this process knows.
 var list struct {
 	sync.Mutex
-	// agents has their files. If it is nil, none is read.
+	// agents is the file system on which the agents are installed. If it is nil, none is read.
 	agents platform.FS
-	// read has the time of each file that was read.
+	// read has the modification time of each file that was read, so that it is read again only after a change.
 	read map[string]time.Time
 	// known has entries of the form KIND:NAME.
 	known map[string]bool
@@ -53,8 +54,9 @@ func UseAgentsOf(files platform.FS) {
 	list.agents, list.read = files, map[string]time.Time{}
 }
 
-// ReadAgent learns the secrets of an agent from the metadata in its file, if that is installed. The agent does not
-// run: daemons and users without rights come here, and none of them may have to wait.
+// ReadAgent learns the secrets of an agent from the metadata in its file, if that is installed and readable. It
+// searches the text instead of running the agent, because the callers include daemons that must not block, and
+// unprivileged users.
 func ReadAgent(kind Kind, file string) {
 	list.Lock()
 	defer list.Unlock()
@@ -81,6 +83,7 @@ func ReadAgent(kind Kind, file string) {
 	}
 }
 
+// add puts an entry on the list, unless it is there already or exceeds a limit. The caller holds the lock.
 func add(entry string) (isNew bool) {
 	fits := len(list.known) < maxKnown && len(entry) <= maxEntry
 	if list.known[entry] || !fits {
@@ -113,7 +116,7 @@ func Learn(entries []string) {
 	defer list.Unlock()
 	grown := false
 	for _, entry := range entries {
-		if add(strings.Clone(entry)) {
+		if add(strings.Clone(entry)) { // A substring would keep the caller's whole text in memory.
 			grown = true
 		}
 	}
@@ -139,10 +142,23 @@ func Keep(files platform.FS, name string) {
 }
 
 // syntax finds the metadata in a script: XML in a here document or in quotes, or the calls of Python's ocf.py.
-type syntax struct{ parameter, name, marked, summary, secret, place *regexp.Regexp }
+type syntax struct {
+	// parameter matches the whole declaration of one parameter. The next three are applied to such a match.
+	parameter *regexp.Regexp
+	// name captures the name of the parameter.
+	name *regexp.Regexp
+	// marked matches an attribute that declares a secret, such as private="1" or type="password".
+	marked *regexp.Regexp
+	// summary captures the first sentence of the short or the long description.
+	summary *regexp.Regexp
+	// secret matches the words for a secret in such a sentence.
+	secret *regexp.Regexp
+	// place matches the words which show that the parameter is only about a secret, such as "file" or "whether".
+	place *regexp.Regexp
+}
 
 var expressions = sync.OnceValue(func() syntax {
-	const quote = `\\?["']`
+	const quote = `\\?["']` // Inside a quoted string of a script, it has a backslash.
 	return syntax{
 		parameter: regexp.MustCompile(`(?s)<parameter\s.*?(?:</parameter>|\z)|add_parameter\(.*?\)\s*\n`),
 		name:      regexp.MustCompile(`(?:\bname\s*=|add_parameter\()\s*` + quote + `([\w.-]+)`),
@@ -173,7 +189,7 @@ func Declared(text string) (names []string) {
 }
 
 // namesSecret is true for "the password of the file server", and false for "the file with the password" and for
-// "the password file".
+// "the password file". A word of x.place counts if it is anywhere before the word for the secret, or right after it.
 func (x syntax) namesSecret(sentence string) bool {
 	at := x.secret.FindStringIndex(sentence)
 	if at == nil {

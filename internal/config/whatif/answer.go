@@ -20,7 +20,7 @@ type Answer struct {
 	Survivors []string `json:"survivors,omitempty"`
 	// EitherSide says that the other side of a cut may go on instead. The answer then describes the worse case.
 	EitherSide bool `json:"either_side,omitempty"`
-	// Caution is set for a standby if quorum needs the nodes that are then on standby, which look safe to shut down.
+	// Caution warns that shutting down the nodes on standby would cost quorum. It is set only for the event standby.
 	Caution string `json:"caution,omitempty"`
 	// Fencings has the best method that would be left for each node that must be fenced and can be.
 	Fencings []Fencing `json:"fencings,omitempty"`
@@ -132,12 +132,14 @@ func (a Answer) Gap(topics ...Topic) *Gap {
 // Condition returns all conditions as one clause, or "".
 func (a Answer) Condition() string { return strings.Join(a.Conditions, " and ") }
 
+// lack adds a gap, unless the answer has it already.
 func (a *Answer) lack(topic Topic, text, remedy string) {
 	if gap := (Gap{Topic: topic, Text: text, Remedy: remedy}); !slices.Contains(a.Gaps, gap) {
 		a.Gaps = append(a.Gaps, gap)
 	}
 }
 
+// assume adds the conditions that are new and not empty.
 func (a *Answer) assume(conditions ...string) {
 	for _, x := range conditions {
 		if x != "" && !slices.Contains(a.Conditions, x) {

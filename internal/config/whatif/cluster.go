@@ -2,6 +2,10 @@ package whatif
 
 import "slices"
 
+// This file describes a cluster as input for Ask, which predicts what the loss of a node, a host, a site or a link
+// would do to it. A host is the hypervisor that runs a node. An SSI cluster is a group of z/VM systems between which
+// guests can move, and the HMC is the management console of an IBM Z machine.
+
 // Layout is what cluster.conf says about votes, sites and fence methods.
 type Layout struct {
 	// Nodes are in the order of cluster.conf.
@@ -59,7 +63,7 @@ const (
 	NeedsQuorumDisk Need = "quorum-disk"
 	// NeedsStorage is for one that works through other shared disks.
 	NeedsStorage Need = "storage"
-	// NeedsSite is for any other device, which is taken to stand beside the node.
+	// NeedsSite is for any other device, which is assumed to be at the node's site.
 	NeedsSite Need = "site"
 	// NeedsHelp is for one that waits for a person or for a crash dump.
 	NeedsHelp Need = "help"
@@ -90,11 +94,11 @@ func (a Arbiter) noun() string {
 // Cluster is all that Ask knows. With only a Layout, it is a healthy cluster without services.
 type Cluster struct {
 	Layout
-	// Obstacle says why the cluster would recover from no failure now, or is "".
+	// Obstacle says why the cluster could not recover from any failure now, or is "".
 	Obstacle string
 	// States has the state of each node by its name.
 	States map[string]State
-	// Master names the master of the quorum disk, or is "" if any node may be that.
+	// Master names the master of the quorum disk, or is "" if it could be any node.
 	Master string
 	// Schedule runs rgmanager's own decisions on a copy of its state. If it is nil, services are left out.
 	Schedule func(Departure) Forecast
@@ -112,8 +116,9 @@ type State struct {
 	Unfenceable string
 	// Unproven names the fence methods that were not seen to work.
 	Unproven []string
-	// Host names the member of its SSI cluster that it runs on. HostUnknown says that it should tell, and does not.
-	Host        string
+	// Host names the member of its SSI cluster that it runs on.
+	Host string
+	// HostUnknown says that it can run on several members, and has not reported which one it is on.
 	HostUnknown bool
 }
 

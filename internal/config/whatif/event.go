@@ -20,7 +20,8 @@ const (
 	SiteLoss Kind = "site"
 	// LinkLoss cuts a site off from the other sites. Both sides keep running, and reach a third place.
 	LinkLoss Kind = "link"
-	// Split cuts nodes off from the other nodes. Both sides reach all fence devices and the Arbiter.
+	// Split cuts nodes off from the other nodes. Both sides reach all fence devices, and the quorum disk or
+	// quorum device.
 	Split Kind = "split"
 	// Leave is an orderly shutdown, which takes the votes of the nodes away.
 	Leave Kind = "leave"
@@ -39,7 +40,8 @@ type Event struct {
 	Name string `json:"name,omitempty"`
 }
 
-// SiteEvent returns an event for all nodes of a site. The SiteLoss of a site that is only a host is a HostLoss.
+// SiteEvent returns an event for all nodes of a site. If cluster.conf names no site for a node, its host counts as its
+// site. The SiteLoss of such a site is a HostLoss.
 func (l Layout) SiteEvent(kind Kind, site string) (Event, error) {
 	nodes := group(l.Nodes).where(func(n Node) bool { return n.Site == site && site != "" })
 	if len(nodes) == 0 {
@@ -81,7 +83,7 @@ func (c Cluster) Disasters() []Event {
 	members, site := c.members(), func(n Node) string { return n.Site }
 	links := members.events(LinkLoss, site)
 	if len(links) == 1 || c.oneLink() {
-		links = links[:len(links)-1]
+		links = links[:len(links)-1] // A single site has no link, and the two events of two sites are the same one.
 	}
 	named := members.where(func(n Node) bool { return n.NamedSite })
 	return slices.Concat(named.events(SiteLoss, site), members.events(HostLoss, c.hostOf), links)

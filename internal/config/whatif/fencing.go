@@ -11,15 +11,17 @@ import (
 	"slices"
 )
 
-// The conditions of the proofs that do not cover every failure (docs/how-to/fencing/lost-hypervisor.md).
+// Some devices can show that a victim is off only under a condition, which the answer then names. These texts follow
+// the word "if" (docs/how-to/fencing/lost-hypervisor.md).
 const (
 	ifSeenDown    = "the other members of the SSI cluster see it go down"
 	ifDeactivated = "the HMC shows its LPAR as deactivated"
 	ifStorage     = "the disks that are used for fencing stay reachable"
 )
 
-// checkFencing adds to a how the members that are left would fence a victim, or why they could not. Of the proven
-// methods that would be left, it takes the first that depends the least on the way in which the victim has failed.
+// checkFencing adds to the answer how the surviving members, left, would fence a victim. If they could not, it adds a
+// gap instead, with a remedy if one is known. Of the proven methods that would still work, it prefers the first that
+// does not depend on the way in which the victim has failed.
 func (q question) checkFencing(a *Answer, victim Node, left group) {
 	state := q.States[victim.Name]
 	if state.Unfenceable != "" {
@@ -54,7 +56,8 @@ func (q question) checkFencing(a *Answer, victim Node, left group) {
 	}
 }
 
-// methodWorks says whether all devices of a method could succeed after the event, and on what conditions.
+// methodWorks says whether all devices of a method could succeed after the event. A method without devices fences
+// nothing. conditions has an entry for each device, which is "" if there is none; Answer.assume ignores those.
 func (q question) methodWorks(m Method, victim Node, left group) (works bool, conditions []string) {
 	for _, need := range m.Needs {
 		met, condition := q.meets(need, victim, left)
@@ -66,13 +69,22 @@ func (q question) methodWorks(m Method, victim Node, left group) (works bool, co
 	return len(m.Needs) > 0, conditions
 }
 
-// meets says whether a fence device would have what it needs after the event, and on what condition.
+// meets says whether a fence device would have what it needs after the event, and on what condition. The first case
+// that applies decides. The needs are:
+//
+//   - NeedsHost: the hypervisor that runs the victim.
+//   - NeedsSSI: any member of the victim's SSI cluster.
+//   - NeedsHMC: the HMC, to switch the victim's own partition off.
+//   - NeedsHostOff: the HMC, only to read that the victim's hypervisor is off.
+//   - NeedsQuorumDisk and NeedsStorage: the quorum disk, or other shared disks.
+//   - NeedsHelp: a person or a crash dump.
+//   - NeedsSite: any other device, which is taken to be in the victim's site.
 func (q question) meets(need Need, victim Node, left group) (met bool, condition string) {
 	kind := q.event.Kind
 	switch {
 	case need == NeedsQuorumDisk: // After any event, all members that are left must still be able to use the disk.
 		met, condition = q.reach(left)
-		usable := q.Arbiter.Disk && q.allUseArbiter(left)
+		usable := q.Arbiter.Disk && q.allUseArbiter(left) // The Arbiter is the quorum disk or the quorum device.
 		return met && usable, condition
 	case kind == NodeLoss || kind == Split:
 		// All devices are left. But the victim's host is still on, and the cluster cannot count on a person or a dump.
@@ -93,7 +105,7 @@ func (q question) meets(need Need, victim Node, left group) (met bool, condition
 	return kind == HostLoss && outlivesHost, ""
 }
 
-// noMethod describes the gap of a victim for which no method would be left.
+// noMethod says why none of a victim's methods would work, and what the administrator can do about that.
 func (q question) noMethod(victim Node, left group) (text, remedy string) {
 	byDisk := q.Arbiter.Disk &&
 		slices.ContainsFunc(victim.Methods, func(m Method) bool { return slices.Contains(m.Needs, NeedsQuorumDisk) })
@@ -103,10 +115,11 @@ func (q question) noMethod(victim Node, left group) (text, remedy string) {
 	} else if q.Arbiter.Votes > 0 {
 		remedy = "replace the quorum device with a quorum disk at a third site, with fence_qdisk"
 	}
-	switch reached, _ := q.reach(left); {
+	diskReached, _ := q.reach(left) // Its condition matters only if a method works.
+	switch {
 	case len(victim.Methods) == 0:
 		return victim.Name + " has no fence method", `add a fence device with "haobox fence add"`
-	case byDisk && !reached:
+	case byDisk && !diskReached:
 		return "fencing needs the quorum disk, which is in site " + q.Arbiter.Site, "move it to a third site"
 	case byDisk && !q.allUseArbiter(left):
 		return "fencing needs the quorum disk, and it does not work on every node", ""

@@ -6,13 +6,14 @@ import (
 )
 
 // Harms returns what the event does to services beyond moving them off its nodes: each service elsewhere that stops,
-// restarts or has to move, and the gaps about other services. A person must accept these before a drain.
+// restarts or has to move, and the gaps about other services. A gap is something that the cluster lacks to survive
+// the event. A person must accept the harms before a node is drained.
 func (a Answer) Harms() (all []Gap) {
-	stops := map[string]bool{}
+	stops := map[string]bool{} // A service that stops is listed only by that effect, and not by its gaps too.
 	for _, e := range a.Effects {
-		if e.Indirect && e.From != "" {
+		if e.interruptsBystander() {
 			all = append(all, Gap{Topic: OfService, Service: e.Service, Text: e.String()})
-			stops[e.Service] = e.To == ""
+			stops[e.Service] = e.To == "" // No node runs it afterwards.
 		}
 	}
 	for _, gap := range a.Gaps {
@@ -23,13 +24,17 @@ func (a Answer) Harms() (all []Gap) {
 	return all
 }
 
+// interruptsBystander reports whether the effect hits a service that is running now (it has a From), on a node that
+// the event does not take away (it is Indirect).
+func (e Effect) interruptsBystander() bool { return e.Indirect && e.From != "" }
+
 // Warning returns the Harms as a sentence without its full stop, or "" if there are none.
 func (a Answer) Warning() string {
 	var texts []string
 	for _, harm := range a.Harms() {
 		texts = append(texts, harm.Text)
 	}
-	if slices.ContainsFunc(a.Effects, func(e Effect) bool { return e.Indirect && e.From != "" }) {
+	if slices.ContainsFunc(a.Effects, Effect.interruptsBystander) {
 		return "this also interrupts other services: " + strings.Join(texts, ", ")
 	}
 	return strings.Join(texts, "; ")

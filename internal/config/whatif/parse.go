@@ -1,3 +1,6 @@
+// This file parses the events that "haobox plan" can play through: the loss of nodes, of a hypervisor host or of a
+// site, a split of the network, a leave, and a standby.
+
 package whatif
 
 import (
@@ -8,7 +11,7 @@ import (
 	"strings"
 )
 
-// SitePrefix makes a site of a name where a command expects a node or a service.
+// SitePrefix marks a name as that of a site, in a place where a command otherwise expects a node or a service.
 const SitePrefix = "site="
 
 // verbs has the kind of event that each verb of "haobox plan" means for nodes, and for a site.
@@ -16,14 +19,17 @@ var verbs = map[string]struct{ nodes, site Kind }{
 	"kill": {NodeLoss, SiteLoss}, "cut": {Split, LinkLoss}, "leave": {Leave, Leave}, "standby": {Standby, Standby},
 }
 
-// IsEvent reports whether an event of "haobox plan" is one for Parse.
+// IsEvent reports whether an event of "haobox plan" begins with a verb that Parse knows. The others are handled
+// elsewhere.
 func IsEvent(text string) bool {
 	verb, _, _ := strings.Cut(strings.TrimSpace(text), " ")
 	_, known := verbs[verb]
 	return known
 }
 
-// Parse reads "kill n1 n2", "standby site=A", "kill host=zvm1" and the like. "cut" and "cut link" mean the only link.
+// Parse reads "kill n1 n2", "standby site=A", "kill host=zvm1" and the like. "cut" and "cut link" mean the link
+// between the sites of a cluster that has exactly two. Parse does not check the verb, so the text must satisfy
+// IsEvent.
 func (c Cluster) Parse(text string) (Event, error) {
 	verb, what, _ := strings.Cut(strings.TrimSpace(text), " ")
 	what = strings.TrimSpace(what)
@@ -35,15 +41,15 @@ func (c Cluster) Parse(text string) (Event, error) {
 		if len(guests) == 0 {
 			return Event{}, fmt.Errorf(`no node runs on host %q; "haobox status" lists the hosts`, host)
 		}
-		return Event{HostLoss, guests.names(), host}, nil
+		return Event{Kind: HostLoss, Nodes: guests.names(), Name: host}, nil
 	}
-	meansLink := what == "link" && !group(c.Nodes).has(what)
+	meansLink := what == "link" && !group(c.Nodes).has(what) // A node may be called "link".
 	namesNoNode := what == "" || meansLink
 	if verb == "cut" && namesNoNode {
 		if !c.oneLink() {
 			return Event{}, errors.New("the members are not in exactly two sites: name some nodes, or site=NAME")
 		}
-		return c.SiteEvent(LinkLoss, c.members()[0].Site)
+		return c.SiteEvent(LinkLoss, c.members()[0].Site) // Either site would do, because both lose the same link.
 	}
 	nodes, err := c.parseNodes(what)
 	return Event{Kind: verbs[verb].nodes, Nodes: nodes}, err
@@ -66,7 +72,7 @@ func (c Cluster) parseNodes(text string) (names []string, err error) {
 	return names, nil
 }
 
-// AskDisasters returns the answer for each of Disasters.
+// AskDisasters says what would happen to the cluster in each of the events that Disasters lists.
 func (c Cluster) AskDisasters() (all []Answer) {
 	for _, e := range c.Disasters() {
 		all = append(all, Ask(c, e))

@@ -1,6 +1,11 @@
 // This file works out which members would have quorum after an event. The Arbiter is the quorum disk or the quorum
 // device, whose votes break a tie. Members can count on those votes only if they still reach the Arbiter's site, and
 // if the Arbiter does not prefer the other side of a split. "left" are always the members that remain.
+//
+// A question is a cluster together with an event. An Answer collects gaps (Answer.lack), which are reasons why the
+// cluster would not survive, and conditions (Answer.assume), on which its survival depends. HostLoss and SiteLoss are
+// failures of the place in Event.Name. LinkLoss cuts that site off, and Split cuts some nodes off; both sides of such
+// a cut keep running.
 
 package whatif
 
@@ -20,7 +25,8 @@ func (q question) isSite(name string) bool { return slices.Contains(group(q.Node
 func (q question) reach(left group) (reached bool, condition string) {
 	e, at := q.event, q.Arbiter.Site
 	switch {
-	case e.Kind == HostLoss && !q.wholeSite(): // Only a host is lost, so an unknown place needs no condition.
+	// Only a host is lost, and not its site. An Arbiter whose place is unknown is taken to be elsewhere.
+	case e.Kind == HostLoss && !q.wholeSite():
 		return at != e.Name, ""
 	case !slices.Contains([]Kind{SiteLoss, LinkLoss, HostLoss}, e.Kind): // The event affects only nodes.
 		return true, ""
@@ -28,9 +34,10 @@ func (q question) reach(left group) (reached bool, condition string) {
 		return true, "the disk is at a third site"
 	case at == "":
 		return true, "the quorum device is at a third site"
-	case q.sparesArbiter:
+	case q.sparesArbiter: // The question is about a cut after which both sides still reach it.
 		return true, ""
-	// The side that is cut off reaches an Arbiter in its own site, or at a place without nodes.
+	// The side that is cut off reaches an Arbiter in its own site, or at a place without nodes. left is one side of
+	// the cut, so any of its nodes tells which.
 	case e.Kind == LinkLoss && left[0].Site == e.Name:
 		return at == e.Name || !q.isSite(at), ""
 	}
@@ -43,7 +50,8 @@ func (q question) wholeSite() bool {
 	return slices.ContainsFunc(q.Nodes, func(n Node) bool { return n.Site == q.event.Name && len(n.Hosts) == 1 })
 }
 
-// allUseArbiter reports whether each of some members could get its votes. They count only on the node that has them.
+// allUseArbiter reports whether each of some members could get the Arbiter's votes. Each node counts the votes for
+// itself, so one that does not get them has no quorum even if the others do.
 func (q question) allUseArbiter(g group) bool {
 	return !slices.ContainsFunc(g, func(n Node) bool { return q.States[n.Name].NoArbiter })
 }
@@ -55,6 +63,7 @@ func (q question) checkQuorum(a *Answer, left group) bool {
 	if votes >= q.Quorum {
 		return true
 	}
+	// With the algorithm ffsplit, a quorum device votes only for at least half of the nodes.
 	if !arbiter.NeedsHalf || 2*len(left) >= len(q.Nodes) {
 		votes += arbiter.Votes
 	}
@@ -137,7 +146,9 @@ func (q question) winners(x, y group) []group {
 // favours reports whether the Arbiter is sure to vote for one side when both reach it.
 func (q question) favours(side, other group) bool {
 	if q.Arbiter.Disk {
-		return side.has(q.Master) && !q.Arbiter.Heuristics // A cut may make the master's heuristics fail.
+		// The side with the master qdiskd keeps the disk, unless the cut makes the master's heuristics fail. Those are
+		// the programs that decide whether a node may use the disk.
+		return side.has(q.Master) && !q.Arbiter.Heuristics
 	}
 	if len(side) == len(other) {
 		return side.has(q.Arbiter.TieBreaker)

@@ -5,8 +5,9 @@
 // config.Config.Layout has those of cluster.conf, statuspage.Facts.Cluster adds those of a running cluster, and
 // state.State.Depart runs the scheduler.
 //
-// A Gap is a reason why the cluster would not survive the event. The Arbiter is the quorum disk or the quorum device.
-// A node "roams" if it is not known which of several hosts is running it.
+// A Gap is a reason why the cluster would not survive the event; Answer.lack adds one, with its topic and a remedy.
+// Answer.assume adds a condition that the cluster cannot check. The Arbiter is the quorum disk or the quorum device. A
+// node "roams" if it is not known which of several hosts is running it.
 package whatif
 
 import "slices"
@@ -73,7 +74,7 @@ func (q question) others(g group) group {
 // lose describes the outcome in which some members go, and the others try to go on.
 func (q question) lose(gone group) (a Answer) {
 	left := q.others(gone)
-	if q.event.Kind == Standby {
+	if q.event.Kind == Standby { // A node on standby stays a member, and keeps its votes.
 		left = q.members()
 	}
 	if len(left) == 0 {
@@ -82,7 +83,7 @@ func (q question) lose(gone group) (a Answer) {
 	}
 	quorate := q.checkQuorum(&a, left)
 	departure := Departure{q.event.Kind, gone.names()}
-	if !q.event.Kind.orderly() {
+	if !q.event.Kind.orderly() { // The nodes must be fenced. To the scheduler, all such events are the same.
 		departure.Kind = NodeLoss
 		for _, n := range gone {
 			q.checkFencing(&a, n, left)
@@ -116,7 +117,9 @@ func (q question) nobodyLeft() string {
 	return "no member would be left"
 }
 
-// loseHost is lose for the guests of a host. It allows for guests that can move between hosts.
+// loseHost is lose for the guests of a host, of which there is at least one. The first stands for the hypervisor of
+// all. Roaming guests of z/VM are assumed to run on different members of their SSI cluster, so that the host takes
+// only one of them with it. For other hypervisors, and for a guest that fails to report its member, roaming is a gap.
 func (q question) loseHost(guests group) (a Answer) {
 	for _, n := range q.members() {
 		switch {
@@ -151,7 +154,7 @@ func (q question) cut(side group) Answer {
 	for _, spares := range []bool{false, true} {
 		q.sparesArbiter = spares // q is a copy, so the caller does not see this.
 		for _, winner := range q.winners(side, q.others(side)) {
-			if !seen[winner[0].Name] {
+			if !seen[winner[0].Name] { // A side is never empty, so its first node identifies it.
 				seen[winner[0].Name] = true
 				outcomes = append(outcomes, q.lose(q.others(winner)))
 			}
@@ -163,7 +166,7 @@ func (q question) cut(side group) Answer {
 }
 
 // worst returns the first outcome without quorum, or else the first with a gap, or else the first with the conditions
-// of all.
+// of all. There must be at least one outcome.
 func worst(outcomes []Answer) Answer {
 	a := outcomes[0]
 	for _, o := range outcomes[1:] {
