@@ -2,6 +2,9 @@
 // cluster/status answer with: the cluster, its nodes and its services, as luci
 // reads it. Each node makes its own view (View) and tells the others; Merge makes
 // one of them all.
+//
+// luci is the web console, and ricci its agent on each node. "The original" is Red Hat's modclusterd, whose formats
+// this package keeps.
 package modclusterd
 
 import (
@@ -29,7 +32,7 @@ const (
 	MaxNodes   = 32
 )
 
-// generation is the original's attribute cluster_version on RHEL 6.
+// generation is the value of the attribute cluster_version. The original sends it on RHEL 6.
 const generation = "6"
 
 // Cluster is the cluster as one node sees it, or the merged view of all nodes.
@@ -107,7 +110,7 @@ func View(f Facts) *Cluster {
 		c.Nodes = append(c.Nodes, x)
 	}
 	c.Votes = status.Votes(f.Conf, st)
-	c.Quorum = f.Conf.Quorum(c.Votes)
+	c.Quorum = f.Conf.Quorum(c.Votes) // Quorum rises if more votes are present than expected.
 	for _, n := range f.Conf.Outline().Tree {
 		c.Services = append(c.Services, service(f.Now, st, n))
 	}
@@ -137,7 +140,7 @@ func service(now time.Time, st *api.Status, n *resource.Node) Service {
 // from that node itself. Views of another cluster are ignored.
 func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
 	best := own
-	for _, n := range own.Nodes { // in the same order on every node
+	for _, n := range own.Nodes { // Unlike the map, this gives a fixed order for ties.
 		o := others[n.Name]
 		if o == nil || o.Name != own.Name {
 			continue
@@ -149,6 +152,7 @@ func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
 	all := *best
 	all.Nodes = make([]Node, len(best.Nodes))
 	for i, n := range best.Nodes {
+		// A node that has sent a view is up, and that view has its own entry.
 		if o := others[n.Name]; o != nil && o.Name == own.Name {
 			n.Online = true
 			for _, self := range o.Nodes {
@@ -159,6 +163,7 @@ func Merge(own *Cluster, others map[string]*Cluster) *Cluster {
 				}
 			}
 		}
+		// In this node's view, only the entry of this node has an uptime.
 		for _, self := range own.Nodes {
 			if self.Name == n.Name && self.Uptime > 0 {
 				n.Uptime, n.Online = self.Uptime, true
@@ -203,7 +208,7 @@ func (c *Cluster) Element() *xmldoc.Element {
 	return e
 }
 
-// Parse reads the document. What is missing or no number is 0.
+// Parse reads a document that Element has made. A number that is missing or invalid reads as 0.
 func Parse(e *xmldoc.Element) *Cluster {
 	number := func(e *xmldoc.Element, name string) int {
 		n, _ := strconv.ParseUint(e.Get(name), 10, 31)

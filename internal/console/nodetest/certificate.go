@@ -19,7 +19,8 @@ type Issued struct {
 	CertPEM, KeyPEM string
 }
 
-// Issue makes a certificate for a name. Without a signer it signs itself.
+// Issue makes a certificate for a name, which is valid for the 20 years up to end. With authority, it may sign others.
+// With a nil signer it signs itself. Issue is for tests, and panics on an error.
 func Issue(name string, authority bool, end time.Time, signer *tls.Certificate) Issued {
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, DNSNames: []string{name},
@@ -29,11 +30,11 @@ func Issue(name string, authority bool, end time.Time, signer *tls.Certificate) 
 		signer = &tls.Certificate{Leaf: c, PrivateKey: key}
 	}
 	der := must(x509.CreateCertificate(rand.Reader, c, signer.Leaf, &key.PublicKey, signer.PrivateKey))
-	out := Issued{CertPEM: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
-		KeyPEM: string(
-			pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}))}
-	out.Certificate = must(tls.X509KeyPair([]byte(out.CertPEM), []byte(out.KeyPEM)))
-	return out
+	keyDER := must(x509.MarshalPKCS8PrivateKey(key))
+	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})
+	pair := must(tls.X509KeyPair(certPEM, keyPEM))
+	return Issued{Certificate: pair, CertPEM: string(certPEM), KeyPEM: string(keyPEM)}
 }
 
 func must[T any](v T, err error) T {

@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file gives tests of the consoles a node that is hostile, broken or of an old release.
+
 package nodetest
 
 import (
@@ -34,6 +36,7 @@ func (l liar) Call(ctx context.Context, r rpc.Request, progress func(string)) (r
 	if reply := l.lie(r); reply != nil {
 		return *reply, nil
 	}
+	// Without a node, an empty table answers that there is no such operation.
 	return cmp.Or(l.truth, rpc.Endpoint(rpc.Table{})).Call(ctx, r, progress)
 }
 
@@ -41,14 +44,17 @@ func (l liar) Call(ctx context.Context, r rpc.Request, progress func(string)) (r
 func (n *Node) Tell(lie Lie) {
 	n.t.Helper()
 	socket := n.Root + api.NodeAPI.Socket()
-	check(n.t, os.Rename(socket, socket+"2"))
+	// Move the real socket aside, and listen in its place.
+	realSocket := socket + "2"
+	check(n.t, os.Rename(socket, realSocket))
 	l, err := net.Listen("unix", socket)
 	check(n.t, err)
-	worker := rpc.Dialer(func(context.Context) (net.Conn, error) { return net.Dial("unix", socket+"2") })
+	worker := rpc.Dialer(func(context.Context) (net.Conn, error) { return net.Dial("unix", realSocket) })
 	serve(n.t, l, func(conn net.Conn) { peer.Serve(n.t.Context(), conn, rpc.Handler(liar{lie, worker})) })
 }
 
-// Age makes the node one of a release that has no operations for consoles. There is no build of such a release.
+// Age makes the node act like an old release, which refuses all operations that a console calls. That has to be
+// simulated, because there is no build of such a release.
 func (n *Node) Age() {
 	n.t.Helper()
 	n.Tell(func(r rpc.Request) *rpc.Reply {
@@ -60,7 +66,7 @@ func (n *Node) Age() {
 }
 
 // Attacker starts a server that poses as a node of a cluster, and trusts every client. It answers XML with batch, and
-// the API with lie. If that is nil, it has no API, like the ricci of RHEL 6.
+// the API with lie. If lie is nil, it has no API, like the ricci of RHEL 6.
 func Attacker(
 	t testing.TB, config *tls.Config, cluster string, batch func(*ricci.Request) ricci.Module, lie Lie,
 ) net.Addr {
@@ -78,13 +84,14 @@ func Attacker(
 			peer.Serve(t.Context(), conn, rpc.Handler(liar{lie: lie}))
 			return
 		}
+		// The server speaks first, so the first answer is only the greeting.
 		a := ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n1", Cluster: cluster}}
 		for c := ricci.NewConn(conn); c.Send(a.Element()) == nil; {
 			e, err := c.Receive(ricci.MaxMessage)
 			if err != nil {
 				return
 			}
-			r, _ := ricci.ParseRequest(e)
+			r, _ := ricci.ParseRequest(e) // r is never nil, and an attacker answers an invalid request too.
 			a.Batch = &ricci.Batch{ID: 1, Modules: []ricci.Module{batch(r)}}
 		}
 	})

@@ -1,8 +1,8 @@
 //go:build linux
 
 // Package nodetest runs nodes for tests of what talks to ricci. A node is a folder in
-// which the real binary runs: both halves of ricci, and fenced and rgmanager on the
-// embedded engine. It needs Linux, but no privileges.
+// which the real binary runs: both halves of ricci (the listener and the worker), and fenced
+// and rgmanager on the embedded engine, which replaces corosync. It needs Linux, but no privileges.
 //
 // Only systemctl, systemd-run, journalctl, unix_chkpwd and the package manager are stand-ins.
 // Resource agents are real and act on this machine, so a cluster that runs must have
@@ -47,7 +47,9 @@ const (
 //go:embed standins.sh
 var standIns string
 
-// script is an init script that only notes that it runs.
+// script is an init script that only notes that it runs. It keeps its state in files /run/NAME.*: "on" exists while it
+// is started, and "calls" lists its starts and stops. A test creates "held" to make a stop wait, and "stuck" to make
+// it fail.
 const script = `#!/bin/sh
 state=$HAOBOX_ROOT/run/${0##*/}
 case $1 in
@@ -95,14 +97,15 @@ func New(t testing.TB) *Network {
 	}
 	stopHub, err := localbus.Host(w.dir+"/bus", localbus.DefaultToken)
 	check(t, err)
-	// At the end of its input, the guard kills all that has HAOBOX_STORY=dir.
+	// The guard kills all processes with HAOBOX_STORY=dir in their environment when its standard input closes, which
+	// also happens if the test is killed. The file .story marks the folder as one that it may remove.
 	guard := &exec.Cmd{Path: w.binary, Args: []string{"haobox", "demo", "guard", w.dir}}
-	leash, err := guard.StdinPipe()
+	guardInput, err := guard.StdinPipe()
 	check(t, err)
 	check(t, guard.Start())
 	t.Cleanup(func() {
-		leash.Close()
-		_ = guard.Wait() // It fails if a last line of a log gets in its way.
+		guardInput.Close()
+		_ = guard.Wait() // It fails if a dying process still writes its log into the folder.
 		stopHub()
 	})
 	return w
@@ -137,13 +140,13 @@ func (w *Network) StartZVM(account string, guests ...string) *ZVM {
 	return z
 }
 
-// Logon has a guest run. A member whose guest is logged off fails the proof of fencing.
+// Logon logs a guest on. A member whose guest is logged off fails the test that it can be fenced.
 func (z *ZVM) Logon(guest string) {
 	w := z.network
 	w.t.Helper()
-	check(w.t,
-		(&exec.Cmd{Path: w.binary,
-			Args: []string{"smapid", "ctl", "--control", w.dir + "/zvm.sock", "guest", guest, "on"}}).Run())
+	args := []string{"smapid", "ctl", "--control", w.dir + "/zvm.sock", "guest", guest, "on"}
+	cmd := &exec.Cmd{Path: w.binary, Args: args}
+	check(w.t, cmd.Run())
 }
 
 // Logoffs returns the guests that were logged off, in their order.
@@ -165,8 +168,8 @@ type Node struct {
 	listener, worker *exec.Cmd
 }
 
-// Address returns a loopback address that nobody else uses. ccs knows only one port
-// for ricci, so each node needs one.
+// Address returns a random loopback address, which is very unlikely to be in use. ccs knows
+// only one port for ricci, so each node needs an address of its own.
 func Address() string {
 	return fmt.Sprintf("127.%d.%d.%d", 32+rand.IntN(200), rand.IntN(256), 1+rand.IntN(254))
 }
@@ -281,6 +284,7 @@ func (n *Node) Crash() {
 	n.t.Helper()
 	n.StopListener()
 	for _, name := range []string{"fenced", "rgmanager"} {
+		// The stand-in for systemctl writes the PID into this file.
 		pid, err := strconv.Atoi(strings.TrimSpace(n.Read("/run/" + name + ".job")))
 		if err == nil { // rgmanager may have ended with fenced.
 			_ = syscall.Kill(pid, syscall.SIGKILL)
@@ -316,7 +320,7 @@ func (n *Node) Write(name, text string) {
 func (n *Node) Asked() string {
 	var lines strings.Builder
 	for line := range strings.Lines(n.Read("/ricci.err")) {
-		if strings.HasPrefix(line, "127.") {
+		if strings.HasPrefix(line, "127.") { // Such a line begins with the client's address.
 			lines.WriteString(line)
 		}
 	}
@@ -344,35 +348,44 @@ func (n *Node) Unjam(script string) { check(n.t, os.Remove(n.Root+"/run/"+script
 // change each new connection's requests to ricci's worker, and its answers.
 func (n *Node) Tamper(request, answer func(*xmldoc.Element)) {
 	n.t.Helper()
+	// The worker's socket is moved aside, and a relay takes its place.
 	socket := n.Root + workerSocket
 	check(n.t, os.Rename(socket, socket+"2"))
 	l, err := net.Listen("unix", socket)
 	check(n.t, err)
 	var all sync.WaitGroup
 	n.t.Cleanup(func() { l.Close(); all.Wait() })
-	relay := func(from, to net.Conn, change func(*xmldoc.Element)) {
-		defer to.Close()
-		defer context.AfterFunc(n.t.Context(), func() { from.Close() })()
-		for in := ricci.NewConn(from); ; {
-			e, err := in.Receive(ricci.MaxMessage)
+	all.Go(func() {
+		for {
+			listener, err := l.Accept() // The client of this socket is ricci's listener.
 			if err != nil {
 				return
 			}
-			change(e)
-			if ricci.NewConn(to).Send(e) != nil {
-				return
-			}
-		}
-	}
-	all.Go(func() {
-		for listener, err := l.Accept(); err == nil; listener, err = l.Accept() {
 			worker, err := net.Dial("unix", socket+"2")
 			if err != nil {
 				listener.Close()
 				continue
 			}
-			all.Go(func() { relay(listener, worker, request) })
-			all.Go(func() { relay(worker, listener, answer) })
+			all.Go(func() { n.relay(listener, worker, request) })
+			all.Go(func() { n.relay(worker, listener, answer) })
 		}
 	})
+}
+
+// relay passes each message through change and on, until a connection fails or the test ends.
+func (n *Node) relay(from, to net.Conn, change func(*xmldoc.Element)) {
+	defer to.Close()
+	stop := context.AfterFunc(n.t.Context(), func() { from.Close() })
+	defer stop()
+	in := ricci.NewConn(from)
+	for {
+		e, err := in.Receive(ricci.MaxMessage)
+		if err != nil {
+			return
+		}
+		change(e)
+		if ricci.NewConn(to).Send(e) != nil {
+			return
+		}
+	}
 }

@@ -1,5 +1,5 @@
-// Package remote is a cluster as luci's API offers it, for "haobox --server". It needs nothing of a node, and builds
-// on all systems.
+// Package remote is the client of "haobox --server". It reaches a cluster through the API of luci, the web console. It
+// does not have to run on a node, and builds on all systems.
 package remote
 
 import (
@@ -27,7 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/util/webproxy"
 )
 
-// These limits are ours.
+// These limits are our choice.
 const (
 	// connectLimit bounds the connection, and again the handshake.
 	connectLimit = 15 * time.Second
@@ -45,7 +45,7 @@ type Options struct {
 	URL   string
 	Token string
 	// Fingerprint is the SHA-256 of luci's certificate in hexadecimal. CA has the authorities to trust, as PEM.
-	// Without both, the system's authorities count.
+	// At most one may be set. With neither, the system's authorities count.
 	Fingerprint string
 	CA          []byte
 	// Cluster may be "" if the user sees only one.
@@ -75,15 +75,16 @@ func New(o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	way := &http.Transport{
+	transport := &http.Transport{
 		DialContext:     (&net.Dialer{Timeout: connectLimit}).DialContext,
 		TLSClientConfig: config, TLSHandshakeTimeout: connectLimit,
-		// luci closes a connection that is idle for 30 s, and a POST is never sent twice.
+		// luci closes a connection that is idle for 30 s. Drop it earlier, because a POST that meets a closed one is
+		// not sent again.
 		IdleConnTimeout: connectLimit,
 	}
-	webproxy.FollowEnvironment(way)
+	webproxy.FollowEnvironment(transport)
 	return &Cluster{Name: o.Cluster, base: base, token: o.Token, web: &http.Client{
-		Transport:     way,
+		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil
 }
@@ -130,6 +131,7 @@ func tlsConfig(o Options) (*tls.Config, error) {
 		}
 		config.InsecureSkipVerify = true // VerifyConnection takes its place.
 		config.VerifyConnection = func(s tls.ConnectionState) error {
+			// On a client, crypto/tls guarantees at least one certificate. The first is the server's own.
 			if got := sha256.Sum256(s.PeerCertificates[0].Raw); !bytes.Equal(got[:], want) {
 				return &tls.CertificateVerificationError{
 					UnverifiedCertificates: s.PeerCertificates, Err: errors.New("it is not the one that you gave"),
@@ -191,7 +193,7 @@ func get[Out any](ctx context.Context, c *Cluster, path string) (out Out, err er
 	return out, nil
 }
 
-// Call implements rpc.Endpoint. luci names the user itself.
+// Call implements rpc.Endpoint. It sends no user name, because luci takes that from the token.
 func (c *Cluster) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	options := url.Values{"yes": {strconv.FormatBool(r.Yes)}, "confirmed": r.Confirmed, "call": {r.Call}}
 	path := "/clusters/" + url.PathEscape(c.Name) + "/" + url.PathEscape(r.Operation) + "?" + options.Encode()
@@ -210,6 +212,7 @@ func (c *Cluster) Call(ctx context.Context, r rpc.Request, progress func(string)
 				return err
 			}
 		}
+		// each ends the loop with an error when it gets the reply, so this response has ended without one.
 		return c.explain(http.MethodPost, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 	})
 }
@@ -239,7 +242,8 @@ func (c *Cluster) send(ctx context.Context, method, path, accept string, body []
 	return nil, refusal
 }
 
-// explain puts the error of a connection into words.
+// explain puts the error of a connection into words. It marks the error as rpc.Unreachable only if the request cannot
+// have changed anything.
 func (c *Cluster) explain(method string, err error) error {
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("no token was sent to %s, because its certificate is not trusted: %w; if luci prints "+

@@ -1,3 +1,6 @@
+// This file has the batch, in which a client gives ricci work, and its XML form. The protocol is that of RHEL 6. Our
+// additions have names that begin with "haobox_".
+
 package ricci
 
 import (
@@ -55,7 +58,8 @@ type Module struct {
 
 // Call is the call of a function of a module.
 type Call struct {
-	API, Sequence string // "" is 1.0, and 1
+	// API is the version of the module's interface, and Sequence identifies the call. They default to "1.0" and "1".
+	API, Sequence string
 	Function      string
 	Vars          Vars
 }
@@ -95,8 +99,8 @@ const (
 // ErrNoConfig is the error with CodeNoConfig.
 var ErrNoConfig = errors.New("this node has no cluster.conf")
 
-// NoFunction begins the APIError for a function that the node does not have. Such an answer has no variables, and so
-// these words are its code.
+// NoFunction begins the APIError for a function that the node does not have. Such an answer cannot carry an
+// ErrorCode, so clients recognize it by these words.
 const NoFunction = "there is no function"
 
 // FunctionError is a function of a module that failed.
@@ -134,7 +138,7 @@ func (r *Response) Err() error {
 }
 
 // Response returns the last answer of a batch that has ended, or the reason why
-// the batch failed.
+// the batch failed. b may be nil. A successful batch without any answer gives one that only says "success".
 func (b *Batch) Response() (*Response, error) {
 	if b == nil {
 		return nil, BatchMissing
@@ -161,7 +165,7 @@ func (b *Batch) Response() (*Response, error) {
 	return last, nil
 }
 
-// Element is the batch as it is sent and stored.
+// Element returns the batch as it is sent and stored. A client's new batch has no ID yet, and so gets no statuses.
 func (b *Batch) Element() *xmldoc.Element {
 	e := xmldoc.NewElement("batch")
 	if b.ID != 0 {

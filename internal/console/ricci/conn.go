@@ -53,24 +53,25 @@ func (c *Conn) Send(e *xmldoc.Element) error {
 // Receive reads the next document, of at most limit bytes, and returns its root.
 // The error is io.EOF if the peer ended the connection between two documents.
 func (c *Conn) Receive(limit int) (*xmldoc.Element, error) {
+	// Skip the white space after the last document, so that the end of the connection here is a plain io.EOF.
 	for {
 		b, err := c.r.ReadByte()
 		if err != nil {
 			return nil, err
 		}
 		if !strings.ContainsRune(" \t\r\n", rune(b)) {
-			_ = c.r.UnreadByte()
+			_ = c.r.UnreadByte() // It cannot fail right after ReadByte.
 			break
 		}
 	}
-	text := &message{r: c.r, limit: limit}
-	if err := text.read(); err != nil {
+	msg := &message{r: c.r, limit: limit}
+	if err := msg.read(); err != nil {
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}
 		return nil, fmt.Errorf("read a message: %w", err)
 	}
-	doc, err := xmldoc.Parse("message", text.text)
+	doc, err := xmldoc.Parse("message", msg.text)
 	if err != nil {
 		return nil, err
 	}
@@ -103,9 +104,9 @@ func (c *Conn) Do(r *Request) (*Answer, error) {
 // bytes from an io.ByteReader.
 type message struct {
 	r     *bufio.Reader
-	text  []byte
-	limit int
-	marks int
+	text  []byte // what has been read
+	limit int    // the most bytes that text may have
+	marks int    // counts toward maxMarks
 }
 
 func (m *message) ReadByte() (byte, error) {
@@ -126,14 +127,16 @@ func (m *message) ReadByte() (byte, error) {
 	return b, err
 }
 
-func (m *message) Read([]byte) (int, error) { return 0, errors.ErrUnsupported } // not called
+// Read exists only because xml.NewDecoder takes an io.Reader. The decoder calls ReadByte instead.
+func (m *message) Read([]byte) (int, error) { return 0, errors.ErrUnsupported }
 
+// read collects the bytes up to the end of the root element in m.text, and checks the limits. It builds no tree.
 func (m *message) read() error {
 	dec := xml.NewDecoder(m)
 	for depth, elements := 0, 0; ; {
 		token, err := dec.RawToken()
 		if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {
-			syntax.Msg = xmldoc.Fault(syntax)
+			syntax.Msg = xmldoc.Fault(syntax) // This drops quoted input, which may be part of a password.
 		}
 		if err != nil {
 			return err

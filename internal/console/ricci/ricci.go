@@ -38,12 +38,12 @@ const (
 	BatchReport    = "batch_report"
 )
 
-// Replaces is a haobox extension of cluster/set_cluster.conf that names the version
-// to replace. If the node has a different version, nothing is written.
+// Replaces is a variable that haobox adds to the function set_cluster.conf. It names the version to replace. If the
+// node has a different version, nothing is written.
 const Replaces = "replaces"
 
-// KeepNewer is another one, a boolean: nothing is written if the node has a higher
-// version for the same cluster. The sender may have been away, and have an old file.
+// KeepNewer is a boolean that haobox adds to set_cluster.conf: nothing is written if the node has a higher version for
+// the same cluster. The sender may have been away, and have an old file.
 const KeepNewer = "keep_newer"
 
 // Force is a boolean of set_cluster_version and of set_cluster.conf: the file comes into force whatever the preflight
@@ -70,15 +70,15 @@ const (
 	BatchUnknown           Code = 12 // also a batch whose end was reported before
 	ModuleMissing          Code = 13
 	ModuleFailure          Code = 14
-	// OtherCluster and OtherOrigin are haobox's own: see Request.
+	// OtherCluster and OtherOrigin are haobox's own. They say that Request.Cluster or Request.Origin does not fit.
 	OtherCluster Code = 20
 	OtherOrigin  Code = 21
 )
 
-// TooManyGuesses is a Code of haobox: the password was not checked.
+// TooManyGuesses is a Code of haobox. After too many wrong passwords, this one was not checked.
 const TooManyGuesses Code = 29
 
-// Error is the text of a code other than OK.
+// Error returns the text of a code other than OK. In these texts, "it" is the server.
 func (c Code) Error() string {
 	switch c {
 	case VersionMissing, VersionUnsupported:
@@ -114,8 +114,8 @@ type Hello struct {
 	Hostname      string
 	// Cluster and Alias are from cluster.conf, "" without one.
 	Cluster, Alias string
-	// OS names the system as luci expects it; RealOS as it is. Only haobox
-	// sends the latter.
+	// OS is the name of the operating system that luci, the web console, expects. RealOS is the true name, which only
+	// haobox sends.
 	OS, RealOS string
 	XenHost    bool
 }
@@ -123,11 +123,13 @@ type Hello struct {
 // Element is the greeting.
 func (h *Hello) Element() *xmldoc.Element {
 	e := xmldoc.NewElement("ricci", "version", Version, "authenticated", strconv.FormatBool(h.Authenticated))
-	if h.Hostname != "" {
-		for _, a := range [][2]string{{"hostname", h.Hostname}, {"clustername", h.Cluster}, {"clusteralias", h.Alias},
-			{"os", h.OS}, {"haobox_os", h.RealOS}, {"xen_host", strconv.FormatBool(h.XenHost)}} {
-			e.SetAttr(a[0], a[1])
-		}
+	if h.Hostname != "" { // It is empty for a client that has not authenticated.
+		e.SetAttr("hostname", h.Hostname)
+		e.SetAttr("clustername", h.Cluster)
+		e.SetAttr("clusteralias", h.Alias)
+		e.SetAttr("os", h.OS)
+		e.SetAttr("haobox_os", h.RealOS)
+		e.SetAttr("xen_host", strconv.FormatBool(h.XenHost))
 	}
 	return e
 }
@@ -174,9 +176,10 @@ func (r *Request) Element() *xmldoc.Element {
 // ParseRequest reads a request, whose element is named "ricci". It does not
 // know which functions there are.
 func ParseRequest(e *xmldoc.Element) (*Request, Code) {
-	r := &Request{Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true",
-		Origin:  e.Get("haobox_origin"),
-		Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user")}
+	r := &Request{
+		Function: e.Get("function"), Password: e.Get("password"), Async: e.Get("async") == "true",
+		Origin: e.Get("haobox_origin"), Cluster: e.Get("haobox_cluster"), User: e.Get("haobox_user"),
+	}
 	switch {
 	case e.Get("version") != Version:
 		return r, VersionMissing

@@ -1,3 +1,6 @@
+// This file has the typed values of ricci's XML protocol. A request calls a function of a module, and each argument
+// and result is an element such as <var name="NAME" type="int" value="3"/>.
+
 package ricci
 
 import (
@@ -10,37 +13,38 @@ import (
 type Var struct {
 	Name string
 	// Type is "string", "int", "boolean", "xml", "list_str", "list_int",
-	// "list_xml", "string_select" or "int_select".
+	// "list_xml", "string_select" or "int_select". The last two are read like "string" and "int".
 	Type string
-	// Value is for types of one value, List for list_str and list_int, Elements
-	// for xml, which has one, and list_xml.
-	Value    string
-	List     []string
+	// Value holds a string, a number or a boolean.
+	Value string
+	// List holds the entries of list_str and list_int.
+	List []string
+	// Elements holds the one element of xml, or those of list_xml.
 	Elements []*xmldoc.Element
 }
 
-// String is a text.
+// String returns a variable of the type string.
 func String(name, value string) Var { return Var{Name: name, Type: "string", Value: value} }
 
-// Int is a number.
+// Int returns a variable of the type int.
 func Int(name string, value int) Var {
 	return Var{Name: name, Type: "int", Value: strconv.Itoa(value)}
 }
 
-// Bool is a boolean.
+// Bool returns a variable of the type boolean.
 func Bool(name string, value bool) Var {
 	return Var{Name: name, Type: "boolean", Value: strconv.FormatBool(value)}
 }
 
-// Strings is a list of texts.
+// Strings returns a variable of the type list_str.
 func Strings(name string, list ...string) Var { return Var{Name: name, Type: "list_str", List: list} }
 
-// XML is an element.
+// XML returns a variable of the type xml.
 func XML(name string, e *xmldoc.Element) Var {
 	return Var{Name: name, Type: "xml", Elements: []*xmldoc.Element{e}}
 }
 
-// Elements is a list of elements.
+// Elements returns a variable of the type list_xml.
 func Elements(name string, list ...*xmldoc.Element) Var {
 	return Var{Name: name, Type: "list_xml", Elements: list}
 }
@@ -109,6 +113,7 @@ func (v Vars) Elements(name string) []*xmldoc.Element {
 	return nil
 }
 
+// appendTo adds a <var> to e for each variable.
 func (v Vars) appendTo(e *xmldoc.Element) {
 	for _, x := range v {
 		ve := e.Append(xmldoc.NewElement("var", "mutable", "false", "name", x.Name, "type", x.Type))

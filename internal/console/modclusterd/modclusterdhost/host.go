@@ -2,7 +2,7 @@
 
 // Package modclusterdhost runs modclusterd on a real machine: it answers the clients on this node, and
 // exchanges views with the other nodes. It faces the network, so it has no privileges, and learns about its own node
-// only from ricci's worker.
+// only from the worker of ricci, the agent through which consoles manage a node.
 package modclusterdhost
 
 import (
@@ -40,6 +40,7 @@ type Options struct {
 func Run(ctx context.Context, env platform.Env, args []string, o Options) error {
 	m := newMonitor(env)
 	m.Options = o
+	// Detach starts this program again. In that second process, detached is true, and ready lets the first one exit.
 	detached, ready := proc.Detached()
 	inBackground := detached || env.Getenv("NOTIFY_SOCKET") != "" // systemd sets that variable.
 	if !m.Foreground && !inBackground {
@@ -58,8 +59,8 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 		return exit.Errorf(1, `modclusterd: become the user %s: %w; "systemd-sysusers haobox.conf" creates that user`,
 			modclusterd.User, err)
 	}
-	signal.Ignore(syscall.SIGHUP) // there is nothing to read again
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	signal.Ignore(syscall.SIGHUP)               // there is nothing to read again
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady) // Without systemd, it does nothing.
 	ready()
 	m.run(ctx, local)
 	return nil
@@ -68,7 +69,8 @@ func Run(ctx context.Context, env platform.Env, args []string, o Options) error 
 // localListener returns the socket that systemd has opened, see sd_listen_fds(3), or else opens it.
 func localListener(ctx context.Context, env platform.Env) (net.Listener, error) {
 	if env.Getenv("LISTEN_PID") == strconv.Itoa(os.Getpid()) {
-		f := os.NewFile(3, api.ModclusterdSocket)
+		const firstListenFD = 3 // SD_LISTEN_FDS_START
+		f := os.NewFile(firstListenFD, api.ModclusterdSocket)
 		defer f.Close()
 		return net.FileListener(f)
 	}
@@ -77,11 +79,12 @@ func localListener(ctx context.Context, env platform.Env) (net.Listener, error) 
 	}
 	at := transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(api.ModclusterdSocket)}
 	var l net.Listener
+	// If /run is full, Use frees some reserved space there and tries again.
 	err := reserve.Use(env.FS, func() (err error) { l, err = transport.Listen(ctx, at, nil); return err })
 	return l, err
 }
 
-// leaveRoot is for a start by hand.
+// leaveRoot switches to the daemon's own user if the process is root, as it is after a start by hand.
 func leaveRoot(ctx context.Context, env platform.Env) error {
 	if os.Geteuid() != 0 {
 		return nil
@@ -103,7 +106,8 @@ func (m *monitor) log(level slog.Level, text string) {
 	}
 }
 
-// logFailure logs what is normal while a node is down, and what strangers can cause.
+// logFailure logs a failed connection, but only with Debug. Such failures are normal while a node is down, and anybody
+// on the network can cause them.
 func (m *monitor) logFailure(peer any, err error) {
 	if m.Debug {
 		m.log(slog.LevelInfo, fmt.Sprintf("%v: %v", peer, err))

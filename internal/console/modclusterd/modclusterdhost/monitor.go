@@ -34,7 +34,8 @@ const (
 	acceptPause = 100 * time.Millisecond
 )
 
-// monitor is the daemon.
+// monitor is the daemon modclusterd. It asks ricci's worker for this node's view of the cluster, exchanges views with
+// the other nodes, and gives the merged result to local clients.
 type monitor struct {
 	env platform.Env
 	Options
@@ -44,7 +45,8 @@ type monitor struct {
 	// lastStatus is the status that was reported last. It belongs to the goroutine of run.
 	lastStatus string
 
-	mu       sync.Mutex
+	mu sync.Mutex
+	// received is indexed by the name of the sending node.
 	received map[string]receivedView
 }
 
@@ -74,29 +76,32 @@ func (m *monitor) run(ctx context.Context, local net.Listener) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	all.Go(func() { m.accept(ctx, local, m.client) })
-	var c *peerGroup
+	// peers has the connections to the other nodes. It is nil while there are none, and may be closed even then.
+	var peers *peerGroup
 	watchdog := systemd.OpenWatchdog(m.env.Getenv)
 	for ctx.Err() == nil {
 		watchdog.Feed()
-		b, err := m.fetchNodeInfo(ctx)
+		info, err := m.fetchNodeInfo(ctx)
 		if err != nil {
-			c.close()
-			c = nil
+			// With nothing to report, this node falls silent for the others.
+			peers.close()
+			peers = nil
 			m.reportStatus(slog.LevelWarn,
 				fmt.Sprintf("cannot read the state of this node: %v; is haobox-ricci-worker.service running?", err))
 		} else {
-			c = m.broadcast(ctx, c, b)
+			peers = m.broadcast(ctx, peers, info)
 		}
 		_ = m.env.Clock.Sleep(ctx, modclusterd.SendInterval)
 	}
-	c.close()
+	peers.close()
 }
 
 // accept serves the connections of l until ctx ends. It then closes them, and l.
 func (m *monitor) accept(ctx context.Context, l net.Listener, serve func(context.Context, net.Conn)) {
 	var all sync.WaitGroup
 	defer all.Wait()
-	defer l.Close() // waits for the Close below, so the port is free afterwards
+	// The second Close interrupts Accept. It runs in another goroutine, and may not have begun when the loop ends.
+	defer l.Close()
 	context.AfterFunc(ctx, func() { l.Close() })
 	for ctx.Err() == nil {
 		conn, err := l.Accept()
@@ -113,7 +118,7 @@ func (m *monitor) accept(ctx context.Context, l net.Listener, serve func(context
 }
 
 // fetchNodeInfo asks ricci's worker what this node sees.
-func (m *monitor) fetchNodeInfo(ctx context.Context) (b *modclusterd.NodeInfo, err error) {
+func (m *monitor) fetchNodeInfo(ctx context.Context) (info *modclusterd.NodeInfo, err error) {
 	at := transport.Endpoint{Scheme: transport.Unix, Host: m.env.FS.Path(modclusterd.NodeInfoSocket)}
 	conn, err := (&transport.Dialer{Endpoint: at, Clock: m.env.Clock}).Dial(ctx)
 	if err != nil {
@@ -121,8 +126,8 @@ func (m *monitor) fetchNodeInfo(ctx context.Context) (b *modclusterd.NodeInfo, e
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(m.env.Clock.Now().Add(nodeInfoLimit))
-	b = new(modclusterd.NodeInfo)
-	return b, json.NewDecoder(conn).Decode(b)
+	info = new(modclusterd.NodeInfo)
+	return info, json.NewDecoder(conn).Decode(info)
 }
 
 // others returns the views of the nodes that have sent one within SilenceLimit.
@@ -130,16 +135,16 @@ func (m *monitor) others() map[string]*modclusterd.Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	all := map[string]*modclusterd.Cluster{}
-	for name, h := range m.received {
-		if m.env.Clock.Now().Sub(h.at) < modclusterd.SilenceLimit {
-			all[name] = h.view
+	for name, last := range m.received {
+		if m.env.Clock.Now().Sub(last.at) < modclusterd.SilenceLimit {
+			all[name] = last.view
 		}
 	}
 	return all
 }
 
-// client answers "GET" with the document. It ends the connection after anything else, and
-// if the state of this node is unknown.
+// client serves a local client. It answers each "GET" with the merged views of all nodes, as XML. It ends the
+// connection after anything else, and if the state of this node is unknown.
 func (m *monitor) client(ctx context.Context, conn net.Conn) {
 	for {
 		_ = conn.SetDeadline(m.env.Clock.Now().Add(clientLimit))
@@ -153,11 +158,12 @@ func (m *monitor) client(ctx context.Context, conn net.Conn) {
 		if _, err := io.ReadFull(conn, word[1:]); err != nil || string(word[:]) != "GET" {
 			return
 		}
-		b, err := m.fetchNodeInfo(ctx)
+		info, err := m.fetchNodeInfo(ctx)
 		if err != nil {
 			return
 		}
-		if _, err := conn.Write(xmldoc.New("", modclusterd.Merge(&b.View, m.others()).Element()).Bytes()); err != nil {
+		merged := modclusterd.Merge(&info.View, m.others())
+		if _, err := conn.Write(xmldoc.New("", merged.Element()).Bytes()); err != nil {
 			return
 		}
 	}

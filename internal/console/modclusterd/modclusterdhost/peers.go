@@ -44,52 +44,57 @@ type peerGroup struct {
 	addresses map[string][]netip.Addr
 }
 
-// broadcast tells the other nodes what this one sees. It returns the group for the next time, which may be nil.
-func (m *monitor) broadcast(ctx context.Context, c *peerGroup, b *modclusterd.NodeInfo) *peerGroup {
+// broadcast tells the other nodes what this one sees. group is the result of the previous call, or nil. It returns the
+// group for the next call, which is nil if this node cannot listen. The caller closes the last one.
+func (m *monitor) broadcast(ctx context.Context, group *peerGroup, info *modclusterd.NodeInfo) *peerGroup {
 	var others []string
-	for _, n := range b.View.Nodes[:min(len(b.View.Nodes), modclusterd.MaxNodes)] {
-		if n.Name != b.Local {
+	for _, n := range info.View.Nodes[:min(len(info.View.Nodes), modclusterd.MaxNodes)] {
+		if n.Name != info.Local {
 			others = append(others, n.Name)
 		}
 	}
-	if of := fmt.Sprintf("%x %q %q", b.Seed, b.Local, others); c == nil || c.identity != of {
-		c.close()
-		c = &peerGroup{m: m, identity: of, outbox: map[string]chan []byte{}, addresses: map[string][]netip.Addr{}}
-		if err := c.open(ctx, b, others); err != nil {
+	identity := fmt.Sprintf("%x %q %q", info.Seed, info.Local, others)
+	if group == nil || group.identity != identity {
+		group.close()
+		group = &peerGroup{
+			m: m, identity: identity, outbox: map[string]chan []byte{}, addresses: map[string][]netip.Addr{},
+		}
+		if err := group.open(ctx, info, others); err != nil {
 			m.reportStatus(slog.LevelWarn, "not listening on the network: "+err.Error())
 			return nil
 		}
-		m.reportStatus(slog.LevelInfo, fmt.Sprintf("listening for the other nodes at %v, port %d", c.own, m.port))
+		m.reportStatus(slog.LevelInfo, fmt.Sprintf("listening for the other nodes at %v, port %d", group.own, m.port))
 	}
-	text := b.View.Message(b.Local)
-	for _, box := range c.outbox {
+	text := info.View.Message(info.Local)
+	for _, box := range group.outbox {
 		select {
 		case box <- text:
-		// The previous message is still waiting. Drop this one, so that a slow node does not delay the others.
-		default:
+		default: // The previous message is still waiting. Drop this one, so that a slow node delays no other.
 		}
 	}
-	return c
+	return group
 }
 
 // open listens at the addresses of this node's name, and nowhere else. One address that works is enough. After an
 // error, nothing is left running, and close must not be called.
-func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []string) (err error) {
+func (c *peerGroup) open(ctx context.Context, info *modclusterd.NodeInfo, others []string) (err error) {
 	switch {
-	case b.Local == "" || len(others) == 0:
+	case info.Local == "" || len(others) == 0:
 		return errors.New("this machine is not one of several nodes in cluster.conf")
-	case b.Seed == nil:
+	case info.Seed == nil:
 		return errors.New("the cluster has no secret key, so nodes cannot prove who they are; " +
 			`create one with "haobox security key"`)
 	}
-	if c.tls, err = b.Seed.TLS(b.Local); err != nil {
+	if c.tls, err = info.Seed.TLS(info.Local); err != nil {
 		return err
 	}
+	// The room has a separate limit for each stage of a connection: not answered yet, answered, and authenticated.
+	// Each limit allows a few connections for every node of the largest cluster.
 	const places = 4 * modclusterd.MaxNodes
 	c.room.Places = gate.Places{Silent: places, Talking: places, Known: places}
 	ctx, c.stop = context.WithCancel(ctx)
-	err = fmt.Errorf("cannot resolve %s", b.Local)
-	for _, a := range c.m.resolve(ctx, b.Local) {
+	err = fmt.Errorf("cannot resolve %s", info.Local) // This stays if there is no address to try.
+	for _, a := range c.m.resolve(ctx, info.Local) {
 		var l net.Listener
 		at := transport.Endpoint{Scheme: transport.TCP, Host: a.String(), Port: uint32(c.m.port)}
 		l, err = transport.Listen(ctx, at, nil)
@@ -105,7 +110,7 @@ func (c *peerGroup) open(ctx context.Context, b *modclusterd.NodeInfo, others []
 	for _, name := range others {
 		c.outbox[name] = make(chan []byte, 1)
 	}
-	for _, name := range others {
+	for _, name := range others { // The senders read the map, so they start only when it is complete.
 		c.all.Go(func() { c.sendTo(ctx, name) })
 	}
 	return nil
@@ -119,7 +124,7 @@ func (c *peerGroup) close() {
 	}
 }
 
-// nodesAt returns the other nodes that have an address.
+// nodesAt returns the other nodes that have the address a. Several nodes may share one.
 func (c *peerGroup) nodesAt(a netip.Addr) (names []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -131,7 +136,8 @@ func (c *peerGroup) nodesAt(a netip.Addr) (names []string) {
 	return names
 }
 
-// receiveFrom listens to another node. Other addresses get not even a handshake.
+// receiveFrom takes another node's messages until the connection fails. A connection from any other address gets no
+// handshake. monitor.accept closes raw afterwards, or when the group ends.
 func (c *peerGroup) receiveFrom(_ context.Context, raw net.Conn) {
 	m, names := c.m, c.nodesAt(gate.Address(raw.RemoteAddr().String()))
 	if names == nil {
@@ -144,7 +150,9 @@ func (c *peerGroup) receiveFrom(_ context.Context, raw net.Conn) {
 	err := conn.Handshake()
 	in := ricci.NewConn(conn)
 	for err == nil {
-		place.Known(names[0]) // The sender has the key, so the room no longer treats it as a stranger.
+		// The sender has the key, so the room no longer treats it as a stranger. names is not empty, and any of them
+		// will do for the room and the log.
+		place.Known(names[0])
 		_ = conn.SetDeadline(m.env.Clock.Now().Add(2 * modclusterd.SilenceLimit))
 		err = m.receive(in, names)
 	}
@@ -199,7 +207,7 @@ func (c *peerGroup) send(ctx context.Context, node string, conn net.Conn, text [
 		}
 	}
 	_ = conn.SetDeadline(c.m.env.Clock.Now().Add(sendLimit))
-	if _, err := conn.Write(text); err != nil { // the handshake comes first
+	if _, err := conn.Write(text); err != nil { // The first write also does the TLS handshake.
 		conn.Close()
 		return nil, err
 	}
@@ -219,12 +227,15 @@ func (c *peerGroup) dial(ctx context.Context, node string) (conn net.Conn, err e
 	}
 	err = errors.New("it has no address that this node can reach")
 	for _, to := range all {
-		if i := slices.IndexFunc(c.own, func(a netip.Addr) bool { return a.Is4() == to.Is4() }); i >= 0 {
-			d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.own[i], 0))}
-			conn, err = d.DialContext(ctx, "tcp", netip.AddrPortFrom(to, c.m.port).String())
-			if err == nil {
-				return tls.Client(conn, c.tls), nil
-			}
+		sameFamily := func(a netip.Addr) bool { return a.Is4() == to.Is4() }
+		i := slices.IndexFunc(c.own, sameFamily)
+		if i < 0 {
+			continue
+		}
+		d := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.own[i], 0))}
+		conn, err = d.DialContext(ctx, "tcp", netip.AddrPortFrom(to, c.m.port).String())
+		if err == nil {
+			return tls.Client(conn, c.tls), nil
 		}
 	}
 	return nil, err

@@ -1,5 +1,6 @@
 // This file is how a Client or a Session calls the node API. A node may be hostile, so the size of its answers and of
 // its progress lines is bounded. A budget (limits.go) says how much memory the result of an operation may take.
+// The "weight" of a reply is an estimate of that memory. A Client limits its concurrent questions with "slots".
 
 package client
 
@@ -79,7 +80,8 @@ func (a sessionAPI) Call(ctx context.Context, r rpc.Request, progress func(strin
 		}
 	}
 	reply, err := a.s.conn.pinned.call(ctx, r, rpc.MaxRequest, progress)
-	if b, named := budgets[r.Operation]; named && err == nil {
+	// Unlike a Client, a Session applies no budget to an operation that is not listed.
+	if b, listed := budgets[r.Operation]; listed && err == nil {
 		return b.fitReply(reply)
 	}
 	return reply, err
@@ -97,15 +99,15 @@ func (e endpoint) call(ctx context.Context, r rpc.Request, size int, progress fu
 	}
 	// Each line of progress restarts the count of bytes, so that a long call is not cut off. Once the lines have used
 	// up maxProgress, the count no longer restarts, and a node that keeps sending runs into the limit.
-	end, left := conn.raw.begin(ctx, size), maxProgress
-	defer func() { end() }()
+	endCount, left := conn.raw.begin(ctx, size), maxProgress
+	defer func() { endCount() }() // The callback replaces endCount, and the newest one must run.
 	reply, err := peer.Over(conn.tls).Call(ctx, r, func(line string) {
 		if line != "" { // A heartbeat is empty.
 			left -= itemSize + len(line)
 		}
 		if left >= 0 {
-			end()
-			end = conn.raw.begin(ctx, size)
+			endCount()
+			endCount = conn.raw.begin(ctx, size)
 		}
 		if left >= 0 && line != "" {
 			progress(shorten(line))

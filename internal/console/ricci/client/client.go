@@ -1,5 +1,6 @@
-// Package client is the one client of ricci. All its connections are made in connection.go. It has two ways to
-// find out who answers, before anything secret is sent:
+// Package client is the one client of ricci, the daemon on each node through which the web console and remote commands
+// manage it. All its connections are made in connection.go. It has two ways to find out who answers, before anything
+// secret is sent:
 //
 //   - A Client is for a console. It has pinned the certificate of one node, and is an endpoint of its API.
 //   - A Dialer is for a command that a person runs. It goes by the cluster's key, by ~/.ccs/known_hosts, or asks.
@@ -72,7 +73,8 @@ type Client struct {
 	Cluster string
 	Dial    DialFunc
 	Clock   platform.Clock
-	// Allowance, if set, is shared with the clients of the cluster's other nodes.
+	// Allowance, if set, limits the memory that answers may take. It is shared with the clients of the cluster's other
+	// nodes.
 	Allowance *Allowance
 
 	once sync.Once
@@ -118,7 +120,7 @@ func (c *Client) endpoint(pinned bool) endpoint {
 	return e
 }
 
-// open connects for XML.
+// open connects for a request of ricci's XML protocol, and checks the cluster that the node names in its greeting.
 func (c *Client) open(ctx context.Context, pinned bool) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetLimit)
 	defer cancel()
@@ -184,6 +186,7 @@ func (c *Client) makeSlots() {
 	c.questions, c.calls = make(chan struct{}, maxCalls), make(chan struct{}, maxCalls)
 }
 
+// do sends a request that may change something, and returns the whole answer.
 func (c *Client) do(ctx context.Context, limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
 	c.once.Do(c.makeSlots)
 	return c.queue(ctx, c.calls, limit, r)
@@ -234,21 +237,22 @@ func inSlot[T any](
 	if err != nil {
 		return none, err
 	}
-	life, isQuestion := ctx, slots != c.calls
+	sendCtx := ctx
+	isQuestion := slots != c.calls
 	if isQuestion || isViewer(ctx) {
-		life = context.WithoutCancel(ctx)
+		sendCtx = context.WithoutCancel(ctx)
 	}
-	var a T
+	var answer T // It is read only after done has delivered, so an early return does not race with the goroutine.
 	done := make(chan error, 1)
 	go func() {
 		var err error
-		a, err = send(life)
+		answer, err = send(sendCtx)
 		release()
 		done <- err
 	}()
 	select {
 	case err := <-done:
-		return a, err
+		return answer, err
 	case <-ctx.Done():
 		return none, c.withAddress(waitError(ctx))
 	}
@@ -264,7 +268,7 @@ func (c *Client) ask(ctx context.Context, module, function string, in ...ricci.V
 	return results(a.Batch)
 }
 
-// call is do for a batch whose results are wanted.
+// call is like do for a batch, which is a list of function calls. It returns the results of the last one.
 func (c *Client) call(ctx context.Context, limit time.Duration, r *ricci.Request) (ricci.Vars, error) {
 	a, err := c.do(ctx, limit, r)
 	if err != nil {

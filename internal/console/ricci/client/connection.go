@@ -1,5 +1,6 @@
-// This file opens the TLS connections to ricci. Nodes sign their own certificates, so no authority vouches for them. A
-// node is recognized either by the fingerprint of its certificate (a pin), or because it has the cluster's key.
+// This file opens the TLS connections to ricci, the management daemon of a node. Nodes sign their own certificates, so
+// no authority vouches for them. A node is recognized either by the fingerprint of its certificate (a pin), or because
+// it has the cluster's key.
 
 package client
 
@@ -14,7 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci"
 )
 
-// greetLimit bounds the dial, and then the way to ricci's greeting. ccs(8) tries a node's other address after 10 s.
+// greetLimit bounds the dial, the TLS handshake and the wait for ricci's greeting, each by itself. ccs(8) tries a
+// node's other address after 10 s.
 const greetLimit = 10 * time.Second
 
 // DialFunc opens a connection, as net.Dialer.DialContext does.
@@ -22,7 +24,7 @@ type DialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 
 // endpoint says how to reach ricci on one node.
 type endpoint struct {
-	// dial is nil for that of package net.
+	// dial may be nil. A plain net.Dialer is used then.
 	dial DialFunc
 	// address is host:port.
 	address string
@@ -32,12 +34,14 @@ type endpoint struct {
 	verify func(certificate []byte) error
 	// key is the cluster's key, or nil. If the node has it too, both sides use it instead of their certificates.
 	key peer.Key
-	// allowance may be nil.
+	// allowance limits how many large answers the clients of a cluster read at a time. If it is nil, there is no
+	// limit.
 	allowance *Allowance
 }
 
-// connection is a TLS connection to ricci that has been greeted. It is not safe for concurrent use, but for close.
+// connection is a TLS connection to ricci that has been greeted. Only close is safe for concurrent use.
 type connection struct {
+	// raw is the connection below TLS. It cuts off an answer that is too long.
 	raw      *meter
 	tls      *tls.Conn
 	messages *ricci.Conn
@@ -96,7 +100,7 @@ func pin(fingerprint string) func(certificate []byte) error {
 	}
 }
 
-// settings returns the TLS configuration of c. It notes in c who answers.
+// settings returns the TLS configuration of c. During the handshake, its callbacks set c.member and c.fingerprint.
 func (e endpoint) settings(c *connection) (_ *tls.Config, err error) {
 	asMember := new(tls.Config)
 	if e.key != nil {
@@ -109,15 +113,17 @@ func (e endpoint) settings(c *connection) (_ *tls.Config, err error) {
 		InsecureSkipVerify: true, // Nodes sign their own certificates, so the key or the fingerprint decides.
 		VerifyConnection: func(s tls.ConnectionState) error {
 			c.member = e.key != nil && s.Version >= tls.VersionTLS13 && asMember.VerifyConnection(s) == nil
-			own := s.PeerCertificates[0]
-			if c.member { // A member names its own certificate after that of the key.
-				own = s.PeerCertificates[len(s.PeerCertificates)-1]
+			// crypto/tls refuses a server without a certificate. A member sends that of the key first, and its own
+			// last.
+			nodeCert := s.PeerCertificates[0]
+			if c.member {
+				nodeCert = s.PeerCertificates[len(s.PeerCertificates)-1]
 			}
-			c.fingerprint = trust.ID(own.Raw)
+			c.fingerprint = trust.ID(nodeCert.Raw)
 			if e.verify == nil {
 				return nil
 			}
-			return e.verify(own.Raw)
+			return e.verify(nodeCert.Raw)
 		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			if c.member {
@@ -159,7 +165,8 @@ func (c *connection) receive(
 	defer cancel()
 	// A deadline in the past interrupts the read.
 	defer context.AfterFunc(ctx, func() { _ = c.raw.SetDeadline(time.Unix(1, 0)) })()
-	defer c.raw.begin(ctx, size)()
+	endAnswer := c.raw.begin(ctx, size)
+	defer endAnswer()
 	a, err := read()
 	return a, shortenError(err)
 }

@@ -34,52 +34,54 @@ type Fingerprints map[string][]string
 // Add reads one option: [HOST=]SHA256, or several with commas between them.
 func (f Fingerprints) Add(value string) error {
 	for word := range strings.SplitSeq(value, ",") {
-		host, print, named := strings.Cut(word, "=")
+		host, fingerprint, named := strings.Cut(word, "=")
 		if !named {
-			host, print = "", word
+			host, fingerprint = "", word
 		}
-		print = normalizeFingerprint(print)
-		if b, err := hex.DecodeString(print); err != nil || len(b) != sha256.Size {
+		fingerprint = normalizeFingerprint(fingerprint)
+		if b, err := hex.DecodeString(fingerprint); err != nil || len(b) != sha256.Size {
 			return fmt.Errorf(
 				"--fingerprint %q: it needs the 64 digits that \"ricci --fingerprint\" prints on the node", word)
 		}
-		f[host] = append(f[host], print)
+		f[host] = append(f[host], fingerprint)
 	}
 	return nil
 }
 
-// normalizeFingerprint takes a fingerprint as openssl prints it, too.
-func normalizeFingerprint(print string) string {
-	return strings.ToLower(strings.ReplaceAll(print, ":", ""))
+// normalizeFingerprint removes the colons and capitals with which openssl prints a fingerprint.
+func normalizeFingerprint(fingerprint string) string {
+	return strings.ToLower(strings.ReplaceAll(fingerprint, ":", ""))
 }
 
 // has reports whether the certificate was given. One that was given for another host is not good for this one.
-func (f Fingerprints) has(host, print string) bool {
+func (f Fingerprints) has(host, fingerprint string) bool {
 	if f[host] != nil {
-		return slices.Contains(f[host], print)
+		return slices.Contains(f[host], fingerprint)
 	}
-	return slices.Contains(f[""], print)
+	return slices.Contains(f[""], fingerprint)
 }
 
-func notGiven(print string) error {
+func notGiven(fingerprint string) error {
 	return fmt.Errorf("its certificate has the fingerprint %s, which --fingerprint does not give for it; "+
-		"nothing was sent", print)
+		"nothing was sent", fingerprint)
 }
 
 // Confirm decides on a certificate at the first contact. If any were given, it must be one of them. Otherwise a person
 // is asked.
-func (f Fingerprints) Confirm(ctx context.Context, env platform.Env, p *prompt.Prompter, host, print string) error {
-	if f.has(host, print) {
+func (f Fingerprints) Confirm(
+	ctx context.Context, env platform.Env, p *prompt.Prompter, host, fingerprint string,
+) error {
+	if f.has(host, fingerprint) {
 		return nil
 	} else if len(f) > 0 {
-		return notGiven(print)
+		return notGiven(fingerprint)
 	}
 	const question = `The identity of %s cannot be verified. Its certificate has the fingerprint
 %s
 Compare that with "ricci --fingerprint" on %[1]s. Is it the same (yes/no/[fingerprint])? `
-	answer, err := p.Line(ctx, env, fmt.Sprintf(question, host, print))
+	answer, err := p.Line(ctx, env, fmt.Sprintf(question, host, fingerprint))
 	answer = normalizeFingerprint(strings.TrimSpace(answer))
-	if answer == "yes" || answer == print {
+	if answer == "yes" || answer == fingerprint {
 		return nil
 	}
 	if err != nil && !errors.Is(err, prompt.ErrNoAnswer) {
@@ -115,7 +117,7 @@ func (s *Session) recognize() error {
 func (s *Session) onThisMachine() bool {
 	near, _ := s.conn.raw.LocalAddr().(*net.TCPAddr)
 	far, _ := s.conn.raw.RemoteAddr().(*net.TCPAddr)
-	own, _ := identity.NodeFingerprint(s.Env.FS) // only root can read it
+	own, _ := identity.NodeFingerprint(s.Env.FS) // Only root can read it. For others it is "", and matches nothing.
 	if own != s.conn.fingerprint {
 		return false
 	}
@@ -125,7 +127,8 @@ func (s *Session) onThisMachine() bool {
 	return far.IP.IsLoopback() || far.IP.Equal(near.IP)
 }
 
-// provedByKey reports whether the host has shown the cluster's key together with its name.
+// provedByKey reports whether the host has proved in the TLS handshake that it has the cluster's key (conn.member).
+// The name in its certificate must fit too, so that one member cannot pose as another.
 func (s *Session) provedByKey() bool {
 	if !s.conn.member {
 		return false
@@ -134,7 +137,8 @@ func (s *Session) provedByKey() bool {
 	if name == s.Host {
 		return true
 	}
-	// A node without cluster.conf has no name yet. Nor has one that was removed, or cannot find itself there.
+	// A node gives no name if it has no cluster.conf yet, has been removed from it, or cannot find itself there. It is
+	// accepted unless it says that it is in another cluster.
 	inOtherCluster := s.Hello.Cluster != "" && s.Hello.Cluster != s.cluster
 	return name == "" && !inOtherCluster
 }
@@ -160,26 +164,28 @@ func (s *Session) firstContact(ctx context.Context) error {
 	if err := s.checkKnownHost(s.address, s.conn.fingerprint, compareOnly); !errors.Is(err, errUnknown) {
 		return err
 	}
-	if print, answered := memberFingerprint(ctx, s.Env, s.Host); !answered {
+	if fingerprint, answered := memberFingerprint(ctx, s.Env, s.Host); !answered {
 		if err := s.Fingerprints.Confirm(ctx, s.Env, &s.prompter, s.Host, s.conn.fingerprint); err != nil {
 			return err
 		}
-	} else if print != s.conn.fingerprint {
+	} else if fingerprint != s.conn.fingerprint {
 		return errors.New("the program listening on its port is not its ricci: " +
 			"the node does not confirm this certificate; nothing was sent")
 	}
 	return s.checkKnownHost(s.address, s.conn.fingerprint, addIfUnknown)
 }
 
-// memberFingerprint asks a running member for the fingerprint of its ricci. That is "" if whatever answers at the
-// member's port lacks the cluster's secret.
-func memberFingerprint(ctx context.Context, env platform.Env, host string) (print string, answered bool) {
+// memberFingerprint asks a running member for the fingerprint of its ricci, over the cluster's own authenticated
+// connection. If whatever answers there lacks the cluster's secret, answered is true and the fingerprint is "". That
+// matches no certificate, so the host is refused.
+func memberFingerprint(ctx context.Context, env platform.Env, host string) (fingerprint string, answered bool) {
 	conf, err := localnode.ReadConfig(env, config.RunningPath, localnode.Running) // Only root can.
 	if err != nil {
 		return "", false
 	}
 	members := peer.Client{Env: env, Conf: conf}
-	r := peer.CallMembers(ctx, members, []string{host}, truststore.GetFingerprint, rpc.None{})[0]
+	replies := peer.CallMembers(ctx, members, []string{host}, truststore.GetFingerprint, rpc.None{})
+	r := replies[0] // There is one for each host.
 	return r.Out, r.Err == nil || errors.Is(r.Err, peer.ErrOtherSecret)
 }
 
@@ -192,7 +198,7 @@ const compareOnly, addIfUnknown = false, true
 
 // checkKnownHost compares a node's fingerprint with the one in known_hosts, and fails if they differ. If the file has
 // no verified entry, checkKnownHost adds one for addIfUnknown, and returns errUnknown for compareOnly.
-func (d *Dialer) checkKnownHost(address, print string, accept bool) error {
+func (d *Dialer) checkKnownHost(address, fingerprint string, add bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	dir, err := d.home()
@@ -206,20 +212,21 @@ func (d *Dialer) checkKnownHost(address, print string, accept bool) error {
 	}
 	var others strings.Builder
 	for line := range strings.Lines(string(text)) {
+		// A line has an address, a fingerprint, and perhaps the mark. An entry without the mark is replaced below.
 		switch f := strings.Fields(line); {
 		case len(f) < 2 || f[0] != address:
 			others.WriteString(strings.TrimSuffix(line, "\n") + "\n")
-		case f[1] != print:
+		case f[1] != fingerprint:
 			return fmt.Errorf("this is not the node that was there before: its certificate has changed; "+
 				"if it was reinstalled, remove the line for %s from %s", address, file)
 		case slices.Contains(f[2:], checked):
 			return nil
 		}
 	}
-	if !accept {
+	if !add {
 		return errUnknown
 	}
-	return d.Env.FS.WriteFile(file, fmt.Appendln([]byte(others.String()), address, print, checked), 0o600)
+	return d.Env.FS.WriteFile(file, fmt.Appendln([]byte(others.String()), address, fingerprint, checked), 0o600)
 }
 
 // Follow notes that the next sessions go to nodes that were found in the cluster.conf of source. nodes are the names

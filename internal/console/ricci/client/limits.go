@@ -21,10 +21,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// These limits bound the memory that a node can make a console use. They are in bytes,
-// and ours. Without them, one hostile node could take the console away from all clusters.
+// These limits bound the memory that a node can make a console use. The sizes are in bytes, and our choice. Without
+// them, one hostile node could take the console away from all clusters.
 const (
-	// maxGreeting covers the handshake of TLS as well.
+	// maxGreeting bounds the TLS handshake, and also the first message of a node.
 	maxGreeting = 32 << 10
 	// maxAnswer is four times the status of 1,000 services that have all failed.
 	maxAnswer = 4 << 20
@@ -66,31 +66,32 @@ type budget struct {
 // plainBudget is for the functions that budgets does not name.
 var plainBudget = budget{perNode: 1 << 20}
 
+// budgets has the budget of each remote function, by its name.
 var budgets = map[string]budget{
-	nodeview.Watch.Name:          {2 << 20, 48 << 20, true},
-	"logs.get":                   {4 << 20, 0, true},
-	"log":                        {4 << 20, 24 << 20, true},
-	nodeview.Doctor.Name:         {1 << 20, 8 << 20, true},
-	clusterops.PlanConfig.Name:   {1 << 20, 4 << 20, true},
-	clusterops.GetPlan.Name:      {4 << 20, 0, true},
-	"drill.last":                 {256 << 10, 0, true},
-	nodeview.Timeline.Name:       {1 << 20, 0, true},
-	clusterops.GetWhy.Name:       {1 << 20, 0, true},
-	nodeview.FenceHistory.Name:   {1 << 20, 0, true},
-	clusterops.GetFences.Name:    {1 << 20, 0, true},
-	clusterops.GetProofs.Name:    {1 << 20, 0, true},
-	clusterops.GetHistory.Name:   {1 << 20, 0, true},
-	nodeview.FenceAgent.Name:     {256 << 10, 0, true},
-	nodeview.ResourceAgents.Name: {4 << 20, 0, false},
+	nodeview.Watch.Name:          {perNode: 2 << 20, perCluster: 48 << 20, cutTexts: true},
+	"logs.get":                   {perNode: 4 << 20, cutTexts: true},
+	"log":                        {perNode: 4 << 20, perCluster: 24 << 20, cutTexts: true},
+	nodeview.Doctor.Name:         {perNode: 1 << 20, perCluster: 8 << 20, cutTexts: true},
+	clusterops.PlanConfig.Name:   {perNode: 1 << 20, perCluster: 4 << 20, cutTexts: true},
+	clusterops.GetPlan.Name:      {perNode: 4 << 20, cutTexts: true},
+	"drill.last":                 {perNode: 256 << 10, cutTexts: true},
+	nodeview.Timeline.Name:       {perNode: 1 << 20, cutTexts: true},
+	clusterops.GetWhy.Name:       {perNode: 1 << 20, cutTexts: true},
+	nodeview.FenceHistory.Name:   {perNode: 1 << 20, cutTexts: true},
+	clusterops.GetFences.Name:    {perNode: 1 << 20, cutTexts: true},
+	clusterops.GetProofs.Name:    {perNode: 1 << 20, cutTexts: true},
+	clusterops.GetHistory.Name:   {perNode: 1 << 20, cutTexts: true},
+	nodeview.FenceAgent.Name:     {perNode: 256 << 10, cutTexts: true},
+	nodeview.ResourceAgents.Name: {perNode: 4 << 20},
 
-	clusterops.GetConfig.Name:   {maxAnswer, 0, false},
-	clusterops.ApplyConfig.Name: {maxAnswer, 0, false},
-	clusterops.GetStatus.Name:   {maxAnswer, 0, false},
-	clusterops.GetHealth.Name:   {maxAnswer, 0, false},
-	"service.list":              {maxAnswer, 0, false},
+	clusterops.GetConfig.Name:   {perNode: maxAnswer},
+	clusterops.ApplyConfig.Name: {perNode: maxAnswer},
+	clusterops.GetStatus.Name:   {perNode: maxAnswer},
+	clusterops.GetHealth.Name:   {perNode: maxAnswer},
+	"service.list":              {perNode: maxAnswer},
 }
 
-// budget returns that of a function on this node.
+// budget returns the budget for this node's answer to a function. It is at most the node's equal share of perCluster.
 func (c *Client) budget(function string) budget {
 	b, named := budgets[function]
 	if !named {
@@ -110,9 +111,10 @@ func tooLarge(limit int) error {
 // measure scans a JSON text without decoding it. It returns the text, with long strings cut if b.cutTexts is set, and
 // its weight. It stops as soon as the weight exceeds b.perNode; out is then incomplete, and the caller must refuse it.
 func (b budget) measure(text string) (out []byte, weight int) {
+	// length is that of the present string so far, with an escape counted as one. Between strings, it is outside.
 	const outside = -1
-	length := outside // This counts what the present string has so far; it is outside between strings.
-	var open []byte   // These brackets have not been closed yet.
+	length := outside
+	var open []byte // These brackets have not been closed yet.
 	for i := 0; i < len(text) && weight+len(out) <= b.perNode; i++ {
 		c := text[i]
 		switch {
@@ -232,9 +234,10 @@ func shortenReasons(b *ricci.Batch) {
 // meter counts the bytes of each answer on a connection.
 type meter struct {
 	net.Conn
-	// turns is nil without an Allowance.
+	// turns is Allowance.large, or nil without an Allowance. A send takes a turn, and a receive gives it back.
 	turns chan struct{}
 
+	// These describe the answer that is being read. ctx ends the wait for a turn.
 	ctx         context.Context
 	read, limit int
 	hasTurn     bool
@@ -278,5 +281,5 @@ func (m *meter) Read(p []byte) (int, error) {
 const (
 	maxMetadata    = 64 << 10 // bytes
 	maxRuleEntries = 100      // parameters, actions and child types together
-	maxRules       = 250
+	maxRules       = 250      // agents
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// maxReport bounds a support report, in bytes. Ours: a report has up to 8 MiB of each log before it is packed.
+// maxReport bounds a support report, in bytes. Our choice: a report has up to 8 MiB of each log before it is packed.
 const maxReport = 256 << 20
 
 // Report has the node make the archive of "haobox cluster report". When that is ready, it calls open with the size,
@@ -20,10 +20,12 @@ func (c *Client) Report(ctx context.Context, open func(size int) io.Writer) erro
 		return err
 	}
 	size := made.Size
+	// The node is not trusted, so neither the size that it announces nor the parts that it sends are taken on faith.
 	if size < 1 || size > maxReport {
 		return c.withAddress(tooLarge(maxReport))
 	}
-	for to, offset := open(size), 0; offset < size; {
+	to := open(size)
+	for offset := 0; offset < size; {
 		part, err := Ask(ctx, c, nodeview.ReadReport, nodeview.ReportQuery{ID: made.ID, Offset: offset})
 		if err != nil {
 			return err

@@ -1,5 +1,6 @@
-// This file is ricci's client for commands such as ccs. A Dialer connects to a node, makes sure that it is the right
-// node (contact.go), and authenticates. The result is a Session. "The original" is the cluster suite of RHEL 6.
+// This file is the client of ricci, the management agent on each node, for commands such as ccs. A Dialer connects to
+// a node, makes sure that it is the right node (contact.go), and authenticates. The result is a Session. "The
+// original" is the cluster suite of RHEL 6.
 
 package client
 
@@ -41,7 +42,7 @@ const (
 // a certificate that somebody has checked. The key also lets the client in. Without it, a
 // node that does not know the client's certificate wants the password of its user ricci, once.
 type Dialer struct {
-	// Force makes Activate go on whatever the preflight finds.
+	// Force makes a node activate a new cluster.conf even if its checks of that file find problems.
 	Force bool
 	Env   platform.Env
 	// Dir has cacert.pem and privkey.pem, the client's certificate; "" is ~/.ccs,
@@ -71,9 +72,10 @@ type Dialer struct {
 	// prompting keeps the questions about one node together, for answers that come from a pipe.
 	prompting sync.Mutex
 
+	// key proves membership of this machine's cluster, or is nil. clusterKey reads it once.
 	readKey sync.Once
 	key     peer.Key
-	// source is the session from which cluster.conf was read. Follow sets it.
+	// source is the session whose cluster.conf has named the nodes of the next sessions, or nil. Follow sets it.
 	source *Session
 	// origin is the name that the node of source has in that cluster.conf.
 	origin string
@@ -199,10 +201,12 @@ func (s *Session) Close() {
 	s.conn.close()
 }
 
+// do sends one request, and waits up to limit for its answer.
 func (s *Session) do(limit time.Duration, r *ricci.Request) (*ricci.Answer, error) {
 	if r.Function == ricci.ProcessBatch {
 		r.Cluster = s.cluster
-		// Name the node whose cluster.conf has led here, unless this is that node; see Follow.
+		// Name the node whose cluster.conf has led here, unless this is that node. The receiver refuses an origin that
+		// is not in its own cluster, so a forged cluster.conf cannot direct this client at another cluster.
 		if s.source != nil && s.source.conn.fingerprint != s.conn.fingerprint {
 			r.Origin = s.origin
 		}
@@ -256,7 +260,7 @@ func (s *Session) Config() (*xmldoc.Document, error) {
 	return parseConfig(s.Host+":"+config.Path, e)
 }
 
-// SetConfig writes the cluster.conf of the node.
+// SetConfig writes the cluster.conf of the node, without activating it. more are further arguments of the call.
 func (s *Session) SetConfig(doc *xmldoc.Document, more ...ricci.Var) error {
 	_, err := s.Call("set_cluster.conf",
 		append([]ricci.Var{ricci.XML("cluster.conf", doc.Root), ricci.Bool("propagate", false)}, more...)...)

@@ -12,7 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// Step is one thing for a node to do. Text says what: "installing packages".
+// Step is one thing for a node to do. Text describes it for the user, as in "installing packages". Module is the call
+// that the node gets.
 type Step struct {
 	Text   string
 	Module ricci.Module
@@ -36,7 +37,8 @@ func (c *Client) Run(ctx context.Context, steps ...Step) error {
 	return err
 }
 
-// Start is Run without the wait. The node continues after a reboot.
+// Start is Run without the wait. It returns the ID of the batch, for Progress. The node continues the batch after a
+// reboot.
 func (c *Client) Start(ctx context.Context, steps ...Step) (id int, err error) {
 	r := batch(steps)
 	r.Async = true
@@ -72,7 +74,7 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 	p := Progress{Steps: len(all), Done: a.Batch.Status.Ended()}
 	p.Step = slices.IndexFunc(all, func(m ricci.Module) bool { return m.Status != ricci.Done })
 	switch {
-	case p.Step < 0:
+	case p.Step < 0: // All steps are done.
 		p.Step = max(0, p.Steps-1)
 	case p.Step > 0 && all[p.Step].Status == ricci.Scheduled:
 		// The next step has not begun. The previous one may be a reboot, which is marked as done before it begins.
@@ -84,13 +86,13 @@ func (c *Client) Progress(ctx context.Context, id int) (Progress, error) {
 	return p, nil
 }
 
-// StopNode leaves the cluster, and stays out of it after a boot.
+// StopNode returns the step with which a node leaves the cluster, and stays out of it after a boot.
 func StopNode() Step { return step("leaving the cluster", "cluster", "stop_node") }
 
-// Reboot reboots the node. Use it with Start: Run would lose its connection.
+// Reboot returns the step that reboots the node. Use it with Start: Run would lose its connection.
 func Reboot() Step { return step("rebooting", "reboot", "reboot_now") }
 
-// NewConfig returns version 1 of a cluster with one vote for each node.
+// NewConfig returns the first cluster.conf of a new cluster, with one vote for each node and no fence device.
 func NewConfig(cluster string, nodes []string) *xmldoc.Document {
 	const noFenceAgent = ""
 	twoNode := len(nodes) == 2
@@ -103,12 +105,14 @@ func NewConfig(cluster string, nodes []string) *xmldoc.Document {
 
 // Preparation says what a machine needs before it becomes a node.
 type Preparation struct {
-	// Download updates installed packages, too. Missing ones are always installed.
+	// Download updates installed packages, too. Missing ones are always installed. Reboot reboots the machine at the
+	// end. SharedStorage also installs and enables clustered LVM.
 	Download, Reboot, SharedStorage bool
 }
 
 // Steps returns the batch that prepares a machine.
 func (o Preparation) Steps() []Step {
+	// A set is ricci's name for a group of packages, and for the services that belong to them.
 	set := func(name string) *xmldoc.Element { return xmldoc.NewElement("set", "name", name) }
 	sets := []*xmldoc.Element{set("Cluster Base"), set("Cluster Service Manager")}
 	if o.SharedStorage {

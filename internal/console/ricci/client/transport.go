@@ -1,4 +1,5 @@
-// This file lets package configapply check, store and activate a cluster.conf on other nodes through their ricci.
+// This file lets package configapply check, store and activate a cluster.conf on other nodes through their ricci, the
+// daemon for remote administration.
 
 package client
 
@@ -18,7 +19,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Everywhere is true in the answer to set_cluster_version if all members have activated the file.
+// Everywhere names the variable in the answer to set_cluster_version that is true if all members have activated the
+// file.
 const Everywhere = "everywhere"
 
 // These are the values for the last argument of plan. The preflight tests whether services and fencing would work.
@@ -41,11 +43,12 @@ func (s *Session) Preflight(doc *xmldoc.Document) (problems []string, err error)
 	return plan.Problems, err
 }
 
-// NodeTransport returns how a node reaches the others through their ricci. certs is the folder of the certificate
-// to show: "" is that of this node, or if it has none, that of the user. Port 0 is ricci's own.
+// NodeTransport returns how a node reaches the others through their ricci. certs is the folder of the client
+// certificate. With "", the certificate of this node is used, or that of the user if the node has none. Port 0 means
+// ricci's default port.
 func NodeTransport(env platform.Env, certs string, port int, fingerprints Fingerprints) configapply.TransportFactory {
-	return func(cluster string) configapply.Transport {
-		d := &Dialer{Env: env, Dir: certs, Port: port, Fingerprints: fingerprints, Cluster: cluster}
+	return func(clusterName string) configapply.Transport {
+		d := &Dialer{Env: env, Dir: certs, Port: port, Fingerprints: fingerprints, Cluster: clusterName}
 		_, err := env.FS.Stat(path.Join(identity.NodeDir, identity.CertFile))
 		if certs == "" && err == nil {
 			d.Dir = identity.NodeDir
@@ -76,7 +79,7 @@ func (d *Dialer) Activate(ctx context.Context, host string, version int) (everyw
 			in = append(in, ricci.Bool(ricci.Force, true))
 		}
 		vars, err := s.Call("set_cluster_version", in...)
-		everywhere, _ = vars.Bool(Everywhere)
+		everywhere, _ = vars.Bool(Everywhere) // An answer without the variable counts as false.
 		return err
 	})
 	if hasCode(err, ricci.CodeNotRunning) {

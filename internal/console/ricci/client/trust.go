@@ -10,10 +10,11 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// ID returns the ID under which nodes trust this client.
+// ID returns the ID under which nodes trust this client. It is made from the first certificate of the chain, which is
+// the client's own.
 func (c *Client) ID() string { return trust.ID(c.Certificate.Certificate[0]) }
 
-// Trusts returns all that the node trusts.
+// Trusts returns the records of the clients that the node trusts. It refuses an implausibly long list.
 func (c *Client) Trusts(ctx context.Context) ([]trust.Trust, error) {
 	const most = 2000 // twice the clients that ricci stores
 	r, err := truststore.GetRecords.Call(ctx, c, rpc.None{})
@@ -36,7 +37,7 @@ func (c *Client) EndOwnTrust(ctx context.Context, everywhere bool) error {
 			truststore.Delivery{Revocations: []trust.Revocation{{ID: c.ID(), Cluster: c.Cluster}}})
 	}
 	_, err := c.do(ctx, askLimit, &ricci.Request{Function: ricci.Unauthenticate})
-	if errors.Is(err, ErrNotTrusted) {
+	if errors.Is(err, ErrNotTrusted) { // The trust has ended already.
 		return nil
 	}
 	return err

@@ -4,6 +4,9 @@
 //   - A console, such as luci, has a certificate that this node trusts.
 //   - A guest is a machine that wants to join. It has the token of an invitation.
 //   - Anybody else is a stranger, and is refused.
+//
+// A session is one connection, and s.l is its listener. The number of connections is limited. s.place.Known says who
+// owns this one, so that a stranger can no longer crowd it out.
 
 package server
 
@@ -40,7 +43,9 @@ func (s *session) chooseTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		return nil, err
 	}
 	s.member = settings != nil
-	if s.member { // ccs also needs the node's own certificate, if it has called the node by another name.
+	if s.member {
+		// The client ccs also needs the node's own certificate, if it has called the node by another name. Lookup
+		// makes new settings with one certificate for each call, so they may be changed here.
 		chain := &settings.Certificates[0].Certificate
 		*chain = append(*chain, s.l.TLS.Certificates[0].Certificate[0])
 		return settings, nil
@@ -90,6 +95,7 @@ func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(stri
 		return rpc.Reply{}, rpc.Unreachable(errNotTrusted)
 	}
 	id, name := trust.ID(s.certs[0].Raw), fold.Short(s.certs[0].Subject.CommonName, maxName)
+	// Replace the origin, so that a console cannot claim to be a member or a guest.
 	r.Origin = rpc.Origin{User: fold.Short(r.User, maxName), Console: cmp.Or(name, id), Call: r.Call}
 	// Log every call, except a read that any viewer may make: its answer has no secrets. A newer worker may have
 	// operations that this process does not know. row is then empty, so the call is treated as a change.
@@ -106,6 +112,8 @@ func (s fromConsole) Call(ctx context.Context, r rpc.Request, progress func(stri
 	if reply.Error != nil {
 		reply.Error.Text = api.WithoutAnswers(reply.Error.Text)
 	}
+	// A client that has lost the trust meanwhile gets no reply. The operation has run, so the error is not
+	// Unreachable.
 	if !s.refreshTrust() {
 		return rpc.Reply{}, errNotTrusted
 	}

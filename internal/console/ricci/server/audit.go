@@ -35,7 +35,8 @@ const (
 // quote makes one word of a client's text.
 func quote(text string) string { return strconv.Quote(fold.Short(text, maxName)) }
 
-// names are what the client calls itself and its user.
+// names returns what the client calls itself and its user. certs[0] is the client's own certificate. A session without
+// one ends before its first request.
 func (s *session) names(r *ricci.Request) string {
 	return "name " + quote(s.certs[0].Subject.CommonName) + ", user " + quote(r.User)
 }
@@ -75,6 +76,7 @@ func (s *session) logRequest(r *ricci.Request) {
 	for _, m := range r.Batch.Modules {
 		for _, c := range m.Requests {
 			f := find(m.Name, c.Function)
+			// f is nil for an unknown function, which changesNode allows. get_cluster.conf returns passwords.
 			returnsSecrets := f != nil && strings.HasPrefix(f.name, "get_")
 			if f.changesNode() || returnsSecrets {
 				s.l.Log.Infof("%v: %s/%s%s; %s", s.from, m.Name, c.Function, describeArguments(c.Vars), who)
@@ -86,34 +88,39 @@ func (s *session) logRequest(r *ricci.Request) {
 // describeArguments says what a call acts on, with a blank before it. It shows only the texts that are
 // known to be names: any other may be a secret.
 func describeArguments(in ricci.Vars) string {
-	var b strings.Builder
-	add := func(name, value string) {
-		if b.Len() <= maxObject {
-			isPlainWord := name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_.") == ""
-			if !isPlainWord || len(name) > maxName {
-				name = quote(name)
-			}
-			b.WriteString(" " + name + "=" + value)
-			if b.Len() > maxObject {
-				b.WriteString(" ...")
-			}
-		}
-	}
+	var list argumentList
 	for _, v := range in {
 		switch {
 		case v.Type == "boolean", v.Type == "int":
-			add(v.Name, fold.Short(v.Value, maxName))
+			list.add(v.Name, fold.Short(v.Value, maxName))
 		case v.Value != "" && slices.Contains([]string{"servicename", "nodename", "name", "fingerprint"}, v.Name):
-			add(v.Name, quote(v.Value))
+			list.add(v.Name, quote(v.Value))
 		}
 		for _, e := range v.Elements {
-			add(v.Name, quote(e.Get("name")))
+			list.add(v.Name, quote(e.Get("name")))
 			if e.Get("config_version") != "" {
-				add("config_version", quote(e.Get("config_version")))
+				list.add("config_version", quote(e.Get("config_version")))
 			}
 		}
 	}
-	return b.String()
+	return list.text.String()
+}
+
+// argumentList collects the arguments of a call for the log. It ends with "..." once it exceeds maxObject.
+type argumentList struct{ text strings.Builder }
+
+func (l *argumentList) add(name, value string) {
+	if l.text.Len() > maxObject {
+		return
+	}
+	isPlainWord := name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz_.") == ""
+	if !isPlainWord || len(name) > maxName {
+		name = quote(name)
+	}
+	l.text.WriteString(" " + name + "=" + value)
+	if l.text.Len() > maxObject {
+		l.text.WriteString(" ...")
+	}
 }
 
 // folded is a Log whose warnings are folded by their format.

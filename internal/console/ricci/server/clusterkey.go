@@ -16,8 +16,10 @@ func (w *Worker) checkCluster(ctx context.Context, greeted string, r *ricci.Requ
 	if r.Function == ricci.Authenticate {
 		return ricci.OK // A refusal would let a stranger find the cluster's name by trying.
 	}
-	namesOtherCluster := r.Cluster != "" && r.Cluster != greeted
-	if r.Origin == "" && !namesOtherCluster {
+	// The greeting settles most requests without a read of cluster.conf. It may be outdated, because it is as old as
+	// the connection, so a refusal is always based on the present configuration.
+	fitsGreeting := r.Cluster == "" || r.Cluster == greeted
+	if r.Origin == "" && fitsGreeting {
 		return ricci.OK
 	}
 	own := w.ConfigApply.OwnCluster(ctx)

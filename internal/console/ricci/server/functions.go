@@ -1,6 +1,9 @@
 // This file has the table of the functions that a client can ask ricci's worker to run, and implements those of the
 // module "cluster". The names of the functions and of their arguments come from the ricci of RHEL 6 ("the original").
 // A client sends calls in a batch. The worker stores a batch that changes something, and continues it after a restart.
+//
+// The listener is ricci's unprivileged process, which talks to the client. The worker runs as root. A handler gets the
+// arguments of its call as ricci.Vars, whose getters Bool and Int also report whether the argument was given.
 
 package server
 
@@ -104,6 +107,8 @@ func functions() []function {
 	}
 }
 
+// find returns a function, or nil if there is none. Besides those of the table, each module has the function "APIs",
+// which returns the version of the protocol.
 func find(module, name string) *function {
 	all := functions()
 	if i := slices.IndexFunc(all, func(f function) bool { return f.module == module && f.name == name }); i >= 0 {
@@ -273,7 +278,7 @@ func (w *Worker) setVersion(ctx context.Context, in ricci.Vars) (ricci.Vars, err
 }
 
 // activate has the cluster use doc, which is this node's cluster.conf. It succeeds if that is so already. everywhere
-// is false if only this node has taken the file.
+// is false if only this node has taken the file, and means nothing after an error.
 func (w *Worker) activate(ctx context.Context, doc *xmldoc.Document, in ricci.Vars) (everywhere bool, err error) {
 	origin := originOf(ctx)
 	origin.Forced, _ = in.Bool(ricci.Force)
@@ -345,6 +350,7 @@ func (w *Worker) startNode(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	if err := w.systemctl(ctx, "start", target); err != nil {
 		return nil, err
 	}
+	// The target only wants corosync, so its start succeeds even if corosync fails. This call reports that failure.
 	return nil, w.systemctl(ctx, "start", corosync)
 }
 
@@ -366,6 +372,8 @@ func (w *Worker) checkStop(ctx context.Context) error {
 	return w.CheckStop(ctx)
 }
 
+// stopNode stops the cluster on this node. By default it also keeps it from starting at the next boot. With
+// "purge_conf" it then removes the configuration.
 func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
 	if err := w.checkStop(ctx); err != nil {
 		return nil, err
@@ -394,7 +402,8 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 			!errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("remove cluster.conf: %w", err)
 		}
-		_ = w.Env.FS.Remove(api.SettingsFile) // a new cluster may get the same name; most nodes have no such file
+		// A new cluster with the same name must not inherit the settings. Most nodes have no such file.
+		_ = w.Env.FS.Remove(api.SettingsFile)
 	}
 	return nil, nil
 }

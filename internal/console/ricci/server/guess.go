@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// wrongPause is before the answer to a wrong password. luci waits four seconds for an answer.
+	// wrongPause delays the answer to a wrong password. It must stay below the four seconds that luci waits for an
+	// answer.
 	wrongPause = time.Second
 	// seenFile has a line for each certificate that is or was trusted, the newest last. A line gives no access, only a
 	// budget of guesses. It has the fingerprint, and after Unlock also a random tag. The whole line names the budget,
@@ -32,6 +33,8 @@ const (
 	seenFile = truststore.CertDir + "/seen_clients"
 	// maxSeen bounds its lines.
 	maxSeen = 2000
+	// fingerprintLength and tagLength are the lengths of the two parts of a line, as in seenLine.
+	fingerprintLength, tagLength = 64, 26
 )
 
 // seenLine matches a valid line of seenFile. noteSeen keeps only such lines. It may run as root, and the user ricci
@@ -62,24 +65,27 @@ func noteSeen(fsys platform.FS, fingerprint, tag string) error {
 	lines := slices.DeleteFunc(seenLine().FindAllString(string(text), -1), func(l string) bool {
 		return strings.HasPrefix(l, fingerprint)
 	})
-	lines = append(lines[max(0, len(lines)+1-maxSeen):], strings.TrimSpace(fingerprint+" "+tag))
+	surplus := max(0, len(lines)+1-maxSeen) // The oldest lines make room for the new one.
+	lines = append(lines[surplus:], strings.TrimSpace(fingerprint+" "+tag))
 	return fsys.WriteFile(seenFile, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }
 
 // Unlock gives the client with this certificate a new budget of guesses. It still needs the password.
 func Unlock(fsys platform.FS, fingerprint string) error {
 	plain := strings.ToLower(strings.ReplaceAll(fingerprint, ":", ""))
-	if len(plain) != 64 || !seenLine().MatchString(plain) {
+	if len(plain) != fingerprintLength || !seenLine().MatchString(plain) {
 		return fmt.Errorf("%q is not a fingerprint: give all 64 digits of the SHA-256 of the client's certificate",
 			fingerprint)
 	}
-	if err := noteSeen(fsys, plain, rand.Text()[:26]); err != nil {
+	if err := noteSeen(fsys, plain, rand.Text()[:tagLength]); err != nil {
 		return fmt.Errorf("record the certificate: %w; run this as root on a node where ricci has run", err)
 	}
 	return nil
 }
 
-// classifyConnection tells the Room who the client is, and notes a trusted one for later.
+// classifyConnection tells the gate.Room, which bounds the connections, whether the client is trusted, so that
+// strangers cannot push it out. It also adds a trusted client to seenFile. A trusted client has shown a certificate,
+// and its own is the first in s.certs.
 func (s *session) classifyConnection() {
 	if !s.trusted {
 		s.place.Stranger(s.from)
@@ -99,12 +105,12 @@ func (s *session) classifyConnection() {
 }
 
 // beginGuess charges one guess to the client's budget. It returns nil if the budget is used up; the password must then
-// not be checked.
+// not be checked. The client must have shown a certificate.
 func (s *session) beginGuess() *gate.Guess {
 	fingerprint := trust.ID(s.certs[0].Raw)
 	line := seenEntry(s.l.Clients.FS, fingerprint)
 	if s.trusted {
-		line = cmp.Or(line, fingerprint)
+		line = cmp.Or(line, fingerprint) // It has its own budget even if seenFile lacks it.
 	}
 	_, tag, _ := strings.Cut(line, " ")
 	// An empty Client is a stranger. The clients of a Group also share a limit: those that are trusted now are one

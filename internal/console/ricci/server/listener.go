@@ -66,8 +66,10 @@ type Listener struct {
 	// Room says which client gives way when there are too many.
 	Room gate.Room
 
+	// guesses limits the passwords that clients may try.
 	guesses gate.Guesses
-	seenMu  sync.Mutex // held while seenFile changes
+	// seenMu is held while seenFile, the list of certificates that are or were trusted, changes.
+	seenMu sync.Mutex
 }
 
 // Serve talks to one client, and closes the connection.
@@ -75,6 +77,8 @@ func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
 	place := l.Room.Admit(raw)
 	raw = place
 	defer raw.Close()
+	// The context and the connection end together: the Room may close the connection to make space for another, and
+	// the end of ctx must interrupt a read.
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	defer context.AfterFunc(place.Context(), end)()
@@ -85,6 +89,7 @@ func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
 	l.deadline(raw, handshakeLimit)
 	conn := tls.Server(raw, &tls.Config{GetConfigForClient: s.chooseTLS})
 	if err := conn.HandshakeContext(ctx); err != nil {
+		// A client that does not speak TLS is told so in plain text.
 		var plain tls.RecordHeaderError
 		if errors.As(err, &plain) && plain.Conn != nil {
 			_ = ricci.NewConn(raw).Send(xmldoc.NewElement("SSL_required"))
@@ -92,6 +97,7 @@ func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
 		return
 	}
 	s.conn, s.certs = conn, conn.ConnectionState().PeerCertificates
+	// ALPN selects the protocol: that for machines that want to join, the node API, or by default ricci's XML.
 	switch conn.ConnectionState().NegotiatedProtocol {
 	case invitation.Protocol:
 		s.serveGuest(ctx)
@@ -109,6 +115,7 @@ func (l *Listener) Serve(ctx context.Context, raw net.Conn) {
 	_ = conn.Close()
 }
 
+// deadline gives the next reads and writes a time limit. If that fails, the connection is closed, and they fail too.
 func (l *Listener) deadline(c net.Conn, limit time.Duration) {
 	_ = c.SetDeadline(l.Clock.Now().Add(limit))
 }
@@ -123,7 +130,8 @@ type session struct {
 	noted sync.Once
 	conn  *tls.Conn
 	c     *ricci.Conn
-	// certs are those that the client has shown, its own first.
+	// certs are those that the client has shown, its own first. serve refuses a client without any, so the handlers of
+	// its requests may use certs[0].
 	certs []*x509.Certificate
 	// trusted says that the client may use all functions. Only setTrusted changes it.
 	trusted bool
@@ -132,7 +140,7 @@ type session struct {
 	trustedByCertificate atomic.Bool
 	// wrongPasswords counts the passwords of this connection that were refused.
 	wrongPasswords int
-	// member says that the handshake is with the cluster's key.
+	// member says that the client has used the cluster's key in the handshake. chooseTLS sets it.
 	member bool
 }
 
@@ -173,7 +181,7 @@ func (s *session) serve(ctx context.Context) string {
 			return "Timeout_reached_without_valid_XML_request"
 		case errors.Is(err, io.EOF):
 			return "bye"
-		case errors.Is(err, net.ErrClosed): // ricci ends
+		case errors.Is(err, net.ErrClosed): // This side has closed the connection.
 			return ""
 		case err != nil:
 			s.l.Log.Warnf("%v: closed the connection: %v", s.from, err)
@@ -191,7 +199,8 @@ func (s *session) serve(ctx context.Context) string {
 	}
 }
 
-// hello is what the client may know of this node.
+// hello returns the greeting that also heads each answer. It describes this node only to a trusted client, or with
+// Announce.
 func (s *session) hello(ctx context.Context) ricci.Hello {
 	if !s.trusted && !s.l.Announce {
 		return ricci.Hello{}
@@ -227,6 +236,7 @@ func (s *session) worker(ctx context.Context) (*ricci.Conn, ricci.Hello, func(),
 	return w, a.Hello, done, nil
 }
 
+// answer handles one XML request. A client that is not trusted may only authenticate or unauthenticate.
 func (s *session) answer(ctx context.Context, e *xmldoc.Element) *ricci.Answer {
 	// Since the last request, the certificate may have been revoked, or the cluster's key may have changed.
 	if s.trusted {
@@ -268,7 +278,7 @@ func (s *session) forward(ctx context.Context, r *ricci.Request) *ricci.Answer {
 		defer done()
 		var a *ricci.Answer
 		a, err = w.Do(r)
-		if a != nil {
+		if a != nil { // An answer with an error code is passed on like any other.
 			a.Authenticated = true
 			return a
 		}
@@ -286,6 +296,7 @@ func (s *session) authenticate(ctx context.Context, r *ricci.Request) *ricci.Ans
 		_ = s.l.Clock.Sleep(ctx, wrongPause)
 		return &ricci.Answer{Code: ricci.TooManyGuesses}
 	}
+	// Only the worker can check the password. A refusal comes back as an error of the type ricci.Code.
 	w, _, done, err := s.worker(ctx)
 	if err == nil {
 		defer done()

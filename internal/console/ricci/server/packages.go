@@ -25,9 +25,9 @@ const installLimit = time.Hour
 // product is a package of RHEL 6's cluster suite, with the package that replaces it today. A client can install only
 // products.
 type product struct {
-	// name and set are those of the original.
+	// name is that of the original package, and set that of the group of packages to which it belongs, or "".
 	name, set string
-	// rpm and deb are the packages; "" is what haobox does itself.
+	// rpm and deb are today's packages. They are "" if haobox itself replaces the product.
 	rpm, deb string
 }
 
@@ -51,7 +51,8 @@ type manager struct {
 	// for others. dpkg's also knows removed packages, so it prints the status first.
 	// repos prints something if there are sources of packages.
 	version, repos []string
-	deb            bool
+	// deb says that it takes Debian's packages.
+	deb bool
 	// renamed has the packages whose names are not those of Red Hat.
 	renamed map[string]string
 }
@@ -224,13 +225,13 @@ func (w *Worker) listPackages(ctx context.Context, in ricci.Vars) (ricci.Vars, e
 		version := w.installed(ctx, m, p)
 		if wanted("rpm", p.name) {
 			rpms = append(rpms,
-				xmldoc.NewElement("rpm", "name", p.name, "summary", m.packageOf(p), "description",
-					m.packageOf(p), "version",
-					version, "repo_version", ""))
+				xmldoc.NewElement("rpm", "name", p.name, "summary", m.packageOf(p), "description", m.packageOf(p),
+					"version", version, "repo_version", ""))
 		}
 		if p.set == "" || !wanted("set", p.set) {
 			continue
 		}
+		// A set counts as installed until one of its products is found missing.
 		i := slices.IndexFunc(sets, func(e *xmldoc.Element) bool { return e.Get("name") == p.set })
 		if i < 0 {
 			i = len(sets)
@@ -248,6 +249,7 @@ func (w *Worker) listPackages(ctx context.Context, in ricci.Vars) (ricci.Vars, e
 	return ricci.Vars{ricci.Elements("rpms", rpms...), ricci.Elements("sets", sets...)}, nil
 }
 
+// repositories reports whether the package manager has any source of packages.
 func (w *Worker) repositories(ctx context.Context, _ ricci.Vars) (ricci.Vars, error) {
 	m, err := w.manager()
 	if err != nil {

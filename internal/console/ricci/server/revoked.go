@@ -19,37 +19,39 @@ import (
 const revokeLimit = 2 * time.Second
 
 // refreshTrust reports whether the client's certificate is trusted now. It records the use of the certificate in the
-// store, and the result in s.trustedByCertificate.
+// listener's store of trusted clients, and the result in s.trustedByCertificate.
 func (s *session) refreshTrust() bool {
 	valid := s.l.Clients.Use(s.certs, s.from, s.l.Clock.Now())
 	s.trustedByCertificate.Store(valid)
 	return valid
 }
 
-// recheckTrust reports whether the client's certificate still counts, or the key that a member has used.
+// recheckTrust reports whether the client is still trusted: a member by the key of its handshake, and any other client
+// by its certificate.
 func (s *session) recheckTrust(ctx context.Context) bool {
 	if !s.member {
 		return s.refreshTrust()
 	}
-	// If the lookup fails, valid is nil, and the member is no longer trusted.
-	valid, _ := s.l.Keyring.Lookup(ctx, s.conn.ConnectionState().ServerName, s.conn.RemoteAddr())
-	return valid != nil
+	// The TLS server name identifies the key. If the lookup fails, found is nil, and the member is no longer trusted.
+	found, _ := s.l.Keyring.Lookup(ctx, s.conn.ConnectionState().ServerName, s.conn.RemoteAddr())
+	return found != nil
 }
 
-// untilRevoked closes the connection and ends the context when the trust in the client ends.
+// untilRevoked starts a goroutine that closes the connection and cancels the returned context when the client's
+// certificate is revoked. The caller must call stop, which ends that goroutine and waits for it.
 func (s *session) untilRevoked(ctx context.Context) (_ context.Context, stop func()) {
-	ctx, end := context.WithCancel(ctx)
-	var idle sync.WaitGroup
-	idle.Go(func() {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
 		for s.l.Clock.Sleep(ctx, revokeLimit) == nil {
 			if s.wasRevoked() {
 				s.l.Log.Infof("%v: its certificate is no longer trusted; closed the connection", s.from)
 				s.conn.NetConn().Close()
-				end()
+				cancel() // This also ends the loop.
 			}
 		}
 	})
-	return ctx, func() { end(); idle.Wait() }
+	return ctx, func() { cancel(); watcher.Wait() }
 }
 
 // wasRevoked reports whether somebody else has ended the trust in the client's certificate.

@@ -29,7 +29,7 @@ func onService(verb serviceVerb) handler {
 		if err != nil {
 			return nil, err
 		}
-		given := r.Service
+		given := r.Service // Resolve rewrites both names. Only that of the node is needed in its complete form.
 		local := clusterops.Local{Node: w.ConfigApply}
 		o := service.NewOperator(ctx, local, clusterops.ChangeOptions{}, clusterops.Waiting{})
 		o.Wait, o.Confirm = serviceLimit, func(string, ...string) error { return nil }
@@ -60,7 +60,7 @@ func startService(ctx context.Context, o service.Operator, name, node string) (s
 		return o.Start(ctx, name, node)
 	}
 	if s.State.Running() || s.State == api.ServiceMigrating {
-		o.NoMigration = true
+		o.NoMigration = true // A virtual machine is stopped and started. Clients ask for a migration separately.
 		return o.Move(ctx, name, node)
 	}
 	return o.Start(ctx, name, node)

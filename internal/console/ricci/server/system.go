@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// User is whose password clients give.
+// User is the account with whose password clients log in.
 const User = "ricci"
 
 // checkPassword reports whether the password of User is right, and that account has not expired.
@@ -35,29 +35,35 @@ func (w *Worker) checkPassword(ctx context.Context, password string) (right bool
 	if !right {
 		return false, err
 	}
-	open, err := shadow.Open(ctx, w.Env.Runner, User)
-	if !open && err == nil { // The client only hears that the password is wrong.
+	unexpired, err := shadow.Open(ctx, w.Env.Runner, User)
+	if !unexpired && err == nil { // The client only hears that the password is wrong.
 		w.Log.Warnf(`refusing the right password: it or the account has expired; see "chage -l %s"`, User)
 	}
-	return open, err
+	return unexpired, err
 }
 
-// unit is a service of the cluster suite and what it is today. Nothing else can be
-// started, stopped or looked at.
-type unit struct {
-	// name and set are those of the old init scripts.
+// suiteService maps a service of RHEL 6's cluster suite, by which clients know it, to its systemd unit. Clients can
+// start, stop and query only these.
+type suiteService struct {
+	// name is that of the old init script. set is the group that it belongs to, or "".
 	name, set string
-	// unit is "" for what no longer needs a unit.
+	// unit is "" for a service that no longer needs one. It counts as always running.
 	unit string
 }
 
-func allUnits() []unit {
+func suiteServices() []suiteService {
 	const base, manager, storage = "Cluster Base", "Cluster Service Manager", "Clustered Storage"
-	return []unit{
-		{"cman", base, target}, {"rgmanager", manager, "haobox-rgmanager.service"},
-		{"clvmd", storage, lockd}, {"gfs2", storage, "haobox-gfs2.service"}, {"scsi_reserve", storage, ""},
-		{"corosync", "", corosync}, {"fenced", "", "haobox-fenced.service"}, {"qdiskd", "", "haobox-qdiskd.service"},
-		{"ricci", "", "haobox-ricci.service"}, {"modclusterd", "", "haobox-modclusterd.service"},
+	return []suiteService{
+		{"cman", base, target}, // This is the systemd target of the whole cluster.
+		{"rgmanager", manager, "haobox-rgmanager.service"},
+		{"clvmd", storage, lockd},
+		{"gfs2", storage, "haobox-gfs2.service"},
+		{"scsi_reserve", storage, ""},
+		{"corosync", "", corosync},
+		{"fenced", "", "haobox-fenced.service"},
+		{"qdiskd", "", "haobox-qdiskd.service"},
+		{"ricci", "", "haobox-ricci.service"},
+		{"modclusterd", "", "haobox-modclusterd.service"},
 	}
 }
 
@@ -79,34 +85,40 @@ func (w *Worker) unitState(ctx context.Context, u string) (s unitState, err erro
 	}, err
 }
 
-// units returns the handler that runs "systemctl VERB" on the services and sets that a request names. A set is a group
-// of services, such as "Cluster Base". A service that is named by itself must be installed; the members of a set that
+// installedUnits returns the units of the services and sets that a request names, each once. A set is a group of
+// services, such as "Cluster Base". A service that is named by itself must be installed; the members of a set that
 // are not installed are skipped.
+func (w *Worker) installedUnits(ctx context.Context, requested []*xmldoc.Element) ([]string, error) {
+	var names []string
+	for _, e := range requested {
+		known := false
+		for _, u := range suiteServices() {
+			if !selects(e, "service", u.name, u.set) {
+				continue
+			}
+			s, err := w.unitState(ctx, u.unit)
+			if err != nil {
+				return nil, err
+			}
+			known = s.installed || e.Name == "set"
+			hasUnit := s.installed && u.unit != ""
+			if hasUnit && !slices.Contains(names, u.unit) {
+				names = append(names, u.unit)
+			}
+		}
+		if !known {
+			return nil, fmt.Errorf("no such service: %.80q", e.Get("name"))
+		}
+	}
+	return names, nil
+}
+
+// units returns the handler that runs "systemctl VERB" on the services and sets that a request names.
 func units(verb string) handler {
 	return func(w *Worker, ctx context.Context, in ricci.Vars) (ricci.Vars, error) {
-		var todo []string
-		for _, e := range in.Elements("services") {
-			known := false
-			for _, u := range allUnits() {
-				if !selects(e, "service", u.name, u.set) {
-					continue
-				}
-				known = true
-				s, err := w.unitState(ctx, u.unit)
-				if err != nil {
-					return nil, err
-				}
-				if !s.installed && e.Name == "service" {
-					known = false // The client has named this very service, so it gets an error below.
-				}
-				hasUnit := s.installed && u.unit != ""
-				if hasUnit && !slices.Contains(todo, u.unit) {
-					todo = append(todo, u.unit)
-				}
-			}
-			if !known {
-				return nil, fmt.Errorf("no such service: %.80q", e.Get("name"))
-			}
+		todo, err := w.installedUnits(ctx, in.Elements("services"))
+		if err != nil {
+			return nil, err
 		}
 		if len(todo) == 0 {
 			return nil, nil
@@ -139,7 +151,7 @@ func (w *Worker) listUnits(ctx context.Context, in ricci.Vars) (ricci.Vars, erro
 	}
 	var out []*xmldoc.Element
 	sets := map[string]*xmldoc.Element{}
-	for _, u := range allUnits() {
+	for _, u := range suiteServices() {
 		s, err := w.unitState(ctx, u.unit)
 		if err != nil {
 			return nil, err

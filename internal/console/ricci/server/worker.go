@@ -90,7 +90,8 @@ type Worker struct {
 	passwords chan struct{} // It has an element for each running check of a password, and so bounds their number.
 }
 
-// job is a batch and what becomes of it. Worker.mu guards all of it.
+// job is a batch and what becomes of it. Worker.mu guards it, except for what never changes after add or Load: the
+// batch's ID and Client, stored and done.
 type job struct {
 	batch ricci.Batch
 	// stored says that the batch changes something, and so has a file in the queue.
@@ -101,7 +102,8 @@ type job struct {
 	done chan struct{}
 }
 
-// Load takes up the batches of the queue, and runs them until ctx ends.
+// Load takes up the batches of the queue, and runs them until ctx ends. It must come before Serve. It fills w.jobs
+// without the lock, because the batches that it starts do not use that map.
 func (w *Worker) Load(ctx context.Context) error {
 	w.jobs, w.passwords = map[int]*job{}, make(chan struct{}, maxPasswordChecks)
 	err := w.Env.FS.MkdirAll(path.Dir(w.Dir), 0o755)
@@ -288,6 +290,7 @@ func (w *Worker) add(b ricci.Batch) (*job, error) {
 	for b.ID == 0 || w.jobs[b.ID] != nil {
 		var random [4]byte
 		_, _ = rand.Read(random[:]) // which never fails
+		// The shift makes it fit into a positive int32.
 		b.ID = int(binary.BigEndian.Uint32(random[:]) >> 1)
 	}
 	b.Status = ricci.Scheduled
@@ -391,6 +394,7 @@ func (w *Worker) runModule(ctx context.Context, j *job, at int, m ricci.Module) 
 	interrupted := m.Status == ricci.Running
 	var answers []ricci.Response
 	for _, c := range m.Requests {
+		// f is nil if there is no such function. Its methods accept that, and w.call reports it.
 		f, what := find(m.Name, c.Function), describeArguments(c.Vars)
 		if f.changesNode() {
 			w.Log.Infof("batch %d: %s: %s%s: begins; %s", j.batch.ID, m.Name, c.Function, what, j.batch.Client)
@@ -402,6 +406,7 @@ func (w *Worker) runModule(ctx context.Context, j *job, at int, m ricci.Module) 
 		case f.is(reboots):
 			a = w.reboot(ctx, j, at, c)
 		default:
+			// Store that the module has begun, so that the next process can tell that it was interrupted.
 			err := w.change(j, at, func(m *ricci.Module) { m.Status = ricci.Running })
 			if err != nil && f.is(atMostOnce) {
 				a = failure(c, fmt.Errorf("not done, because a restart of ricci would do it again: %w", err))
@@ -444,7 +449,7 @@ func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci
 		w.Log.Infof("batch %d reboots this node", j.batch.ID)
 		err = w.systemctl(ctx, "reboot")
 		if err == nil {
-			_ = w.Env.Clock.Sleep(ctx, rebootLimit)
+			_ = w.Env.Clock.Sleep(ctx, rebootLimit) // The end of ctx is handled below.
 			err = fmt.Errorf("the machine did not go down within %v", phrase.Duration(rebootLimit))
 		}
 		if ctx.Err() != nil { // The machine is going down. The shutdown may have killed systemctl, so ignore err.
@@ -455,7 +460,7 @@ func (w *Worker) reboot(ctx context.Context, j *job, at int, c ricci.Call) ricci
 	return failure(c, err)
 }
 
-// call runs a function.
+// call runs the function f within its time limit, and returns the response. f is nil if there is no such function.
 func (w *Worker) call(ctx context.Context, f *function, module string, c ricci.Call) ricci.Response {
 	if c.API != "" && c.API != ricci.Version {
 		return ricci.Response{Sequence: c.Sequence, Function: c.Function, APIError: "unsupported API version"}
@@ -518,7 +523,7 @@ func codeOf(err error) ricci.ErrorCode {
 	return ""
 }
 
-// missingError is an argument that a function needs.
+// missingError names an argument of a function that is missing or invalid.
 type missingError string
 
 func (e missingError) Error() string { return "missing or invalid argument: " + string(e) }

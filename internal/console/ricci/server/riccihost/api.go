@@ -1,6 +1,7 @@
 //go:build linux
 
-// This file is the worker's part of the node API.
+// This file is the worker's part of the node API, the operations that commands, consoles and other nodes call on this
+// node. The worker is the process of ricci that carries them out.
 
 package riccihost
 
@@ -41,23 +42,25 @@ func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string))
 		}
 	}
 	row, err := n.table.Find(r.Operation)
-	if err != nil || row.ReadOnly {
+	if err != nil || row.ReadOnly { // The table refuses an unknown operation itself.
 		return n.table.Call(ctx, r, progress)
 	}
 	if r.Node != "" && r.User == "" { // The calling member has logged the operation to which this step belongs.
 		return n.table.Call(ctx, r, progress)
 	}
-	if r.Guest.IsValid() { // A stranger could fill the log. The handlers log what an invited machine does.
+	// A guest is a client without any trust, which could fill the log. The handlers log what an invited machine does.
+	if r.Guest.IsValid() {
 		return n.table.Call(ctx, r, progress)
 	}
 	what := server.Describe(n.table, r)
 	who := fmt.Sprintf("user %.255q from %.255q", r.User, cmp.Or(r.Console, r.Node, "this node"))
 	n.log.Infof("%s: begins; %s", what, who)
 	reply, err := n.table.Call(ctx, r, progress)
-	switch {
+	switch { // A table puts every failure into the reply, so err need not be looked at.
 	case reply.Error == nil:
 		n.log.Infof("%s: done; %s", what, who)
-	case row.RootOnly() || row.Permission == access.Administer: // Viewers read this log.
+	case row.RootOnly() || row.Permission == access.Administer:
+		// Users who may only view can read this log, so the error's text is left out.
 		n.log.Infof("%s: not done: %s; %s", what, reply.Error.Code, who)
 	default:
 		n.log.Infof("%s: not done: %.1000q; %s", what, api.WithoutAnswers(reply.Error.Text), who)
@@ -74,7 +77,8 @@ func (h *daemonHost) serveEmbedded(ctx context.Context, d *daemon.Daemon, operat
 	if name == "" || socket == "" {
 		return nil
 	}
-	// These settings apply if the keyring does not know the caller's key. Their key is random, so the handshake fails.
+	// TLS falls back on these settings if the keyring does not know the caller's key. They have a random key, so that
+	// handshake fails.
 	settings, err := peer.DeriveKey([]byte(rand.Text()), "strangers").TLS("")
 	if err != nil {
 		return err

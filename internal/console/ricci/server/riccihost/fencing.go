@@ -16,7 +16,7 @@ func (h *daemonHost) fence(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	if r.Undefined || !r.Result.OK {
+	if r.Undefined || !r.Result.OK { // Undefined means that there is no such node, or that it has no fence method.
 		return errors.New(r.Summary())
 	}
 	return nil

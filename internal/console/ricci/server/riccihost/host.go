@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package riccihost runs the two processes of ricci on a real machine. It opens their sockets, gives up
-// root's rights in the listener, and connects the worker to the daemons of this node.
+// Package riccihost runs ricci, the agent for remote administration, on a real machine. ricci has two processes: the
+// listener accepts clients from the network, and the worker carries out their requests as root. This package opens
+// their sockets, gives up root's rights in the listener, and connects the worker to the daemons of this node.
 package riccihost
 
 import "github.com/haobox/haobox/internal/cluster/configapply"

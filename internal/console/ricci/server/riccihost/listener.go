@@ -52,7 +52,8 @@ func (l log) line(level slog.Level, text string) {
 	}
 }
 
-// RunListener is ricci without --worker. args is its command line, with which it goes to the background.
+// RunListener is ricci without --worker. Unless it stays in the foreground or was started by systemd, it starts itself
+// again in the background with args, its command line, and returns when that process is ready.
 func RunListener(ctx context.Context, env platform.Env, args []string, o Options) error {
 	detached, ready := proc.Detached()
 	inBackground := detached || env.Getenv("NOTIFY_SOCKET") != "" // systemd sets that variable.
@@ -63,41 +64,44 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 		}
 		return exit.With(code)
 	}
-	l, config, err := open(ctx, env, o)
+	listener, tlsConfig, err := open(ctx, env, o)
 	if err != nil {
 		return exit.Errorf(1, "%s: %w", name, err)
 	}
-	folded, end := server.Fold(log{env.Log.With(platform.AppletKey, name), env, o.Foreground}, env.Clock)
-	defer end()
+	// Any stranger can cause warnings, so Fold shortens them, and only counts those that come too often.
+	folded, endFolding := server.Fold(log{env.Log.With(platform.AppletKey, name), env, o.Foreground}, env.Clock)
+	defer endFolding()
+	// The worker has two sockets: this one for the node API, and workerSocket for ricci's XML protocol.
 	worker := rpc.Dialer(func(ctx context.Context) (net.Conn, error) {
 		return api.NewClient(env.FS).Dial(ctx, api.NodeAPI)
 	})
 	srv := &server.Listener{
 		API: worker, Operations: nodeapi.Operations(), Keyring: peer.NewKeyring(worker),
 		Guests: invitation.NewGuests(worker),
-		Clock:  env.Clock, Log: folded, TLS: config,
+		Clock:  env.Clock, Log: folded, TLS: tlsConfig,
 		Clients: &truststore.Clients{FS: env.FS}, Announce: o.Announce,
 		Worker: (&transport.Dialer{
 			Endpoint: transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(workerSocket)}, Clock: env.Clock,
 		}).Dial,
 	}
+	// A client that is not used for a long time expires. Start begins that count for the clients that lack one.
 	if err := srv.Clients.Start(env.Clock.Now()); err != nil {
 		srv.Log.Warnf("clients of the original ricci stay trusted indefinitely: %v", err)
 	}
 	if o.Foreground {
-		fmt.Fprintf(env.Stderr, "listening on port %d\n", l.Endpoint.Port)
+		fmt.Fprintf(env.Stderr, "listening on port %d\n", listener.Endpoint.Port)
 	}
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady) // Without systemd, nobody waits for this.
 	ready()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	// Exit when there is nothing to do; systemd starts ricci again at the next connection. If systemd does not hold
 	// the port, openPort has switched this off.
 	go whenIdle(ctx, stop)
-	defer context.AfterFunc(ctx, func() { l.Close() })()
+	defer context.AfterFunc(ctx, func() { listener.Close() })()
 	// The Room bounds the connections, so that strangers cannot push out trusted clients.
 	srv.Room.Places.Known = server.MaxClients
-	door := srv.Room.Listener(systemd.OpenWatchdog(env.Getenv).Listener(l))
+	door := srv.Room.Listener(systemd.OpenWatchdog(env.Getenv).Listener(listener))
 	var all sync.WaitGroup
 	defer all.Wait()
 	for {
@@ -159,13 +163,13 @@ func leaveRoot(env platform.Env, uid, gid int) error {
 	return nil
 }
 
-// account returns the IDs of a user. A number that is the name of no account serves as both IDs.
+// account returns the IDs of a user. If name is a number and no account has that name, the number serves as both IDs.
 func account(ctx context.Context, env platform.Env, name string) (uid, gid int, err error) {
 	u, err := nss.FindUser(ctx, env, name, nss.Recent)
 	if !errors.Is(err, nss.ErrNotFound) {
 		return u.UID, u.GID, err
 	}
-	if n, err := strconv.ParseUint(name, 10, 31); err == nil {
+	if n, err := strconv.ParseUint(name, 10, 31); err == nil { // 31 bits fit into an int everywhere.
 		return int(n), int(n), nil
 	}
 	return 0, 0, fmt.Errorf(`there is no user %s: create it with "useradd --system --home-dir %s --shell `+

@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file connects ricci's worker to the real node. ricci is the agent through which the web console, luci, manages
+// a node. Its listener talks to the network, and its worker runs as root and carries out the requests.
+
 package riccihost
 
 import (
@@ -34,7 +37,7 @@ func newDaemonHost(env platform.Env, node *configapply.Node) *daemonHost {
 	return &daemonHost{env: env, configApply: node}
 }
 
-// worker returns a worker for this machine that has not been loaded.
+// worker returns a worker for this machine. The caller must call its Load.
 func (h *daemonHost) worker(log server.Log) *server.Worker {
 	return &server.Worker{
 		Env: h.env, Log: log, Dir: truststore.QueueDir, ConfigApply: h.configApply,
@@ -49,6 +52,7 @@ func (h *daemonHost) worker(log server.Log) *server.Worker {
 // recordClients updates the cluster's records of trusted clients in the background, after a client has authenticated.
 func (h *daemonHost) recordClients(log server.Log) {
 	// The listener stores the client's certificate only after the worker has accepted the password, so wait for that.
+	// idle.Hold keeps the process from exiting as idle in the meantime.
 	const delay = time.Second
 	release := idle.Hold()
 	time.AfterFunc(delay, func() {
@@ -63,6 +67,7 @@ func (h *daemonHost) recordClients(log server.Log) {
 // node: it looks for the code name of RHEL 6.
 const compatOS = "Red Hat Enterprise Linux Server release 6.10 (Santiago)"
 
+// hello describes this node to a client. What cannot be found out is left empty.
 func (h *daemonHost) hello() ricci.Hello {
 	hello := ricci.Hello{OS: compatOS}
 	hello.Hostname, _ = h.env.Hostname()
@@ -79,7 +84,8 @@ func (h *daemonHost) hello() ricci.Hello {
 	return hello
 }
 
-// status is what modclusterd knows of all nodes, or without it this node alone.
+// status returns the state of all nodes from the monitoring daemon modclusterd. If that does not answer, it returns
+// the state as this node alone sees it.
 func (h *daemonHost) status(ctx context.Context) (*xmldoc.Element, error) {
 	if e, err := h.modclusterd(ctx); err == nil {
 		return e, nil
@@ -101,7 +107,8 @@ func (h *daemonHost) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 		return nil, err
 	}
 	defer conn.Close()
-	// modclusterd first has the daemons asked for their state, which takes time too.
+	// modclusterd first asks the daemons for their state, so it gets the time for two questions. SetDeadline fails
+	// only for a closed connection, and then the write fails too.
 	_ = conn.SetDeadline(h.env.Clock.Now().Add(2 * server.QuestionLimit))
 	if _, err := conn.Write([]byte("GET")); err != nil {
 		return nil, err

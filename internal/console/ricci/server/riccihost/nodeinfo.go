@@ -28,7 +28,8 @@ const (
 	nodeInfoPause = 50 * time.Millisecond
 )
 
-// briefModclusterd opens the socket for modclusterd's user alone. Without it ricci still works.
+// briefModclusterd opens the socket, and serves it in the background until ctx ends. ricci works without the socket,
+// so a failure is only logged.
 func (h *daemonHost) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 	path := h.env.FS.Path(modclusterd.NodeInfoSocket)
 	l, err := daemon.Listen(ctx, h.env, modclusterd.NodeInfoSocket)
@@ -36,6 +37,7 @@ func (h *daemonHost) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 		d.Warnf("open the socket for modclusterd: %v", err)
 		return
 	}
+	// Only its owner can connect to the socket. If modclusterd has no account, or we are not root, it stays ours.
 	if uid, _, err := account(ctx, h.env, modclusterd.User); err == nil && os.Geteuid() == 0 {
 		if err := os.Chown(path, uid, -1); err != nil {
 			d.Warnf("hand the socket to modclusterd: %v", err)
@@ -43,6 +45,7 @@ func (h *daemonHost) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 	}
 	d.OnStop(func() { l.Close() })
 	go func() {
+		// One connection is served at a time. The pause also keeps an Accept that always fails from spinning.
 		for h.env.Clock.Sleep(ctx, nodeInfoPause) == nil {
 			if conn, err := l.Accept(); err == nil {
 				h.writeNodeInfo(ctx, conn)
@@ -54,18 +57,20 @@ func (h *daemonHost) briefModclusterd(ctx context.Context, d *daemon.Daemon) {
 // writeNodeInfo writes a NodeInfo, or nothing if it cannot find out. It never reads.
 func (h *daemonHost) writeNodeInfo(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
-	defer idle.Hold()()
+	release := idle.Hold() // The worker exits when it is idle, which must not happen during the answer.
+	defer release()
 	view, err := modclusterd.LocalView(ctx, h.env, nodeInfoLimit)
 	if err != nil {
 		return
 	}
-	b := modclusterd.NodeInfo{View: *view}
+	info := modclusterd.NodeInfo{View: *view}
 	if conf := status.Conf(h.env); conf != nil {
-		b.Local, _ = localnode.LocalName(ctx, h.env, conf) // It stays "" if conf lacks this node.
+		info.Local, _ = localnode.LocalName(ctx, h.env, conf) // It stays "" if conf lacks this node.
 		if key := localnode.SecretKey(h.env, conf); key != nil {
-			b.Seed = peer.DeriveKey(key, "modclusterd "+conf.Name)
+			// modclusterd gets a key of its own, from which the cluster's key cannot be recovered.
+			info.Seed = peer.DeriveKey(key, "modclusterd "+conf.Name)
 		}
 	}
 	_ = conn.SetDeadline(h.env.Clock.Now().Add(nodeInfoLimit))
-	_ = json.NewEncoder(conn).Encode(b) // modclusterd asks again
+	_ = json.NewEncoder(conn).Encode(info) // After a failure, modclusterd asks again.
 }

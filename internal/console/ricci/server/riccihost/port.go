@@ -46,7 +46,7 @@ func whenIdle(ctx context.Context, exit func()) {
 	}
 }
 
-// openPort returns the sockets of haobox-ricci.socket, or opens one.
+// openPort returns the TCP sockets of haobox-ricci.socket, or opens one. o.Port is 0 unless the option -p sets it.
 func openPort(ctx context.Context, o Options) (*transport.Listener, error) {
 	held, err := activated()
 	if err != nil {
@@ -54,33 +54,33 @@ func openPort(ctx context.Context, o Options) (*transport.Listener, error) {
 	}
 	held = slices.DeleteFunc(held, func(l net.Listener) bool { return portOf(l) == 0 })
 	if len(held) == 0 || o.Port != 0 {
-		// Never exit for idleness: systemd may not hold the port, so no connection would start the process again.
+		// This hold is never released, so the process never exits for idleness. systemd may not hold the port, and no
+		// connection would start the process again.
 		idle.Hold()
 	}
 	return useSockets(ctx, o, held)
 }
 
-// portOf is 0 for anything but TCP.
+// portOf returns the port of a listener, or 0 for anything but TCP.
 func portOf(l net.Listener) uint32 {
-	if l != nil {
-		if a, is := l.Addr().(*net.TCPAddr); is {
-			return uint32(a.Port)
-		}
+	if a, ok := l.Addr().(*net.TCPAddr); ok {
+		return uint32(a.Port)
 	}
 	return 0
 }
 
-// useSockets serves the sockets that systemd holds. They stay open whatever -p and --listen say,
-// so that nobody else takes the port, but a client at another port or address is sent away.
+// useSockets returns one listener for the sockets that systemd holds, which must all be TCP. It opens another one if
+// none has the wanted port. The held sockets stay open whatever -p and --listen say, so that nobody else takes the
+// port, but a client at another port or address is sent away.
 func useSockets(ctx context.Context, o Options, held []net.Listener) (*transport.Listener, error) {
 	at := transport.Endpoint{Scheme: transport.TCP, Host: o.Address, Port: cmp.Or(o.Port, ricci.Port)}
 	if len(held) == 0 {
 		return transport.Listen(ctx, at, nil)
 	}
-	var only []net.IP
+	var allowedIPs []net.IP
 	if o.Address != "" {
 		var err error
-		if only, err = net.DefaultResolver.LookupIP(ctx, "ip", o.Address); err != nil {
+		if allowedIPs, err = net.DefaultResolver.LookupIP(ctx, "ip", o.Address); err != nil {
 			return nil, fmt.Errorf("--listen: %w", err)
 		}
 	}
@@ -98,7 +98,7 @@ func useSockets(ctx context.Context, o Options, held []net.Listener) (*transport
 			return false
 		}
 		covers := func(ip net.IP) bool { return ip.IsUnspecified() || ip.Equal(local.IP) }
-		return only == nil || slices.ContainsFunc(only, covers)
+		return allowedIPs == nil || slices.ContainsFunc(allowedIPs, covers)
 	}
 	for _, l := range held {
 		go s.accept(l, wanted)
@@ -120,7 +120,8 @@ type accepted struct {
 	err  error
 }
 
-// accept passes the wanted connections of l on to Accept, and closes the others. It returns after Close.
+// accept passes the wanted connections of l on to Accept, and closes the others. It passes errors on too, so the
+// caller of Accept sets the pace of retries. It returns after Close.
 func (s *sockets) accept(l net.Listener, wanted func(local *net.TCPAddr) bool) {
 	for {
 		conn, err := l.Accept()

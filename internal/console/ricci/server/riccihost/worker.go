@@ -44,7 +44,7 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 		ConfigApply: o.ConfigApply, UnprotectedPrograms: true,
 	}
 	return daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
-		held, err := activated()
+		held, err := activated() // These are the sockets from systemd's socket activation, if any.
 		if err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 		}
 		local := clusterops.Local{Node: o.ConfigApply}
 		operations := nodeAPI{nodeapi.Table(local), o.ConfigApply, d}
-		if !localnode.StackOf(env).HasNetwork() {
+		if !localnode.StackOf(env).HasNetwork() { // With the embedded engine, other nodes call at a unix socket.
 			if err := h.serveEmbedded(ctx, d, operations); err != nil {
 				d.Warnf("the other nodes cannot reach this one: %v", err)
 			}
@@ -74,12 +74,13 @@ func RunWorker(ctx context.Context, env platform.Env, args []string, o Options) 
 				d.Debugf("the listener's connection ended: %v", err)
 			}
 		})
+		// Take part in operations that outlast a request, such as a rolling update or the removal of a node.
 		go nodeapi.LongOperations(local).Supervise(ctx, func(line string) { d.Infof("%s", line) })
 		if len(held) > 0 {
 			go whenIdle(ctx, func() { stopAfterActivation(ctx, d) })
 		}
 		d.OnSignal(func(os.Signal) { go stopAfterActivation(ctx, d) })
-		h.briefModclusterd(ctx, d)
+		h.briefModclusterd(ctx, d) // This serves the description of this node to the daemon modclusterd.
 		d.Ready("working for ricci")
 		return nil
 	})
@@ -130,7 +131,7 @@ func workerListener(
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", socket, err)
 	}
-	// The listener reports an account that is missing. Root does not need it.
+	// If the account is missing, the listener reports that. The socket then stays root's, who can still use it.
 	if uid, _, err := account(ctx, env, user); err == nil && os.Geteuid() == 0 {
 		if err := os.Chown(path, uid, -1); err != nil {
 			l.Close()
