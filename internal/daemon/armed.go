@@ -20,8 +20,8 @@ import (
 // feeds it. A boot removes it.
 const ArmedPath = RunDir + "/qdiskd.armed"
 
-// RecordArmed writes ArmedPath for this process. In a full /run it is a symlink with the same text, which needs no
-// block.
+// RecordArmed writes ArmedPath for this process. If /run is full, it makes a symlink whose target is the same text,
+// because a short symlink needs no data block.
 func RecordArmed(files platform.FS, timeout time.Duration) error {
 	text := fmt.Sprint(timeout, " ", os.Getpid())
 	err := files.WriteFile(ArmedPath, []byte(text), 0o644)
@@ -31,7 +31,7 @@ func RecordArmed(files platform.FS, timeout time.Duration) error {
 	return err
 }
 
-// ReadArmed returns what RecordArmed has written.
+// ReadArmed returns what RecordArmed has written. pid is 0 if the text has none.
 func ReadArmed(files platform.FS) (timeout time.Duration, pid int, err error) {
 	text, err := files.Readlink(ArmedPath)
 	if err != nil {
@@ -52,7 +52,7 @@ func ReadArmed(files platform.FS) (timeout time.Duration, pid int, err error) {
 func ResetDue(files platform.FS) (bool, error) {
 	// Look for the process before the file. A qdiskd that stops cleanly removes the file and then ends. In the other
 	// order, such a stop between the two checks would look like a crash.
-	running, err := proc.LockHolder(files.Path(lockPath(string(api.Qdiskd))))
+	running, err := proc.LockHolder(files.Path(lockPath(string(api.Qdiskd)))) // the PID of the present qdiskd, or 0
 	if err != nil {
 		return false, err
 	}

@@ -2,7 +2,8 @@
 
 // This file is a daemon's part in the activation of a new configuration. Package configapply has the logic, and needs
 // the daemons for three things: they answer its questions about services and fencing, they receive the orders of the
-// leading node, and they get a change finished whose leader is gone.
+// leading node, and they get a change finished whose leader is gone. The "worker" is the process of ricci that carries
+// out the steps of a change, because the sandbox of a daemon does not let it look at disks or start units.
 
 package daemon
 
@@ -33,7 +34,8 @@ import (
 type localDaemons struct{ client api.Client }
 
 // NewConfigApply returns this machine's part in a change of the configuration. It has neither QuorumDisk nor
-// Safeguards, because their packages are above this one. A caller that needs them sets them.
+// Safeguards, because their packages are in a higher layer, which this one must not import. A caller that needs them
+// sets them.
 func NewConfigApply(env platform.Env) *configapply.Node {
 	client := api.NewClient(env.FS).WithLimit(configapply.AskLimit)
 	return &configapply.Node{
@@ -48,7 +50,8 @@ func NewConfigApply(env platform.Env) *configapply.Node {
 	}
 }
 
-// superviseChange sees to it that a change that is pending on this node gets finished. It does not wait.
+// superviseChange wakes the loop in superviseChanges, because a change may now be pending on this node. It does not
+// wait.
 func (d *Daemon) superviseChange() {
 	select {
 	case d.changeDue <- struct{}{}:
@@ -56,7 +59,8 @@ func (d *Daemon) superviseChange() {
 	}
 }
 
-// superviseChanges serves superviseChange until ctx ends.
+// superviseChanges gets each pending change finished if its leader is gone. It checks once at the start and then after
+// each wake-up, until ctx ends.
 func (d *Daemon) superviseChanges(ctx context.Context) {
 	for {
 		d.cfg.ConfigApply.Supervise(ctx, func(line string) { d.Log.Warnf("%s", line) })
@@ -74,7 +78,7 @@ func (c localDaemons) Refresh(ctx context.Context, daemon string) (version int, 
 	return version, translateNotRunning(err)
 }
 
-// Changeover returns the version that rgmanager uses, and the services that have not changed over to it.
+// Changeover returns the version that rgmanager uses, and the services that do not run with it yet.
 func (c localDaemons) Changeover(ctx context.Context) (version int, pending []string, err error) {
 	changeover, err := c.client.Changeover(ctx)
 	return changeover.Version, changeover.Services, translateNotRunning(err)
@@ -89,7 +93,8 @@ func (c localDaemons) ServiceOwners(ctx context.Context) ([]cluster.NodeID, erro
 	return owners(status.Services), nil
 }
 
-// owners does not look at the state: a service whose owner is gone is shown as recovering.
+// owners returns the owner of each service that has one. It ignores the state, because a service whose owner is gone
+// is shown as recovering, and must still count.
 func owners(services []api.Service) (ids []cluster.NodeID) {
 	for _, s := range services {
 		if s.Owner != 0 {
@@ -131,31 +136,32 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 		if s.Owner == 0 && !mayRunUnowned {
 			continue
 		}
-		a := confchange.Service{
+		service := confchange.Service{
 			ID: s.ConfiguredName(), Running: s.Owner != 0, StaleDisk: slices.Contains(staleDisks, s.Name),
 		}
-		name := strings.TrimPrefix(a.ID, "service:")
+		name := strings.TrimPrefix(service.ID, "service:")
 		switch {
 		case !st.MaintenanceUntil.IsZero():
-			a.Hold = `the cluster is in maintenance mode; run "haobox cluster maintenance off" first`
+			service.Hold = `the cluster is in maintenance mode; run "haobox cluster maintenance off" first`
 		case s.Flags&api.FlagFrozen != 0, s.Wait.For == api.WaitForThaw:
-			a.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, name)
+			service.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, name)
 		case s.StopFailed():
-			a.Hold = fmt.Sprintf(`it failed to stop; run "haobox service stop %s" first`, name)
+			service.Hold = fmt.Sprintf(`it failed to stop; run "haobox service stop %s" first`, name)
 		case st.Locked:
-			a.Hold = `services are locked; run "clusvcadm -u" first`
+			service.Hold = `services are locked; run "clusvcadm -u" first`
 		case slices.Contains(unseen, s.Wait.For):
-			a.Hold = fmt.Sprintf(`its state is unknown (%s); resolve that first`, s.Wait.Text)
+			service.Hold = fmt.Sprintf(`its state is unknown (%s); resolve that first`, s.Wait.Text)
 			if owner := st.Node(s.OwnerName); owner != nil && owner.Joining {
-				a.Running = false // The preflight waits for an rgmanager that is starting.
+				service.Running = false // The preflight waits for an rgmanager that is starting.
 			}
 		}
-		active = append(active, a)
+		active = append(active, service)
 	}
 	return active
 }
 
-// Victims returns the nodes that fenced has to fence, and whether this node has ever worked in the domain.
+// Victims returns the nodes that fenced has to fence, and whether this node has ever been an established member
+// of the fence domain.
 func (c localDaemons) Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error) {
 	domain, err := c.client.FenceDomain(ctx)
 	return domain.Victims, domain.Established, translateNotRunning(err)
@@ -173,24 +179,24 @@ func (c localDaemons) SetMaintenance(
 	by := "haobox: " + reason
 	nothingToEnd := func() error { return nil }
 	domain, err := client.FenceDomain(ctx)
-	foreign := !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy != by
+	setByOthers := !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy != by
 	switch {
 	case api.IsNotRunning(err):
 		return nothingToEnd, nil
 	case err != nil:
 		return nil, err
-	case foreign, !domain.Established:
+	case setByOthers, !domain.Established:
 		return nothingToEnd, nil
 	}
 	st, err := client.Status(ctx)
 	// client.SetMaintenance tells both rgmanager and fenced. If rgmanager gives no status or manages no services, only
 	// fenced is told, so this error is not a failure.
 	withServices := err == nil && isWorking(st)
-	set := func(d api.Maintenance) (err error) {
+	set := func(mode api.Maintenance) (err error) {
 		if withServices {
-			_, err = client.SetMaintenance(ctx, d)
+			_, err = client.SetMaintenance(ctx, mode)
 		} else {
-			_, err = client.SetFencingMaintenance(ctx, d)
+			_, err = client.SetFencingMaintenance(ctx, mode)
 		}
 		return err
 	}
@@ -218,11 +224,13 @@ func (c localDaemons) Disk(ctx context.Context) (configapply.DiskStatus, error) 
 	return status, translateNotRunning(err)
 }
 
-// CheckFenceByDisk implements configapply.Daemons.
+// CheckFenceByDisk returns nil if qdiskd could fence a member through the quorum disk now.
 func (c localDaemons) CheckFenceByDisk(ctx context.Context, node string) error {
 	return translateNotRunning(c.client.CheckFenceByDisk(ctx, node))
 }
 
+// translateNotRunning turns the client's error for a missing daemon into that of package configapply. It returns any
+// other error as it is, including nil.
 func translateNotRunning(err error) error {
 	if api.IsNotRunning(err) {
 		return configapply.ErrDaemonNotRunning
@@ -230,18 +238,19 @@ func translateNotRunning(err error) error {
 	return err
 }
 
-// serveOrders lets the member that leads an activation take this node through its steps. If that fails,
-// the leader names this node, and nothing else is lost.
+// serveOrders lets the member that leads an activation take this node through its steps. If this daemon cannot listen
+// for orders, it only warns: it works without them, and the leader of a change then reports this node.
 func (d *Daemon) serveOrders(e cluster.Engine) {
 	ctx, cancel := context.WithCancel(context.Background())
-	// Obey has ricci's worker carry out each order. It calls its last argument before it does that itself instead.
+	// Obey hands each order to the worker. If there is none, it calls this function and does the step in this process.
+	warnOfSandbox := func() {
+		if d.Env.Getenv(confinedVariable) != "" { // The units that have a sandbox set it.
+			d.Log.Warnf("programs run with this daemon's limited privileges: ricci's worker is not listening")
+		}
+	}
 	stop, err := configapply.ServeOrders(e, func(order configapply.Order) configapply.Answer {
 		defer d.superviseChange()
-		return d.cfg.ConfigApply.Obey(ctx, e.Local().Name, order, func() {
-			if d.Env.Getenv(confinedVariable) != "" {
-				d.Log.Warnf("programs run with this daemon's limited privileges: ricci's worker is not listening")
-			}
-		})
+		return d.cfg.ConfigApply.Obey(ctx, e.Local().Name, order, warnOfSandbox)
 	})
 	if err != nil {
 		cancel()
@@ -251,7 +260,8 @@ func (d *Daemon) serveOrders(e cluster.Engine) {
 	d.OnStop(func() { cancel(); stop() })
 }
 
-// checkReload returns why this daemon must not take next by itself, or nil.
+// checkReload returns why this daemon must not switch from old to next without the other members, or nil. old is nil
+// if the daemon has no configuration yet. Then next only has to agree with corosync about which node is which.
 func (d *Daemon) checkReload(old, next *config.Config) error {
 	if old == nil {
 		return localnode.CheckIdentity(context.Background(), d.Env, next, corosync.Config{})
@@ -267,7 +277,8 @@ func (d *Daemon) checkReload(old, next *config.Config) error {
 	return nil
 }
 
-// serveRefresh answers with the version of the configuration, when the loop has got that.
+// serveRefresh looks for a new running configuration, and answers with the version in use, or 0 without one. A new
+// configuration is posted to the daemon's loop, so the empty job waits until the loop has processed it.
 func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 	d.Refresh()
 	d.superviseChange()
@@ -278,7 +289,8 @@ func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
 	return conf.Version, d.Loop.Do(r.Context(), func() {})
 }
 
-// TakeNext gives this daemon the file of an activation that is under way, before the others get it.
+// TakeNext gives this daemon the file of an activation that is under way, before the others get it. qdiskd needs that
+// when the change adds the quorum disk. Without such a file, nothing happens. The daemon must have a configuration.
 func (d *Daemon) TakeNext() {
 	next, err := localnode.ReadConfig(d.Env, configapply.NextPath, localnode.Running)
 	if err == nil && next.Version > d.Conf().Version {

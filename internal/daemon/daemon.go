@@ -74,23 +74,21 @@ type Config struct {
 	LogName string
 	// Args is the command line, to start it again in the background.
 	Args []string
-	// Foreground stays there and writes all log lines to standard error, too.
-	// A daemon whose starter waits for a message (NOTIFY_SOCKET, see
-	// sd_notify(3)) stays in the foreground without that.
+	// Foreground keeps the daemon in the foreground, and also writes all log lines to standard error. Under systemd
+	// (NOTIFY_SOCKET, see sd_notify(3)) a daemon stays in the foreground even without this option.
 	Foreground bool
 	// Debug writes debug lines to the log file whatever <logging> says.
 	Debug bool
-	// LineMax and DumpMax cut lines for the log file and syslog, and for the
-	// dump, to this many bytes; 0 means 4096.
+	// LineMax cuts the lines for the log file and syslog to this many bytes. DumpMax does so for the dump, which is
+	// the log that the daemon keeps in memory. 0 means 4096.
 	LineMax, DumpMax int
 	// NoConfig starts without cluster.conf as well; Daemon.Conf is then nil.
 	NoConfig bool
-	// OneProcessor has one thread at a time run Go code, unless GOMAXPROCS is
-	// set. A daemon that is mostly at rest costs less so: with more, each
-	// wake-up wakes a second thread that finds nothing to do. System calls and
-	// children run beside each other anyway; see also Busy. Not with Signals.
+	// OneProcessor sets GOMAXPROCS to 1, unless that variable or Signals is set. This makes a mostly idle daemon
+	// cheaper, because each wake-up would otherwise wake a second thread that finds nothing to do. System calls and
+	// child processes still run in parallel; see also Busy.
 	OneProcessor bool
-	// UnprotectedPrograms takes the daemon's protection from the OOM killer from all programs that it starts.
+	// UnprotectedPrograms keeps the daemon's programs from inheriting its protection against the OOM killer.
 	UnprotectedPrograms bool
 	// ConfigApply is the node's part in a change of the configuration. Tests may leave it out, unless they reload a
 	// file that has a quorum disk.
@@ -103,8 +101,8 @@ type Config struct {
 	Signals <-chan os.Signal
 }
 
-// Daemon gives a core's shell its surroundings. Its methods are safe for concurrent
-// use unless they say otherwise.
+// Daemon is a running daemon, as its start function gets it. Its methods are safe for concurrent use unless they say
+// otherwise.
 type Daemon struct {
 	Env platform.Env
 	*Log
@@ -120,15 +118,15 @@ type Daemon struct {
 	releaseStarter func()       // lets the process exit that has started this one in the background
 	announcedReady atomic.Bool  // Ready was called
 	systemdQueue   syslog.Queue[string]
-	status         atomic.Value // the newest, a string
+	status         atomic.Value // the last string that was given to Status
 	stop           context.CancelFunc
 	responder      atomic.Pointer[configapply.Responder] // nil unless this daemon has the port
-	changeDue      chan struct{}
-	busy           int // see Busy; it belongs to the loop
+	changeDue      chan struct{}                         // wakes superviseChanges for a new configuration
+	busy           int                                   // see Busy; it belongs to the loop
 
 	mu       sync.Mutex
 	conf     *config.Config
-	seen     fileID
+	seen     fileID // the version of cluster.conf that was last looked at
 	onReload []func(*config.Config)
 	onSignal func(os.Signal)
 	onStop   []func()
@@ -138,14 +136,17 @@ type Daemon struct {
 	unkept bool
 }
 
-// Run runs a daemon until Stop is called. start is called in the loop. SIGHUP
-// is Reload; SIGTERM and SIGINT are Stop unless OnSignal takes them; the end of
-// ctx is not looked at, because main ends it by these very signals, except
-// where Config.Signals is set.
+// Run runs a daemon until Stop is called. start is called in the loop. To go into the background, Run starts the
+// program again. The first process, the "starter", then exits when the daemon calls Ready or Started, or ends.
+//
+// SIGHUP calls Reload. SIGTERM and SIGINT call Stop, unless OnSignal takes them. main ends ctx on those same signals,
+// so Run ignores the end of ctx, except where Config.Signals is set.
 func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx context.Context, d *Daemon) error) error {
 	underSystemd := env.Getenv("NOTIFY_SOCKET") != ""
 	detached, release := proc.Detached()
 	releaseStarter := sync.OnceFunc(func() {
+		// The daemon must also let go of these copies of the starter's output. Otherwise whoever reads that output
+		// to its end would wait until the daemon exits.
 		var copies []*os.File
 		for _, w := range []io.Writer{env.Stdout, env.Stderr} {
 			if f, is := w.(*os.File); is {
@@ -167,6 +168,8 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 		runtime.GOMAXPROCS(1)
 	}
 	if cfg.Signals == nil {
+		// The daemon must be able to start programs when it has run out of descriptors, and a program on a disk that
+		// hangs must not freeze it.
 		proc.Reserve()
 		proc.UseLauncher(proc.Launching{Unprotected: cfg.UnprotectedPrograms})
 	}
@@ -179,7 +182,7 @@ func Run(ctx context.Context, env platform.Env, cfg Config, start func(ctx conte
 	d.Watchdog = systemd.OpenWatchdog(env.Getenv)
 	// Without systemd, SdNotify does nothing. If a message is lost, the daemon can do nothing about it.
 	d.systemdQueue.Write = func(state string) { _, _ = sd.SdNotify(false, state) }
-	d.systemdQueue.Lost = func(int) string { return "" }
+	d.systemdQueue.Lost = func(int) string { return "" } // systemd has no use for a count of dropped messages.
 	if err := d.run(ctx, start); err != nil {
 		var ended *exit.Error
 		if errors.As(err, &ended) {
@@ -209,7 +212,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		return err
 	}
 	defer release()
-	reserve.Create(d.Env.FS)
+	reserve.Create(d.Env.FS) // It sets space aside in /run, in case another program fills that file system.
 
 	d.Log = NewLog(d.Env, d.cfg)
 	defer d.Log.Close()
@@ -235,7 +238,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		return nil, unixhttp.Refuse(http.StatusConflict, d.Reload())
 	}))
 	d.HandleFunc("POST /v1/refresh", unixhttp.Answer(d.serveRefresh))
-	started := d.DeferRoutes()
+	started := d.DeferRoutes() // Until it is called, a request for an unknown route gets "still starting", not 404.
 	d.Loop.Post(func() {
 		if err := start(ctx, d); err != nil {
 			d.Stop(err)
@@ -346,7 +349,7 @@ func (d *Daemon) handleInLoop(ctx context.Context, f func()) {
 	}
 }
 
-// engineUnit is what all of our units stand on.
+// engineUnit is the unit that all of our units depend on.
 const engineUnit = "corosync.service"
 
 // JobLimit bounds the question whether systemd stops or restarts a unit. It is systemd's DefaultTimeoutStopSec. The

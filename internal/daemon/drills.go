@@ -36,17 +36,18 @@ type drillEntry struct {
 	api.DrillResult
 	// Serial is one more than that of the entry which this one replaces, so the clocks need not agree.
 	Serial uint64 `json:"serial"`
-	// Forgotten keeps a node that was down from bringing the result back.
+	// Forgotten marks a deleted result. The entry stays, so that a node that was down cannot bring the result back.
 	Forgotten bool `json:"forgotten,omitempty"`
 }
 
-// drillResults is the content of DrillFile, and of a message. It counts in its own cluster only.
+// drillResults is the content of DrillFile, and of a message. Nodes of another cluster ignore it.
 type drillResults struct {
 	Cluster string       `json:"cluster"`
 	Entries []drillEntry `json:"entries"`
 }
 
-// find returns where the entry for a result is, or belongs.
+// find returns where the entry for a result is, or belongs. The entries are sorted by service, and then in the order
+// of api.DrillSteps. Steps that this release does not know come first, by name.
 func (b *drillResults) find(r api.DrillResult) (int, bool) {
 	steps := api.DrillSteps()
 	return slices.BinarySearchFunc(b.Entries, r, func(e drillEntry, r api.DrillResult) int {
@@ -55,7 +56,8 @@ func (b *drillResults) find(r api.DrillResult) (int, bool) {
 	})
 }
 
-// merge takes the entries that are newer, and reports whether there were any.
+// merge takes the entries that are newer, and reports whether there were any. If two have the same serial number, the
+// later time wins.
 func (b *drillResults) merge(entries []drillEntry) (changed bool) {
 	for _, e := range entries {
 		i, found := b.find(e.DrillResult)
@@ -93,9 +95,11 @@ type drillKeeper struct {
 	// saving orders the writes of DrillFile.
 	saving sync.Mutex
 
+	// mu guards the fields below.
 	mu     sync.Mutex
 	latest drillResults
-	group  cluster.Group
+	// group is nil until Join has returned, and stays nil if that fails.
+	group cluster.Group
 }
 
 // KeepDrills serves the results of drills, and exchanges them with each node that joins.
@@ -115,7 +119,8 @@ func (d *Daemon) KeepDrills(e cluster.Engine) {
 	k.mu.Lock()
 	k.group = g
 	k.mu.Unlock()
-	_ = k.send() // It fails only with the engine.
+	// The first view may have arrived before k.group was set, when step could not send yet.
+	_ = k.send() // It fails only if the cluster engine has failed.
 	d.OnReload(k.dropRemoved)
 	d.HandleFunc("GET /v1/drills", unixhttp.Answer(k.results))
 	d.HandleFunc("POST /v1/drills", unixhttp.Take(k.record))
@@ -132,11 +137,12 @@ func (k *drillKeeper) mergeJSON(text []byte) (changed bool, err error) {
 	return theirs.Cluster == k.latest.Cluster && k.latest.merge(theirs.Entries), nil
 }
 
+// step handles an event of the group. It saves in the background, so that a slow disk does not hold up the next event.
 func (k *drillKeeper) step(ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.View:
 		if len(ev.Joined) > 0 {
-			_ = k.send() // It fails only with the engine.
+			_ = k.send() // It fails only if the cluster engine has failed.
 		}
 	case cluster.Message:
 		if changed, _ := k.mergeJSON(ev.Payload); changed { // Results that cannot be read change nothing.
@@ -189,7 +195,7 @@ func (k *drillKeeper) dropRemoved(conf *config.Config) {
 	for _, n := range conf.Outline().Tree {
 		present[strings.TrimPrefix(n.ID(), "service:")] = true
 	}
-	for _, s := range conf.Sites() {
+	for _, s := range conf.Sites() { // The drill of a site is recorded like that of a service.
 		present[whatif.SitePrefix+s.Name] = true
 	}
 	if k.latest.forget(func(service string) bool { return !present[service] }) {
@@ -209,6 +215,7 @@ func (k *drillKeeper) results(*http.Request) (any, error) {
 	return all, nil
 }
 
+// record serves POST /v1/drills. It stores in.Result if that is set, and drops the results of the service in.Forget.
 func (k *drillKeeper) record(_ context.Context, in *api.DrillRecord) (any, error) {
 	name := strings.TrimPrefix(in.Forget, "service:")
 	k.mu.Lock()

@@ -25,7 +25,8 @@ type NodeStatus struct {
 	Engine error
 }
 
-// askDisk returns what qdiskd says, or nil if there is no quorum device or no answer.
+// askDisk returns what qdiskd says, or nil if there is no quorum disk or no answer. The status lists a quorum device
+// as a node with QDisk set. It is a disk unless it has the host of a qnetd.
 func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api.Status) *api.DiskStatus {
 	if st == nil || !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.QDisk && n.Qnetd == "" }) {
 		return nil
@@ -37,38 +38,43 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 	return &disk
 }
 
-// GatherFacts asks the daemons of this node for what statuspage.Judge needs. ask returns the members and services,
-// which rgmanager has without a question. limit bounds each other question. The error is that of ask.
+// GatherFacts asks the daemons of this node for what statuspage.Judge needs. ask returns the members and services.
+// It is a parameter because rgmanager, which is one of the callers, need not ask itself. limit bounds each other
+// question. The error is that of ask, and the other facts are gathered in spite of it. The fields RGManager, Engine
+// and Fenced of the result are errors too: each says why that source has not answered.
 func GatherFacts(
 	ctx context.Context, env platform.Env, limit time.Duration, ask func() (NodeStatus, error),
 ) (f statuspage.Facts, err error) {
 	// Ask for the members before asking fenced. In the other order, a node that leaves cleanly in between would still
 	// be in the fence domain but offline, which looks like a failed node.
-	a, err := ask()
-	f.Status, f.RGManager, f.Engine = a.Status, a.RGManager, a.Engine
+	node, err := ask()
+	f.Status, f.RGManager, f.Engine = node.Status, node.RGManager, node.Engine
 	f.Now = env.Clock.Now()
-	f.Disk = askDisk(ctx, env, limit, a.Status)
+	f.Disk = askDisk(ctx, env, limit, node.Status)
 	f.StaysOut = stayout.Current(env.FS)
 	client := api.NewClient(env.FS).WithLimit(limit)
 	f.Domain, f.Fenced = client.FenceDomain(ctx)
-	f.Domain.MaintenanceUntil = f.Domain.MaintenanceUntil.Local()
+	f.Domain.MaintenanceUntil = f.Domain.MaintenanceUntil.Local() // The status shows it in the local time zone.
 	if f.Fenced == nil {
 		f.Nodes, f.Fenced = client.FenceNodes(ctx)
 	}
+	// The history of attempts is needed only while a node has to be fenced.
 	if slices.ContainsFunc(f.Nodes, func(n api.FenceNode) bool { return n.State == api.NodeVictim }) {
 		f.History, f.Fenced = client.FenceHistory(ctx)
 	}
 	if f.Fenced == nil {
-		f.Proofs, _ = client.Proofs(ctx) // without an answer, nothing is proven
+		// Without an answer, the fencing of no node counts as tested, and no drill is shown.
+		f.Proofs, _ = client.Proofs(ctx)
 		f.Drills, _ = client.Drills(ctx)
 		f.Reports = AskReports(ctx, env, limit)
 	}
 	if f.Status != nil {
-		f.Operations, _ = api.ReadOperations(env.FS, f.Status.Cluster) // Only root can.
+		f.Operations, _ = api.ReadOperations(env.FS, f.Status.Cluster) // Only root can read them.
 	}
-	// With an obstacle, the status makes no promise about failures, so it needs no forecast. A failover may also be
-	// under way, which needs rgmanager's time more.
-	if c := f.Cluster(); c.Obstacle == "" {
+	// An obstacle is a present fault that prevents a prediction. With one, the status makes no promise about failures,
+	// so it needs no forecast. A failover may also be under way, which needs rgmanager's time more.
+	c := f.Cluster()
+	if c.Obstacle == "" {
 		f.Schedule = askSchedule(ctx, client, f.Status, whatif.Departures(c, statuspage.PromisedEvents(c)...))
 	}
 	return f, err
@@ -84,13 +90,15 @@ func WhatIf(ctx context.Context, env platform.Env, f statuspage.Facts, e whatif.
 	return whatif.Ask(c, e)
 }
 
-// askSchedule asks rgmanager about some departures, and returns a whatif.Cluster.Schedule that knows just those.
+// askSchedule asks rgmanager where the services would go if some nodes failed or left, and returns a function that
+// looks those forecasts up. For any other departure, the function reports a gap, which is a reason why nothing can be
+// promised. st is nil only if all is empty, because no node is known then.
 func askSchedule(
 	ctx context.Context, client api.Client, st *api.Status, all []whatif.Departure,
 ) func(whatif.Departure) whatif.Forecast {
 	var known map[string]whatif.Forecast
 	if len(all) > 0 && st.Layout != nil {
-		known, _ = client.Forecasts(ctx, all) // What is not known is a gap.
+		known, _ = client.Forecasts(ctx, all) // After an error, each forecast is a gap.
 	}
 	for _, forecast := range known {
 		for i, gap := range forecast.Gaps {

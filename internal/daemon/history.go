@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Times of the history, all ours.
+// These times are our choice.
 const (
 	// historyBatch is how long events are collected for one write.
 	historyBatch = 200 * time.Millisecond
@@ -52,7 +52,8 @@ type History struct {
 }
 
 // OpenHistory begins to read the daemon's history, subscribes it to d.Events, and answers queries for its events.
-// Call it before OnStop, so that nothing else at the end waits for the last write.
+// Call it before the daemon's own calls of OnStop. Those hooks run newest first, so none then waits for the last
+// write.
 func (d *Daemon) OpenHistory() *History {
 	ctx, cancel := context.WithCancel(context.Background())
 	h := &History{d: d, file: history.File(d.cfg.Name, d.Conf().Name), loop: StartLoop(ctx, d.Env.Clock)}
@@ -69,8 +70,10 @@ func (d *Daemon) OpenHistory() *History {
 
 // Share joins the group in which the nodes tell each other what they have missed.
 func (h *History) Share(e cluster.Engine) {
+	// The group's first event may come before Join returns. So hold up the history's loop until h.group can be set.
+	// joined gets nil if the join fails.
 	joined := make(chan cluster.Group, 1)
-	h.loop.Post(func() { // the group's first view may come before Join returns
+	h.loop.Post(func() {
 		h.group = <-joined
 		if h.group != nil {
 			h.exchange = history.Exchange{Self: h.group.Self(), Log: &h.log}
@@ -120,12 +123,13 @@ func (h *History) Read(ctx context.Context, read func(*history.Log)) error {
 func (h *History) send(messages ...[]byte) {
 	for _, m := range messages {
 		if h.group != nil {
-			_ = h.group.Send(m) // the next join makes up for it
+			_ = h.group.Send(m) // If it is lost, the exchange at the next join passes the events on.
 		}
 	}
 }
 
-// load reads the file. If that takes too long, the loop goes on with what happens from now on.
+// load reads the file. It holds up the history's loop for at most historyLimit. After that the loop goes on with new
+// events, and takes the old ones when the disk answers.
 func (h *History) load() {
 	read := make(chan []byte, 1)
 	go func() {
@@ -154,7 +158,7 @@ func (h *History) load() {
 			text := <-read
 			h.loop.Post(func() {
 				take(text)
-				h.send(history.RoundMessage())
+				h.send(history.RoundMessage()) // Begin a new exchange, now that this node knows what it has.
 				h.write()
 			})
 		}()
@@ -174,7 +178,7 @@ func (h *History) write() {
 	if !h.loaded || h.writing != nil {
 		return
 	}
-	text, whole := h.log.Unsaved()
+	text, whole := h.log.Unsaved() // whole says that text replaces the file. Otherwise it is appended.
 	if text == nil {
 		return
 	}
@@ -185,6 +189,7 @@ func (h *History) write() {
 	}()
 }
 
+// written takes the result of a write, and plans the next one. After a failure, the next one replaces the whole file.
 func (h *History) written(err error, whole bool) {
 	close(h.writing)
 	h.writing = nil
@@ -192,7 +197,7 @@ func (h *History) written(err error, whole bool) {
 	if err != nil {
 		h.log.WriteFailed()
 	}
-	failing := err != nil && whole // after an append, a new file may still work
+	failing := err != nil && whole // A failed append does not count yet, because replacing the file may still work.
 	if failing {
 		pause = historyRetry
 	}

@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file keeps a node from acting in another cluster than that of its cluster.conf. If corosync gave
-// an id to another machine than cluster.conf does, the wrong one would be fenced.
+// This file keeps a daemon from working with a corosync whose cluster is not the one in cluster.conf. If the two gave
+// the same node ID to different machines, the wrong machine would be fenced.
 
 package daemon
 
@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	// admitLimit is how long a daemon waits for corosync to fit before it exits, and admitPause
-	// the pause between two looks. "cman_tool prepare" takes up to 10 s to replace the sample.
+	// admitLimit is how long a daemon waits for corosync to match cluster.conf before it exits, and admitPause is the
+	// pause between two looks. corosync may still be running the sample configuration of its package, and "cman_tool
+	// prepare" takes up to 10 s to replace that.
 	admitLimit = 15 * time.Second
 	admitPause = time.Second
 )
@@ -48,9 +49,9 @@ func (d *Daemon) Admit(
 		}
 		interrupted := d.Env.Clock.Sleep(ctx, admitPause)
 		if interrupted != nil {
-			return nil, err
+			return nil, err // The mismatch says more than the end of ctx.
 		}
-		d.Refresh()
+		d.Refresh() // Another daemon may have stored a new running configuration.
 	}
 }
 
@@ -60,13 +61,17 @@ func (d *Daemon) accept(ctx context.Context) error {
 	if !localnode.OnCorosync(d.Env) {
 		return nil
 	}
+	// A node can be barred from its cluster, for example if fencing it would switch off another machine.
 	if reason := stayout.Current(d.Env.FS); reason != nil {
 		return reason
 	}
 	running := d.Conf()
-	conf, m, err := localnode.Fit(ctx, d.Env, running, corosync.Config{})
+	// Fit returns the running configuration, unless only the file on disk matches corosync.
+	conf, match, err := localnode.Fit(ctx, d.Env, running, corosync.Config{})
 	if err == nil {
-		err = m.Connect()
+		// Connect opens nothing: it returns the differences that forbid connecting. Minor ones are tolerated once any
+		// daemon has accepted this corosync, because they come and go while the configuration changes.
+		err = match.Connect()
 	}
 	if err == nil && conf != running {
 		d.Log.Infof("using %s, version %d: it matches corosync, and the running configuration does not",
@@ -76,9 +81,9 @@ func (d *Daemon) accept(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case len(m.Differences) > 0:
-		d.Log.Warnf("assuming that a configuration change is in progress: %v", m)
-	case !m.Accepted:
+	case len(match.Differences) > 0:
+		d.Log.Warnf("assuming that a configuration change is in progress: %v", match)
+	case !match.Accepted:
 		return engine.Accept(ctx, corosync.Config{})
 	}
 	return nil

@@ -60,7 +60,7 @@ func fileStampOf(files platform.FS, name string) (s fileStamp) {
 		return s
 	}
 	if st, is := info.Sys().(*syscall.Stat_t); is {
-		s.inode = st.Ino // a package keeps size and time
+		s.inode = st.Ino // A package manager may install a new file that has the same size and time.
 	}
 	s.size, s.modified = info.Size(), info.ModTime().UnixNano()
 	return s
@@ -70,7 +70,7 @@ func fileStampOf(files platform.FS, name string) (s fileStamp) {
 type costlyCheck struct {
 	// inputs is what the check depended on at the last call. It is comparable.
 	inputs any
-	// changedAt is when inputs last changed.
+	// changedAt is when inputs last changed. It is zero before the first change, so the pause is then at its limit.
 	changedAt time.Time
 	// ranAt is when the check last succeeded. It is zero if it is due.
 	ranAt time.Time
@@ -87,7 +87,7 @@ func (c *costlyCheck) problems(now time.Time, seen any, check func() ([]api.Prob
 		pause = costlyAgain
 	}
 	if seen != c.inputs {
-		if c.inputs != nil { // the start of the daemon is no change that others follow
+		if c.inputs != nil { // The first call only learns the inputs, and does not count as a change.
 			c.changedAt = now
 		}
 		c.inputs, c.ranAt = seen, time.Time{}
@@ -106,7 +106,8 @@ type inspector struct {
 	node    cluster.Node
 	devices func() []selfcheck.Device
 	links   linkWatch
-	cmap    *engine.ConfigCache
+	// cmap reads the settings with which corosync is running.
+	cmap *engine.ConfigCache
 	// loop is the main loop of this daemon.
 	loop *Loop
 	// own returns the problems that this daemon has found itself.
@@ -123,9 +124,8 @@ type inspector struct {
 	corosync, programs costlyCheck
 	// waitForAll is corosync's option wait_for_all.
 	waitForAll bool
-	// These find out whether a daemon hangs.
-	fenced, rgmanager loopWatch
-	worker            loopWatch
+	// These find out whether a daemon hangs. worker is the worker process of ricci.
+	fenced, rgmanager, worker loopWatch
 }
 
 // inspect returns the report on a node that runs with conf, without its times.
@@ -135,7 +135,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 	if changed {
 		in.conf, in.sum, in.secrets = conf, confchange.Sum(conf), conf.NamedSecrets()
 	}
-	program := fileStampOf(host.NewFS(""), ownProgram())
+	program := fileStampOf(host.NewFS(""), ownProgram()) // That is a real path, which is never below HAOBOX_ROOT.
 	replaced := in.programs.problems(now, program, func() ([]api.Problem, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
 		defer cancel()
@@ -151,7 +151,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		selfcheck.Devices(node, devices), selfcheck.Rivals(node, notedRivals(files)),
 		sbdProblems(files, conf, node), in.own(), in.checkLoops(ctx))
 	if localnode.OnCorosync(in.env) {
-		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)}
+		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)} // Unlike a slice, an array is comparable.
 		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })
 		r.Problems = slices.Concat(r.Problems, found, in.checkQdevice(ctx))
 		r.Links = slices.Clone(in.links.faults(ctx, now, conf, int(in.node.ID)))
@@ -188,9 +188,11 @@ func (in *inspector) watchFile(now time.Time, changed bool) []api.Problem {
 // activationUnderWay reports whether an activation has lately left its file on this node.
 func (in *inspector) activationUnderWay(now time.Time) bool {
 	written := time.Unix(0, fileStampOf(in.env.FS, configapply.NextPath).modified) // 1970 if there is no file
+	// With Abs, a file from the future expires too, as after the clock was set back.
 	return now.Sub(written).Abs() < activationLimit
 }
 
+// checkFile compares cluster.conf on disk with the running configuration.
 func (in *inspector) checkFile() []api.Problem {
 	f := selfcheck.File{Name: localnode.File(in.env), Conf: in.conf}
 	text, err := in.env.FS.ReadFile(f.Name)
@@ -223,22 +225,27 @@ func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 	return s.Check(in.node.Name, in.conf.Quorumd, sharedMachine)
 }
 
+// checkAlerts returns a problem for each alert that lacks a file on this node, or whose last attempt has failed.
 func (in *inspector) checkAlerts() []api.Problem {
 	var missing []config.Alert
 	var failed []selfcheck.Failure
 	for _, a := range in.conf.Alerts() {
-		// The file is never below HAOBOX_ROOT.
-		if file := selfcheck.AlertFile(a); file != "" && fileStampOf(host.NewFS(""), file) == (fileStamp{}) {
+		file := selfcheck.AlertFile(a) // That is a real path, which is never below HAOBOX_ROOT.
+		if file != "" && fileStampOf(host.NewFS(""), file) == (fileStamp{}) {
 			missing = append(missing, a)
-		} else if why, err := in.env.FS.ReadFile(failurePath(a)); err == nil {
+			continue
+		}
+		why, err := in.env.FS.ReadFile(failurePath(a))
+		if err == nil {
 			failed = append(failed, selfcheck.Failure{Name: a.Name, Error: string(why)})
 		}
 	}
 	return append(selfcheck.AlertsMissing(in.node.Name, missing), selfcheck.AlertsFailed(in.node.Name, failed)...)
 }
 
-// failurePath has the error of this node's last attempt to send an alert, if that failed. An alert
-// with another receiver has another file. Only root can list them, because a URL is a secret.
+// failurePath returns the file that has the error of this node's last attempt to send an alert, if that failed. The
+// name is a hash of the alert's name and receiver, so an old failure does not count for a new receiver. Only root can
+// list these files, because a URL is a secret.
 func failurePath(a config.Alert) string {
 	return fmt.Sprintf("%s/alerts/%x",
 		RunDir, sha256.Sum256(fmt.Appendf(nil, "%q", []string{a.Name, a.Program, a.URL, a.CA})))
@@ -280,11 +287,12 @@ func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
 	if !localnode.KeepsCorosyncConf(in.env) {
 		differences = append(differences, running.Differences(in.conf)...)
 	} else {
+		// The administrator maintains corosync.conf, so it may differ from cluster.conf except in the quorum device.
 		differences = append(differences, running.QdeviceDifferences(in.conf)...)
 	}
 	found := selfcheck.Corosync(in.node.Name, differences)
-	if !running.Secret() {
-		key, _ := corosyncconf.KeyFile(in.conf, corosyncconf.Options{}) // The default path serves as well.
+	if !running.Secret() { // corosync uses no key, or one that outsiders can derive.
+		key, _ := corosyncconf.KeyFile(in.conf, corosyncconf.Options{}) // It is the default path if none is named.
 		found = append(found, selfcheck.NoKey(in.conf, key)...)
 	}
 	return found, nil
@@ -316,6 +324,7 @@ func (w *loopWatch) daemonHangs(ctx context.Context, env platform.Env, d api.Dae
 		return false
 	}
 	return w.hangs(ctx, func(ctx context.Context) error {
+		// The client's own limit must be longer than that of ctx, because hangs counts only the end of ctx as silence.
 		return api.NewClient(env.FS).WithLimit(2*answerLimit).Ping(ctx, d)
 	})
 }

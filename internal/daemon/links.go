@@ -21,10 +21,13 @@ const sizeEvery = 20 * time.Second
 
 // linkWatch finds the links of corosync that are down, lose frames, or do not carry large ones. It reads knet's
 // counters. It tests the size with pings, because knet takes minutes to notice a smaller MTU, and a large message on
-// such a link would hold up the whole ring.
+// such a link would hold up the whole ring. knet is corosync's network layer.
+//
+// A linkWatch is not safe for concurrent use. The goroutines of droppedMTU share only the atomic fields of a
+// watchedLink.
 type linkWatch struct {
 	stats engine.Links
-	// rings are the numbers of the links.
+	// rings are the numbers of the configured links, as in ring0_addr.
 	rings []int
 
 	links  map[linkID]*watchedLink
@@ -37,7 +40,8 @@ type linkID struct{ node, link int }
 // watchedLink is what is remembered of a link to another node.
 type watchedLink struct {
 	loss selfcheck.LossMeter
-	// sizedAt is when the last test of the size began. testing says that it is under way, and dropped is its result.
+	// sizedAt is when the last test with a large ping began, and testing says that it is under way. dropped is its
+	// result: the MTU if packets of that size were lost, and otherwise 0.
 	sizedAt time.Time
 	testing atomic.Bool
 	dropped atomic.Int64
@@ -45,7 +49,8 @@ type watchedLink struct {
 
 // faults returns what is wrong with the links of the node self. If corosync does not answer, the last result stands.
 func (w *linkWatch) faults(ctx context.Context, now time.Time, conf *config.Config, self int) []api.LinkFault {
-	if now.Sub(w.readAt) < cluster.UntilBeat(w.readAt) { // The meters need readings at regular times.
+	// The loss meters need readings at regular times, so the counters are read only once in each cluster.Beat.
+	if now.Sub(w.readAt) < cluster.UntilBeat(w.readAt) {
 		return w.found
 	}
 	var found []api.LinkFault
@@ -97,8 +102,9 @@ func (w *linkWatch) forgetLosses(nodes []cluster.Change) {
 	}
 }
 
-// droppedMTU returns the last result of probe.DroppedMTU, and begins the next test if that is due. index is the place
-// of the link among all.
+// droppedMTU returns the result of the link's last test with a large ping, and begins the next one in the background
+// if it is due. A faulty link is tested at every call, so that its repair shows soon. index is the position of the
+// link in w.rings, and so in the addresses of the peer.
 func (w *linkWatch) droppedMTU(ctx context.Context, now time.Time, l *watchedLink, peer, index int) int {
 	mtu := int(l.dropped.Load())
 	due := mtu > 0 || now.Sub(l.sizedAt) >= sizeEvery

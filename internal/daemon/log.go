@@ -34,14 +34,20 @@ const (
 )
 
 // Log writes the lines of a daemon to syslog or the journal, to its file in
-// /var/log/cluster ("Mon DD HH:MM:SS NAME TEXT"), to a ring buffer, and in the
-// foreground to standard error ("UNIXTIME TEXT"). Lines hold no secrets: there
-// is no level that keeps them private. Safe for concurrent use.
+// /var/log/cluster ("Mon DD HH:MM:SS NAME TEXT"), to a ring buffer (the "dump"), and in the
+// foreground to standard error ("UNIXTIME TEXT"). Callers must not log secrets at any level, because the dump keeps
+// the lines of all levels. A Log is safe for concurrent use.
+//
+// Two limits keep a flood out of the log: a line that repeats the previous one is only counted, and so are too many
+// lines of one kind. A summary with the count follows later.
 type Log struct {
-	env              platform.Env
-	name, logName    string
-	stderr           io.Writer
-	debug            bool
+	env platform.Env
+	// name is that of the command, and logName that of its <logging_daemon> in cluster.conf.
+	name, logName string
+	// stderr is nil unless the daemon runs in the foreground.
+	stderr io.Writer
+	debug  bool
+	// lineMax is the longest text in the file and in syslog, and dumpMax in the dump and on standard error.
 	lineMax, dumpMax int
 
 	mu             sync.Mutex // guards the fields below; held for no write that can wait
@@ -51,14 +57,14 @@ type Log struct {
 	identical      fold.Held[line]    // its repetitions
 	kinds          *fold.Folder[line] // limits the lines of each kind
 	summaryPlanned bool               // a goroutine will write the summaries
-	dump           []byte             // of dumpSize, once it is full
-	dumpAt         int
+	dump           []byte             // the ring buffer, which grows to dumpSize
+	dumpAt         int                // the place of its oldest byte, which is overwritten next
 	syslogLevel    slog.Level
 	fileLevel      slog.Level
 
 	file        logFile
 	stderrQueue syslog.Queue[string]
-	ended       chan struct{}
+	ended       chan struct{} // closed by Close
 }
 
 // NewLog returns a daemon's log. It uses only the logging fields of cfg.
@@ -184,12 +190,12 @@ func (l *Log) write(x line) {
 	}
 }
 
-// toSyslog hands a record to the handler itself: its own level is not asked,
-// and a line of debug gets through where the configuration wants it.
+// toSyslog calls the handler directly, which bypasses the handler's own level. So a debug line gets through where the
+// configuration wants it. The caller holds l.mu.
 func (l *Log) toSyslog(now time.Time, level slog.Level, text string, attrs []slog.Attr) {
 	r := slog.NewRecord(now, level, text, 0)
 	r.AddAttrs(attrs...)
-	_ = l.sys.Handle(context.Background(), r)
+	_ = l.sys.Handle(context.Background(), r) // There is no other place to report a failure of syslog.
 }
 
 // fault reports a fault of the log file to syslog.
@@ -214,7 +220,7 @@ func (l *Log) serve(_ context.Context, in *api.LogLine) (any, error) {
 // cut is the first most bytes of s.
 func cut(s string, most int) string { return s[:min(len(s), most)] }
 
-// appendToDump puts a line into the ring.
+// appendToDump puts a line into the ring buffer. It appends as much as fits, and the rest overwrites the oldest bytes.
 func (l *Log) appendToDump(line string) {
 	fits := cut(line, dumpSize-len(l.dump))
 	l.dump, line = append(l.dump, fits...), line[len(fits):]
@@ -229,8 +235,10 @@ func (l *Log) appendToDump(line string) {
 func (l *Log) Dump() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	out := append(append(make([]byte, 0, len(l.dump)), l.dump[l.dumpAt:]...), l.dump[:l.dumpAt]...)
-	if len(l.dump) == dumpSize { // the oldest line is not whole
+	out := make([]byte, 0, len(l.dump))
+	out = append(out, l.dump[l.dumpAt:]...)
+	out = append(out, l.dump[:l.dumpAt]...)
+	if len(l.dump) == dumpSize { // The beginning of the oldest line may have been overwritten.
 		return out[bytes.IndexByte(out, '\n')+1:]
 	}
 	return out
@@ -239,8 +247,7 @@ func (l *Log) Dump() []byte {
 // Reopen reopens the log file after rotation.
 func (l *Log) Reopen() { l.file.reopen() }
 
-// Close writes what is left. It waits for a log that hangs no longer than
-// endLimit.
+// Close writes what is left, and waits at most endLimit for a log that hangs. It must be called only once.
 func (l *Log) Close() {
 	l.mu.Lock()
 	l.writeCounts(l.kinds.Flush())

@@ -14,43 +14,45 @@ import (
 	"github.com/haobox/haobox/platform/syslog"
 )
 
-// logFile appends lines to a file. A disk that hangs or is full holds up
-// nobody; what could not be written is counted, and said when there is room.
+// logFile appends lines to a file, through a queue with a goroutine of its own. So a disk that hangs or is full blocks
+// no caller. Lines that could not be written are counted, and the log says how many once it works again.
 type logFile struct {
 	env   platform.Env
-	tag   string
-	fault func(text string) // gets the first of several faults
+	tag   string            // the name of the daemon, which each line has
+	fault func(text string) // is called for the first of the failed writes in a row
 	queue syslog.Queue[fileLine]
-	stale atomic.Bool // reopen the file
+	stale atomic.Bool // the file must be opened again before the next line
 
 	// These belong to the queue's goroutine.
-	out         platform.File
-	path        string
-	endsMidLine bool // the file ends in the middle of a line
-	lost        int
+	out         platform.File // nil while no file is open
+	path        string        // the file that was opened last
+	endsMidLine bool          // a write was cut short in the middle of a line
+	lost        int           // how many lines have failed since the last successful write
 }
 
+// fileLine is a line in the queue. Each names its own file, because the setting can change while lines are waiting.
 type fileLine struct {
 	path string
 	at   time.Time
 	text string
 }
 
+// begin prepares a logFile. It must be called before any other method.
 func (f *logFile) begin(env platform.Env, tag string, fault func(string)) {
 	f.env, f.tag, f.fault = env, tag, fault
 	f.queue.Write = f.write
 	f.queue.Lost = func(n int) fileLine {
-		return fileLine{"", f.env.Clock.Now(), dropped(n)}
+		return fileLine{at: f.env.Clock.Now(), text: dropped(n)}
 	}
 }
 
-func (f *logFile) put(path string, at time.Time, text string) { f.queue.Put(fileLine{path, at, text}) }
+func (f *logFile) put(file string, at time.Time, text string) { f.queue.Put(fileLine{file, at, text}) }
 
-// reopen lets the next line open the file again.
+// reopen makes the next line open the file again, as is needed after a log rotation.
 func (f *logFile) reopen() { f.stale.Store(true) }
 
 func (f *logFile) write(l fileLine) {
-	if l.path == "" { // a line about lines goes where they went
+	if l.path == "" { // The queue's notice of dropped lines names no file, and goes to the present one.
 		l.path = f.path
 	}
 	mustReopen := f.stale.Swap(false) || l.path != f.path
@@ -66,6 +68,8 @@ func (f *logFile) write(l fileLine) {
 	}
 }
 
+// append writes a line, and opens the file if need be. It first ends a line that was cut short, and says how many
+// lines were lost.
 func (f *logFile) append(l fileLine) error {
 	if f.out == nil {
 		if err := f.env.FS.MkdirAll(path.Dir(l.path), 0o755); err != nil {
@@ -95,7 +99,7 @@ func (f *logFile) append(l fileLine) error {
 	return err
 }
 
-// line is a line in the form of the old daemons.
+// line formats a line as the original cluster daemons did: the local time, the name of the daemon, and the text.
 func (f *logFile) line(at time.Time, text string) string {
 	return at.Local().Format(time.Stamp) + " " + f.tag + " " + text + "\n"
 }

@@ -1,7 +1,8 @@
 //go:build linux
 
-// This file keeps lines that say the same again and again from filling the disk. Nothing is held back before it was
-// written once.
+// This file keeps repeated log lines from filling the disk, in two ways. A line that is identical to the previous one
+// is only counted, in Log.identical. Lines that differ only in details are of one kind, and Log.kinds limits the rate
+// of each kind. Log.summarise writes the counts after each repeatWindow.
 
 package daemon
 
@@ -52,7 +53,7 @@ func (x line) kind() string {
 		b.WriteString("\x00" + a.Value.String())
 	}
 	parts := strings.Split(x.text, `"`)
-	for i := 1; i < len(parts); i += 2 {
+	for i := 1; i < len(parts); i += 2 { // The odd parts are those between quotes.
 		parts[i] = "#"
 	}
 	words := strings.Fields(strings.Join(parts, " "))
@@ -65,15 +66,16 @@ func (x line) kind() string {
 	return b.String()
 }
 
-// writeOrCount writes a line, unless it repeats the previous one or there were too many of its kind. The lock is held.
+// writeOrCount writes a line, unless it repeats the previous one or there were too many of its kind. If it only
+// counts the line, the caller must arrange for writeCounts to be called later. The caller holds l.mu.
 func (l *Log) writeOrCount(x line) (counted bool) {
 	if x.repeats(l.previous) {
 		l.identical = fold.Held[line]{N: l.identical.N + 1, Last: x}
 		return true
 	}
-	l.writeCounts(nil)
+	l.writeCounts(nil) // The repetitions of the previous line end here.
 	l.previous = x
-	// Whoever turns debugging on wants to see every line.
+	// Debug lines are not limited by kind, because whoever turns them on wants to see them all.
 	if x.level >= platform.LevelInfo && !l.kinds.Pass(x.kind(), x, x.at) {
 		return true
 	}
@@ -82,7 +84,7 @@ func (l *Log) writeOrCount(x line) (counted bool) {
 }
 
 // writeCounts says how often the previous line has come again, and how many lines of some kinds were left out. It uses
-// the form of rsyslog, which scripts know. The lock is held.
+// the form of rsyslog, which scripts know. The caller holds l.mu.
 func (l *Log) writeCounts(kinds []fold.Held[line]) {
 	write := func(h fold.Held[line], how string) {
 		h.Last.text = fmt.Sprintf("message repeated %d times%s: [%s]", h.N, how, h.Last.text)

@@ -19,14 +19,15 @@ type Loop struct {
 	closed bool
 	wake   chan struct{}
 	ended  chan struct{}
-	timers *timers // nil with another clock than the machine's
-	// progressed is called after each function. It belongs to the loop.
+	// timers serves all calls of After with one alarm of the kernel. It is nil unless clock is the system clock.
+	timers *timers
+	// progressed is called after each function, to feed the daemon's watchdog. Only the loop's goroutine uses it.
 	progressed func()
 }
 
 func newLoop(clock platform.Clock) *Loop {
 	l := &Loop{clock: clock, wake: make(chan struct{}, 1), ended: make(chan struct{}), progressed: func() {}}
-	if _, real := clock.(platform.SystemClock); real {
+	if _, ok := clock.(platform.SystemClock); ok {
 		l.timers = &timers{post: l.Post}
 	}
 	return l
@@ -68,9 +69,10 @@ func (l *Loop) Do(ctx context.Context, f func()) error {
 	}
 }
 
-// After runs f in the loop after d. Calling stop in the loop guarantees that f will
-// not run.
+// After runs f in the loop after d. Calling stop in the loop guarantees that f will not run later. stop is not safe
+// to call from another goroutine while the loop is running.
 func (l *Loop) After(d time.Duration, f func()) (stop func()) {
+	// stopped catches a timer that is already in the queue. It needs no lock, because run and stop take turns.
 	stopped := false
 	run := func() {
 		if !stopped {
@@ -83,49 +85,51 @@ func (l *Loop) After(d time.Duration, f func()) (stop func()) {
 			return func() { stopped = true; drop() }
 		}
 	}
-	c, release := l.clock.After(d)
-	off := make(chan struct{})
+	// Without the shared alarm, this timer gets a goroutine of its own.
+	due, release := l.clock.After(d)
+	canceled := make(chan struct{})
 	go func() {
 		defer release()
 		select {
-		case <-c:
+		case <-due:
 			l.Post(run)
-		case <-off:
+		case <-canceled:
 		case <-l.ended:
 		}
 	}()
 	return func() {
 		if !stopped {
 			stopped = true
-			close(off)
+			close(canceled)
 		}
 	}
 }
 
+// run is the loop's goroutine. When ctx ends, it drops the functions that are still queued.
 func (l *Loop) run(ctx context.Context) {
 	defer close(l.ended)
 	if l.timers != nil {
 		defer l.timers.close()
 	}
-	var all []func()
+	var batch []func()
 	for {
-		clear(all)
+		clear(batch)
 		l.mu.Lock()
-		all, l.queue = l.queue, all[:0] // Two arrays take turns, so that a loop at rest makes no garbage.
+		batch, l.queue = l.queue, batch[:0] // Two arrays take turns, so that a loop at rest makes no garbage.
 		if ctx.Err() != nil {
 			l.closed = true
 			l.mu.Unlock()
 			return
 		}
 		l.mu.Unlock()
-		for _, f := range all {
+		for _, f := range batch {
 			if ctx.Err() != nil {
 				break
 			}
 			f()
 			l.progressed()
 		}
-		if len(all) > 0 {
+		if len(batch) > 0 {
 			continue
 		}
 		select {

@@ -35,12 +35,13 @@ const (
 type NodeAlerts struct {
 	env  platform.Env
 	warn func(text string)
-	ctx  context.Context
-	// raising ends the deliveries of Raise.
+	// ctx bounds all deliveries.
+	ctx context.Context
+	// raising is derived from ctx, and bounds only those of Raise. Close and Resolve end it for good, with cancel.
 	raising context.Context
 	cancel  context.CancelFunc
 	sending sync.WaitGroup
-	// begun has the files of the deliveries that this process has begun.
+	// begun has the deliveries that this process has begun, by the name of their file in startAlertsDir.
 	begun map[string]*resend
 }
 
@@ -57,7 +58,7 @@ type sentAlert struct {
 	To string `json:"to"`
 	// Boot is the kernel's boot ID at that time.
 	Boot string `json:"boot"`
-	// End is what the receiver gets when the node has started. It lacks its id and its time.
+	// End is what the receiver gets when the node has started. deliver adds its ID and its time.
 	End alert.Notification `json:"end"`
 }
 
@@ -80,6 +81,7 @@ func (a *NodeAlerts) Close() {
 func (a *NodeAlerts) Raise(conf *config.Config, node, cause string, describe func() api.Problem) {
 	problem, boot := sync.OnceValue(describe), uptime.Now(a.env.FS).Boot
 	for _, to := range conf.Alerts() {
+		// Each pair of a receiver and a cause has its own file.
 		file := fmt.Sprintf("%s/%.8x", startAlertsDir, sha256.Sum256([]byte(to.Name+"\n"+cause)))
 		if !a.isDue(file, boot) || problem().Text == "" {
 			continue
@@ -98,13 +100,19 @@ func (a *NodeAlerts) Raise(conf *config.Config, node, cause string, describe fun
 				next.due.Store(new(a.env.Clock.Now().Add(next.pause)))
 				return
 			}
-			text, _ := json.Marshal(sentAlert{to.Name, boot, ended}) // It has only texts.
-			_ = a.env.FS.MkdirAll(path.Dir(startAlertsDir), 0o755)   // The write says what is wrong.
-			_ = a.env.FS.MkdirAll(startAlertsDir, 0o700)
-			if err := a.env.FS.WriteFile(file, text, 0o600); err != nil {
-				a.warn(fmt.Sprintf("alert %s: remember that it was sent: %v", to.Name, err))
-			}
+			a.rememberSent(file, sentAlert{To: to.Name, Boot: boot, End: ended})
 		})
+	}
+}
+
+// rememberSent writes a file in startAlertsDir. Only root may read that folder, but everybody its parent.
+func (a *NodeAlerts) rememberSent(file string, sent sentAlert) {
+	text, _ := json.Marshal(sent) // It has only texts.
+	// If a folder cannot be made, the write fails and says what is wrong.
+	_ = a.env.FS.MkdirAll(path.Dir(startAlertsDir), 0o755)
+	_ = a.env.FS.MkdirAll(startAlertsDir, 0o700)
+	if err := a.env.FS.WriteFile(file, text, 0o600); err != nil {
+		a.warn(fmt.Sprintf("alert %s: remember that it was sent: %v", sent.To, err))
 	}
 }
 
@@ -125,7 +133,8 @@ func (a *NodeAlerts) readSent(file string) (sent sentAlert) {
 	return sent
 }
 
-// startNotifications returns those for the beginning and the end of a problem.
+// startNotifications returns the notifications for the beginning and the end of a problem that keeps a node from
+// starting.
 func startNotifications(node string, p api.Problem) (began, ended alert.Notification) {
 	p.Object, p.Text = node, node+" cannot start: "+p.Text
 	began = alert.Describe(api.Event{Kind: api.EventProblemBegan, Node: node, Problem: &p})
@@ -160,7 +169,8 @@ func (a *NodeAlerts) Resolve(conf *config.Config) {
 	a.sending.Wait()
 }
 
-// deliver makes as many attempts as a daemon would. It reports whether the receiver has all that it wants.
+// deliver makes as many attempts as a daemon would. It reports whether the receiver has got the notification, or does
+// not want its kind.
 func (a *NodeAlerts) deliver(ctx context.Context, conf *config.Config, to config.Alert, n alert.Notification) bool {
 	if !to.Wants(n.Kind) {
 		return true

@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 )
 
-// serveStartingNodes starts this node's configapply.Responder. One daemon of a node does that: the port is free for
-// the first, which is fenced.
+// serveStartingNodes starts this node's configapply.Responder, which gives those answers on a UDP port. Only the first
+// daemon of a node gets the port. That is the fence daemon, because it starts before the others.
 func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	if d.Conf() == nil {
 		return
@@ -29,15 +29,16 @@ func (d *Daemon) serveStartingNodes(e cluster.Engine) {
 	d.OnStop(responder.Close)
 }
 
-// OnWrongMachine is that method of configapply.Responder, and calls f in the loop. It does nothing unless this daemon
-// has connected to corosync, and has the port.
+// OnWrongMachine has f called in the daemon's loop whenever a node says that it stays out of the cluster because it
+// runs on the wrong machine, which is m. It does nothing unless this daemon has connected to corosync, and has the
+// responder's port.
 func (d *Daemon) OnWrongMachine(f func(node string, m config.Machine)) {
 	if responder := d.responder.Load(); responder != nil {
 		responder.OnWrongMachine(func(node string, m config.Machine) { d.Loop.Post(func() { f(node, m) }) })
 	}
 }
 
-// outsiders returns a problem for each old or removed machine that is running.
+// outsiders returns a problem for each old or removed machine that the responder has heard from lately.
 func (d *Daemon) outsiders() (problems []api.Problem) {
 	responder := d.responder.Load()
 	if responder == nil {

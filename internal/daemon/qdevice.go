@@ -12,8 +12,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// checkQdevice asks corosync-qdevice for its connection where corosync would still count the vote without one:
-// findings/qdevice-lms-shows-a-vote-without-qnetd.sh.
+// checkQdevice reports a quorum device that has lost its server although corosync still shows its vote. That happens
+// with the algorithm lms and the option wait_for_all, and the vote is gone at the next change of the members.
+// findings/qdevice-lms-shows-a-vote-without-qnetd.sh reproduces it.
 func (in *inspector) checkQdevice(ctx context.Context) []api.Problem {
 	q := in.conf.Qdevice
 	mayShowFalseVote := q != nil && q.Algorithm == config.QdeviceLMS && in.waitForAll
@@ -26,7 +27,8 @@ func (in *inspector) checkQdevice(ctx context.Context) []api.Problem {
 // QdeviceConnected reports whether corosync-qdevice of this node has a connection to corosync-qnetd.
 func QdeviceConnected(ctx context.Context, env platform.Env) bool {
 	out := platform.Head{Limit: 16 << 10}
-	// Its exit status is 0 without a connection too. Whatever fails, there is no such line.
+	// The tool exits with 0 even without a connection, so only its output counts. A run that fails prints no
+	// state, which counts as not connected.
 	_, _ = env.Runner.Run(ctx, platform.Cmd{
 		Path: "corosync-qdevice-tool", Args: []string{"corosync-qdevice-tool", "-s"}, Stdout: &out,
 		Limit: inspectLimit,

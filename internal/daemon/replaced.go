@@ -19,10 +19,10 @@ import (
 	"github.com/haobox/haobox/platform/host"
 )
 
-// ownProgram is the file that this process was started from. A daemon asks at its start, before anybody renames the
-// file.
+// ownProgram returns the path that this process was started from. A daemon calls it at its start, so that the path is
+// remembered before an update can rename the file.
 var ownProgram = sync.OnceValue(func() string {
-	file, _ := os.Executable() // without /proc there are no processes to look at
+	file, _ := os.Executable() // It fails without /proc, and then there are no processes to look at.
 	return file
 })
 
@@ -39,27 +39,24 @@ func Replaced(env platform.Env) []string {
 // HAOBOX_ROOT is root, because several nodes can share a machine.
 func replaced(files platform.FS, program, root string) (daemons []string) {
 	all, _ := files.ReadDir("/proc")
-	ours, _ := files.Readlink("/proc/self/ns/pid")
+	ownNamespace, _ := files.Readlink("/proc/self/ns/pid")
 	for _, p := range all {
 		dir := "/proc/" + p.Name()
-		exe, _ := files.Readlink(dir + "/exe") // not a process, or one that has ended
-		// The kernel adds " (deleted)", and people add ".old" or "~".
-		if end, is := strings.CutPrefix(exe, program); !is || strings.IndexAny(end, " .~") != 0 {
+		exe, _ := files.Readlink(dir + "/exe") // It is "" if this is not a process, or the process has ended.
+		if !isFormerVersion(exe, program) {
 			continue
 		}
 		// Containers have programs of their own, and what people start says nothing about the node.
-		space, _ := files.Readlink(dir + "/ns/pid")
+		namespace, _ := files.Readlink(dir + "/ns/pid")
 		info, err := files.Stat(dir)
-		if err != nil || space != ours {
+		if err != nil || namespace != ownNamespace {
 			continue
 		}
 		if !isSystemOrOwn(info) {
 			continue
 		}
 		environ, _ := files.ReadFile(dir + "/environ")
-		_, theirs, _ := strings.Cut("\x00"+string(environ), "\x00"+host.RootVariable+"=")
-		theirs, _, _ = strings.Cut(theirs, "\x00")
-		if theirs != root {
+		if rootOf(environ) != root {
 			continue
 		}
 		args, _ := files.ReadFile(dir + "/cmdline")
@@ -71,10 +68,24 @@ func replaced(files platform.FS, program, root string) (daemons []string) {
 	return slices.Compact(daemons)
 }
 
+// isFormerVersion reports whether exe is program with a suffix that marks an old file. The kernel adds " (deleted)",
+// and people add ".old" or "~".
+func isFormerVersion(exe, program string) bool {
+	suffix, ok := strings.CutPrefix(exe, program)
+	return ok && strings.IndexAny(suffix, " .~") == 0
+}
+
+// rootOf returns HAOBOX_ROOT from the content of /proc/PID/environ, whose entries end with NUL. It is "" if unset.
+func rootOf(environ []byte) string {
+	_, rest, _ := strings.Cut("\x00"+string(environ), "\x00"+host.RootVariable+"=")
+	value, _, _ := strings.Cut(rest, "\x00")
+	return value
+}
+
 // isSystemOrOwn reports whether the folder of a process belongs to a system user, or to the user of this process.
 func isSystemOrOwn(info fs.FileInfo) bool {
-	st, is := info.Sys().(*syscall.Stat_t)
-	if !is {
+	st, ok := info.Sys().(*syscall.Stat_t)
+	if !ok {
 		return false
 	}
 	return st.Uid < firstUser || int(st.Uid) == os.Geteuid()
@@ -100,7 +111,8 @@ func daemonName(args []string) string {
 	return ""
 }
 
-// askReplaced is Replaced for a daemon. If that has a sandbox, "haobox agents" looks for it.
+// askReplaced is Replaced for a daemon. A daemon in a sandbox cannot see all processes, so it asks "haobox agents",
+// which runs outside. If that does not answer, it reports what it can see itself.
 func askReplaced(ctx context.Context, env platform.Env) []string {
 	if env.Getenv(confinedVariable) == "" {
 		return Replaced(env)

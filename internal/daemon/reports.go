@@ -25,20 +25,21 @@ import (
 
 const (
 	reportGroup = "haobox:reports"
-	// reportPauseWithProblems is the pause between two looks while something is wrong, so that a repair shows soon.
-	// Our choice.
+	// reportPauseWithProblems is the pause between two inspections while something is wrong, so that a repair shows
+	// soon. Our choice.
 	reportPauseWithProblems = time.Second
 )
 
-// reporter looks at this node, and holds the reports of all nodes. It has a loop of its own, so
-// the daemon never waits for it. Questions wait for neither loop.
+// reporter inspects this node, and holds the reports of all nodes. An inspection may be slow, so it runs in a loop (a
+// goroutine with timers) of its own, and not in the daemon's. Requests for the reports take only mu, and so wait for
+// no loop.
 type reporter struct {
 	d      *Daemon
 	engine cluster.Engine
 	loop   *Loop
 	ctx    context.Context
 
-	// These belong to the loop.
+	// Only functions that run in loop use these. stopTimer cancels the next inspection.
 	inspector inspector
 	ages      selfcheck.Ages
 	stopTimer func()
@@ -46,10 +47,12 @@ type reporter struct {
 	// repeats is a separate loop for the repetitions. All nodes repeat at the same moment, so a repetition must not
 	// wait for an inspection.
 	repeats *Loop
-	// stopRepeat stops its timer, and belongs to it.
+	// stopRepeat cancels the next repetition. Only functions that run in repeats use it.
 	stopRepeat func()
 
-	mu    sync.Mutex
+	// mu guards the fields below.
+	mu sync.Mutex
+	// group is nil while this node is not in the group.
 	group cluster.Group
 	board selfcheck.Board
 	// repeatAt is when the timer of repeats is due, or zero.
@@ -79,7 +82,7 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	}))
 }
 
-// report makes a report, and sends it if it is new.
+// report inspects this node, sends the report if it is new, and schedules the next inspection.
 func (r *reporter) report() {
 	r.stopTimer()
 	r.join()
@@ -87,21 +90,22 @@ func (r *reporter) report() {
 	r.board.BeginLook(r.d.Env.Clock.Now())
 	r.mu.Unlock()
 	report := r.inspector.inspect(r.ctx, r.d.Conf())
-	report.Problems = append(report.Problems, r.d.outsiders()...)
+	report.Problems = append(report.Problems, r.d.outsiders()...) // These are old or removed machines.
 	r.ages.Date(r.d.Env.Clock.Now(), &report)
 	r.mu.Lock()
 	r.send(r.board.Offer(r.d.Env.Clock.Now(), report))
 	r.mu.Unlock()
 	pause := cluster.UntilBeat(r.d.Env.Clock.Now())
-	if len(report.Links) > 0 ||
-		slices.ContainsFunc(report.Problems, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
+	hasProblem := slices.ContainsFunc(report.Problems, func(x api.Problem) bool { return x.Level != api.LevelGood })
+	if len(report.Links) > 0 || hasProblem {
 		pause = min(pause, reportPauseWithProblems)
-		r.d.Loop.Post(r.d.Refresh) // the repair may be a new configuration
+		r.d.Loop.Post(r.d.Refresh) // The repair may be a new configuration, so the daemon looks for one.
 	}
 	r.stopTimer = r.loop.After(pause, r.report)
 }
 
-// join joins the group, unless this node is in it.
+// join joins the group, unless this node is in it. step may get events before r.group is set. A message that it
+// cannot send then goes out with the next report.
 func (r *reporter) join() {
 	r.mu.Lock()
 	member := r.group != nil

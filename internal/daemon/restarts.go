@@ -2,7 +2,8 @@
 
 // This file keeps a node from being fenced because its fenced restarts slowly. The other nodes wait only a short time
 // for a new fenced, and a fenced that is not running cannot ask for more. So they ask the node through a group. There,
-// rgmanager or "haobox agents" asks systemd, and answers if fenced is being started.
+// rgmanager or the daemon "haobox agents" asks systemd, and answers if fenced is being started. A group is a channel
+// of corosync that delivers each message to all processes that have joined it.
 
 package daemon
 
@@ -26,13 +27,14 @@ import (
 const (
 	// FencedUnit is the unit of fenced.
 	FencedUnit = "haobox-fenced.service"
-	// fenceDomainUnit leaves the fence domain if a stop of FencedUnit has not.
+	// fenceDomainUnit is a unit whose stop makes the node leave the fence domain, if the stop of FencedUnit has not.
 	fenceDomainUnit = "haobox-fence-domain.service"
 	// restartGroup carries a question, which is the ID of a node in 4 bytes, and restartAnswer. It is silent at rest.
 	restartGroup = "haobox:restarts"
 	// restartAnswer says that fenced is being started on the sender's node.
 	restartAnswer = "starting"
-	// unitLimit bounds the question to systemd about that. Our choice: the other nodes wait five times as long.
+	// unitLimit bounds the question to systemd whether fenced is being started. Our choice: the other nodes wait five
+	// times as long.
 	unitLimit = 3 * time.Second
 	// followEvery is how often "haobox agents" looks for corosync and for a new configuration. Our choice.
 	followEvery = 5 * time.Second
@@ -77,6 +79,8 @@ func answerAboutRestarts(
 	ctx context.Context, e cluster.Engine, describe func(context.Context, ...string) ([]platform.Unit, error),
 	lost func(),
 ) error {
+	// A question can arrive before Join has returned the group. An answer that is ready so early is dropped, and the
+	// question is repeated.
 	var group atomic.Pointer[cluster.Group]
 	var busy atomic.Bool
 	answer := func() {
@@ -85,13 +89,14 @@ func answerAboutRestarts(
 		defer cancel()
 		units, err := describe(ctx, FencedUnit, fenceDomainUnit)
 		// fenced was stopped for good, but this node is still in the fence domain, and would be fenced. Stopping
-		// fenceDomainUnit makes the node leave the domain in order. The next question finds that stop under way.
+		// fenceDomainUnit makes the node leave the domain in order. The next question finds that stop under way. units
+		// are in the order of the names above.
 		if err == nil && isLeftOver(units[0], units[1]) {
-			// The job outlasts ctx. If there is none, the next question brings another attempt.
+			// systemd goes on with the stop after ctx has ended. If it has not begun, the next question tries again.
 			_ = systemd.Manager{}.Stop(ctx, fenceDomainUnit)
 			return
 		}
-		// A systemd that is too slow to answer has not given up.
+		// If systemd is too slow to answer (platform.Unknown), assume that it is still starting fenced.
 		changing := err == nil && slices.ContainsFunc(units, isChanging)
 		starting := changing || platform.Unknown(err)
 		if g := group.Load(); g != nil && starting {
@@ -128,7 +133,8 @@ func isLeftOver(fenced, domain platform.Unit) bool {
 }
 
 // followCluster is for "haobox agents", which runs with and without a cluster. It answers about restarts whenever
-// corosync is running, and fits the watchdog to the running configuration. It returns when ctx ends.
+// corosync is running. It also keeps the limit of systemd's watchdog above the pauses that the running configuration
+// tolerates. It returns when ctx ends.
 func followCluster(ctx context.Context, env platform.Env, watchdog *systemd.Watchdog) {
 	var seen fileID
 	var e cluster.Engine
@@ -141,6 +147,7 @@ func followCluster(ctx context.Context, env platform.Env, watchdog *systemd.Watc
 			watchdog.Allow(hangLimit(conf))
 			seen = fileID{size, changed}
 		}
+		// e is not nil here: only an open engine sets lost, at most once, and it delivers nothing after Close.
 		if lost.Swap(false) {
 			e.Close()
 			e = nil

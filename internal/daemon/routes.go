@@ -12,8 +12,8 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// startLimit is how long a request waits for the start function to add its route. Our choice: fenced waits as long
-// for the engine.
+// startLimit is how long a request waits for its route. A daemon adds its routes in its start function, which is the
+// first thing that its event loop runs. Our choice: fenced waits as long for the engine.
 const startLimit = 3 * time.Second
 
 // HandleFunc answers requests on the control socket, by a pattern of http.ServeMux ("GET /v1/nodes"). Handlers run in
@@ -33,13 +33,16 @@ func (d *Daemon) DeferRoutes() (done func()) {
 // function, and gets the status 503 if routes are still due then.
 func (d *Daemon) route(w http.ResponseWriter, r *http.Request) {
 	isEarly := func() bool {
-		due := d.routesDue.Load() > 0 // It is read first, because a route may be added in between.
+		// The counter is read before the lookup. Otherwise the last route could be added between the two, and the
+		// request would seem to be for an unknown one.
+		due := d.routesDue.Load() > 0
 		_, pattern := d.mux.Handler(r)
 		return due && pattern == ""
 	}
 	if isEarly() {
 		ctx, cancel := context.WithTimeout(r.Context(), startLimit)
-		_ = d.Loop.Do(ctx, func() {}) // The start function is the first in the loop.
+		// The empty function runs only after the start function. After a timeout, the second test decides.
+		_ = d.Loop.Do(ctx, func() {})
 		cancel()
 	}
 	if isEarly() {

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file has what a daemon keeps in /run. It must start although another program has filled that.
+// This file has what a daemon keeps in /run. A daemon must start even if another program has filled /run.
 
 package daemon
 
@@ -19,7 +19,8 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// Listen opens a unix socket in /run that only this user can connect to.
+// Listen opens a unix socket in /run that only this user can connect to. If /run is full, reserve.Use frees space
+// that was set aside for this.
 func Listen(ctx context.Context, env platform.Env, socket string) (l *transport.Listener, err error) {
 	err = reserve.Use(env.FS, func() (err error) {
 		l, err = transport.Listen(ctx, transport.Endpoint{Scheme: transport.Unix, Host: env.FS.Path(socket)}, nil)
@@ -28,8 +29,8 @@ func Listen(ctx context.Context, env platform.Env, socket string) (l *transport.
 	return l, err
 }
 
-// writePIDFile writes the pid file, which is for people and scripts: nothing of ours reads it. The lock keeps a
-// second process away.
+// writePIDFile writes the pid file, which is for people and scripts: nothing of ours reads it. It is not what keeps
+// a second daemon from starting; a lock does that.
 func (d *Daemon) writePIDFile() (remove func()) {
 	file := "/run/" + d.cfg.Name + ".pid"
 	remove = func() { _ = d.Env.FS.Remove(file) }
@@ -40,7 +41,7 @@ func (d *Daemon) writePIDFile() (remove func()) {
 	return remove
 }
 
-// keepRunning writes the running configuration, for commands and for the other daemons.
+// keepRunning saves the configuration that is in use to /run, for commands and for the other daemons.
 func (d *Daemon) keepRunning(c *config.Config) error {
 	err := d.Env.FS.MkdirAll(path.Dir(config.RunningPath), 0o755)
 	if err == nil {
@@ -53,6 +54,7 @@ func (d *Daemon) keepRunning(c *config.Config) error {
 }
 
 // keepRunningLate writes the running configuration if there was no room at the start, and nobody has written it since.
+// d.unkept says that this is still to be done. After an error it stays set, so that the next call tries again.
 func (d *Daemon) keepRunningLate() {
 	d.mu.Lock()
 	c, unkept := d.conf, d.unkept
@@ -61,8 +63,8 @@ func (d *Daemon) keepRunningLate() {
 		return
 	}
 	kept, err := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
-	older := err == nil && kept.Version < c.Version
-	if older || errors.Is(err, fs.ErrNotExist) {
+	fileIsOlder := err == nil && kept.Version < c.Version
+	if fileIsOlder || errors.Is(err, fs.ErrNotExist) {
 		err = d.keepRunning(c)
 	}
 	d.mu.Lock()

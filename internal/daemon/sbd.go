@@ -33,7 +33,7 @@ const (
 	unguardedDir = "/var/lib/haobox/without-sbd"
 )
 
-// CheckSBD returns why a poison pill might not end this node, whose name it gets. It returns nil if no fence method of
+// CheckSBD returns why a poison pill might not end this node. node is its name. It returns nil if no fence method of
 // the node sends one.
 func CheckSBD(ctx context.Context, env platform.Env, conf *config.Config, node string) error {
 	for _, s := range conf.SBDSlots(conf.Node(node)) {
@@ -51,8 +51,8 @@ func CheckSBD(ctx context.Context, env platform.Env, conf *config.Config, node s
 
 // SBDWatch repeats CheckSBD cheaply, and puts the result into the node's report. The zero value is ready.
 type SBDWatch struct {
-	// good names the process and the slots that have passed. They are not checked again: a daemon that loses its
-	// disks resets the node, and the others must be able to rely on that.
+	// good names the sbd process and the node's slots on the disks that have passed the check. They are not checked
+	// again: a daemon that loses its disks resets the node, and the others must be able to rely on that.
 	good string
 }
 
@@ -103,7 +103,7 @@ func notedSBDFault(files platform.FS) string {
 	return string(text)
 }
 
-// sbdProblems is the part of the node's report.
+// sbdProblems returns the problem for the node's report if it is fenced with sbd and is unguarded.
 func sbdProblems(files platform.FS, conf *config.Config, node string) []api.Problem {
 	if conf.SBDSlots(conf.Node(node)) == nil {
 		return nil
@@ -123,15 +123,16 @@ func Unguarded(files platform.FS, node string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// noteUnguarded keeps what the reports say about sbd. What it knows of nodes without a report stays.
+// noteUnguarded saves on disk which of the reporting nodes are unguarded. Nodes without a report keep their state.
 func noteUnguarded(files platform.FS, reports []api.NodeReport) (err error) {
+	isUnguarded := func(p api.Problem) bool { return p.Kind == statuspage.KindUnguarded }
 	for _, r := range reports {
-		says := slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == statuspage.KindUnguarded })
-		switch noted := Unguarded(files, r.Node); {
-		case says && !noted:
+		reported := slices.ContainsFunc(r.Problems, isUnguarded)
+		switch saved := Unguarded(files, r.Node); {
+		case reported && !saved:
 			err = errors.Join(err, files.MkdirAll(unguardedDir, 0o755),
 				files.WriteFile(unguardedFile(r.Node), nil, 0o644))
-		case noted && !says:
+		case saved && !reported:
 			err = errors.Join(err, files.Remove(unguardedFile(r.Node)))
 		}
 	}

@@ -17,15 +17,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// noticeLimit bounds the notice to fenced, which only reads the record. Our choice.
+// noticeLimit bounds the notice to fenced, which only has to read the stored secrets again. Our choice.
 const noticeLimit = 3 * time.Second
 
-// tellFenced has fenced use a new password at once. If it does not answer, it finds that at its next look.
+// tellFenced makes fenced use a new password at once. The error is ignored, because fenced also looks for changes by
+// itself.
 func tellFenced(ctx context.Context, env platform.Env) {
 	_ = api.NewClient(env.FS).WithLimit(noticeLimit).RefreshSecrets(context.WithoutCancel(ctx))
 }
 
-// ShareSecrets returns the handler of keystore.Share.
+// ShareSecrets returns the handler of keystore.Share, which merges another member's secrets into those of this node.
 func ShareSecrets(env platform.Env) func(context.Context, secrets.Record) (keystore.State, error) {
 	return func(ctx context.Context, theirs secrets.Record) (keystore.State, error) {
 		defer tellFenced(ctx, env)
@@ -33,13 +34,13 @@ func ShareSecrets(env platform.Env) func(context.Context, secrets.Record) (keyst
 	}
 }
 
-// ChangeSecret makes a change on all members, and returns who has what; the zero change only asks. On a node that is
-// not a member, it acts only there, and alone is true.
+// ChangeSecret makes a change on all members, and returns which node has which secrets. With the zero Change, it only
+// returns that inventory. On a node that is not a member, it acts only there, and alone is true.
 func ChangeSecret(
 	ctx context.Context, node *configapply.Node, c secrets.Change,
 ) (s secrets.Inventory, alone bool, err error) {
 	defer tellFenced(ctx, node.Env)
-	var survey keystore.Survey
+	var survey keystore.Survey // It stays nil on a node that is not a member.
 	if c == (secrets.Change{}) {
 		survey, err = surveyMembers(ctx, node)
 	} else {
@@ -48,12 +49,13 @@ func ChangeSecret(
 	if err != nil {
 		return s, false, err
 	}
-	conf, _ := localnode.RunningConfig(node.Env) // Secrets may come before cluster.conf.
+	conf, _ := localnode.RunningConfig(node.Env) // conf may be nil: secrets can be set before there is a cluster.conf.
 	if survey != nil {
 		return survey.Inventory(conf), false, nil
 	}
 	own, err := keystore.Store{Env: node.Env}.State(conf)
-	return keystore.Survey{{Node: "THIS NODE", Out: own}}.Inventory(conf), true, err
+	survey = keystore.Survey{{Node: "THIS NODE", Out: own}}
+	return survey.Inventory(conf), true, err
 }
 
 // DistributeSecret is ChangeSecret for a step that cannot go on unless all members have the change.
@@ -71,7 +73,8 @@ func DistributeSecret(ctx context.Context, node *configapply.Node, c secrets.Cha
 	return nil
 }
 
-// surveyMembers returns nil on a node that is not a member.
+// surveyMembers exchanges secrets with all members, and returns what each one has. It returns nil on a node that is
+// not a member.
 func surveyMembers(ctx context.Context, node *configapply.Node) (keystore.Survey, error) {
 	running, err := node.MemberConfig(ctx)
 	if running == nil {

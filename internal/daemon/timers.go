@@ -14,6 +14,7 @@ import (
 // serves them all: daemons at rest do little but wait for a time. The goroutine
 // that waits for it begins with the first timer and ends with close.
 type timers struct {
+	// post queues a function for the Loop. It neither waits nor runs the function, so it may be called with mu held.
 	post func(func())
 
 	mu     sync.Mutex // guards the fields below, and what the alarm is set to
@@ -23,8 +24,8 @@ type timers struct {
 	// ringing says that the loop is running what was due. It sets the alarm afterwards, so that a timer which plans
 	// its next run costs one system call and not two.
 	ringing bool
-	all     []*timer // in the order in which they are due
-	ended   chan struct{}
+	all     []*timer      // in the order in which they are due
+	ended   chan struct{} // closed when wait has returned
 }
 
 type timer struct {
@@ -32,8 +33,9 @@ type timer struct {
 	run func()
 }
 
-// add has run posted after d. ok is false if the alarm does not work, and the caller must then use another timer. stop
-// drops the timer, unless it is posted already.
+// add arranges for run to be posted after d. ok is false if the alarm does not work, and the caller must then use
+// another timer. stop drops the timer, unless it is posted already. After close, add succeeds, but run is never
+// posted.
 func (t *timers) add(d time.Duration, run func()) (stop func(), ok bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,7 +54,7 @@ func (t *timers) add(d time.Duration, run func()) (stop func(), ok bool) {
 		return nil, false
 	}
 	x := &timer{time.Now().Add(d), run}
-	// Behind those of the same time.
+	// The comparison never reports a match, so the new timer goes behind those that are due at the same time.
 	i, _ := slices.BinarySearchFunc(t.all, x.at, func(o *timer, at time.Time) int {
 		if o.at.After(at) {
 			return 1
@@ -82,7 +84,7 @@ func (t *timers) drop(x *timer) {
 // daemon without its timers would miss its deadlines.
 func (t *timers) wait(a *host.Alarm) {
 	defer close(t.ended)
-	setNext := t.setNext
+	setNext := t.setNext // The method value is allocated once, and not for each ring.
 	for a.Wait() == nil {
 		t.mu.Lock()
 		now, n := time.Now(), 0

@@ -38,10 +38,10 @@ import (
 const (
 	// confinedVariable is set by the units that have a sandbox.
 	confinedVariable = "HAOBOX_CONFINED"
-	// readyLimit bounds the question whether somebody is there. Our choice: a fence agent
-	// waits no longer for a helper that hangs.
+	// readyLimit bounds the question whether "haobox agents" is running. Our choice: if that hangs, a fence agent is
+	// delayed only this long.
 	readyLimit = 2 * time.Second
-	// answerMargin is for the answer after a program's own limit and grace.
+	// answerMargin is how much longer a daemon waits for the result than the program may take to run and to be killed.
 	answerMargin = 5 * time.Second
 	// forever is the limit of a program that has none: its context ends it.
 	forever = 365 * 24 * time.Hour
@@ -53,8 +53,8 @@ const (
 // ServeUnconfined runs programs for the daemons of this node until ctx is done. It ends those
 // whose daemon goes away.
 func ServeUnconfined(ctx context.Context, env platform.Env) error {
-	proc.Reserve()
-	proc.UseLauncher(proc.Launching{})
+	proc.Reserve()                     // Programs must still start when descriptors or threads run out.
+	proc.UseLauncher(proc.Launching{}) // A program on a disk that hangs must not freeze this process.
 	if err := lockMemory(env); err != nil {
 		fmt.Fprintln(env.Stderr, err)
 	}
@@ -80,14 +80,16 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
 		unixhttp.Reply(w, Replaced(env))
 	})
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady) // If it fails, systemd reports that the start has timed out.
 	watchdog := systemd.OpenWatchdog(env.Getenv)
 	if startedBySystemd(env) {
-		go followCluster(ctx, env, watchdog)
+		go followCluster(ctx, env, watchdog) // It fits the watchdog to cluster.conf, and answers about restarts.
 	}
 	return unixhttp.Serve(ctx, watchdog.Listener(transport.OwnerOnly(l)), mux)
 }
 
+// runUnconfined runs one program for a daemon. An error goes into the result, as a text and with its errno if it has
+// one.
 func runUnconfined(ctx context.Context, runner platform.Runner, q api.RunRequest) (a api.RunResult) {
 	out := &platform.Tail{Limit: maxOutput}
 	var err error
@@ -102,8 +104,7 @@ func runUnconfined(ctx context.Context, runner platform.Runner, q api.RunRequest
 	return a
 }
 
-// Unconfined is the surroundings of a daemon, whose programs run outside of its sandbox, if
-// it has one.
+// Unconfined returns the daemon's Env with a Runner that starts programs outside the daemon's sandbox, if it has one.
 func Unconfined(d *Daemon) platform.Env {
 	env := d.Env
 	if env.Getenv(confinedVariable) != "" {
@@ -112,8 +113,8 @@ func Unconfined(d *Daemon) platform.Env {
 	return env
 }
 
-// unconfinedRunner has Run done by "haobox agents". Output of both kinds goes to Cmd.Stdout, when
-// the program has ended.
+// unconfinedRunner lets "haobox agents" run its programs. Their standard output and standard error both go to
+// Cmd.Stdout, and only after the program has ended.
 type unconfinedRunner struct {
 	platform.Runner
 	env             platform.Env
@@ -121,7 +122,7 @@ type unconfinedRunner struct {
 	warnedOfSandbox atomic.Bool // the last program ran in the sandbox, and the log has said so
 }
 
-// confined runs cmd in the sandbox, because the helper did not: why says the reason.
+// confined runs cmd in the sandbox. why is the reason that "haobox agents" has not run it.
 func (r *unconfinedRunner) confined(ctx context.Context, cmd platform.Cmd, why error) (platform.Result, error) {
 	if ctx.Err() == nil && !r.warnedOfSandbox.Swap(true) {
 		r.warnf("programs run with this daemon's limited privileges: %v", why)
@@ -148,7 +149,7 @@ func (r *unconfinedRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.
 		if q.Stdin, err = io.ReadAll(cmd.Stdin); err != nil {
 			return platform.Result{ExitCode: -1}, fmt.Errorf("read the input of %s: %w", cmd.Path, err)
 		}
-		cmd.Stdin = bytes.NewReader(q.Stdin)
+		cmd.Stdin = bytes.NewReader(q.Stdin) // r.confined may need the input again.
 	}
 	c.Limit = forever
 	if cmd.Limit > 0 {

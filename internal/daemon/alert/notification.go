@@ -61,7 +61,7 @@ func KindOf(e api.Event) config.EventKind {
 		return config.ProblemEnded
 	case api.EventPromotionForced:
 		return config.PromotionForced
-	case api.EventServicePassed:
+	case api.EventServicePassed: // It has passed its health check for the first time since its start.
 		return config.ServiceStarted
 	case api.EventOutput:
 		return config.ServiceOutput
@@ -76,7 +76,7 @@ func KindOf(e api.Event) config.EventKind {
 func kindOfTransition(t api.Transition) config.EventKind {
 	down := func(s api.ServiceState) bool { return s == api.ServiceStopped || s == api.ServiceDisabled }
 	switch {
-	case t.From == 0: // this node only learns of the service
+	case t.From == 0: // The service is new to this node, so nothing has happened to it.
 		return ""
 	case t.To == api.ServiceStarted:
 		return config.ServiceStarted
@@ -90,7 +90,8 @@ func kindOfTransition(t api.Transition) config.EventKind {
 	return ""
 }
 
-// Due reports whether this node has to send an alert for an event.
+// Due reports whether this node has to send an alert for an event. Several nodes may see the event, but only one is
+// its Reporter.
 func Due(e api.Event) bool { return e.Reporter && KindOf(e) != "" }
 
 // Describe returns the notification for an event that is Due. The sender adds ID, Time and Cluster.
@@ -103,6 +104,8 @@ func Describe(e api.Event) Notification {
 	return n
 }
 
+// text words an event. Its kind guarantees the pointers: an event about fencing has Op, and one about a problem has
+// Problem.
 func text(kind config.EventKind, e api.Event) string {
 	switch kind {
 	case config.NodeJoined:

@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// Limits of an outbox, all ours.
+// These are the limits of an outbox. The values are our choice.
 const (
 	// MaxWaiting is how many events may wait for one receiver: enough for 1,000 services
 	// that stop and start.
@@ -27,6 +27,8 @@ const (
 	programAttempts = 3
 	// The pause between attempts doubles from a second to maxPause.
 	maxPause = time.Minute
+	// maxDoublings is more than enough to reach maxPause, and keeps the shift in Pause from overflowing.
+	maxDoublings = 10
 )
 
 // Attempts returns the most attempts that are made to deliver an event to a receiver.
@@ -38,7 +40,10 @@ func Attempts(to config.Alert) int {
 }
 
 // Pause returns the time until the next attempt, after one or more have failed.
-func Pause(failures int) time.Duration { return min(time.Second<<min(uint(failures-1), 10), maxPause) }
+func Pause(failures int) time.Duration {
+	doublings := min(uint(failures-1), maxDoublings)
+	return min(time.Second<<doublings, maxPause)
+}
 
 // Delivery is an event on its way to one receiver.
 type Delivery struct {
@@ -66,7 +71,7 @@ const (
 )
 
 func encode(step string, d Delivery) []byte {
-	b, _ := json.Marshal(message{step, d}) // strings, numbers and a time of day
+	b, _ := json.Marshal(message{step, d}) // It has only strings, numbers and times, which always marshal.
 	return b
 }
 
@@ -79,6 +84,7 @@ func (d Delivery) Result(delivered bool) (payload []byte, again bool) {
 	return encode(stepFailed, d), true
 }
 
+// entry is a Delivery in one member's outbox.
 type entry struct {
 	Delivery
 	// holders lists the members that have the entry: those of the view in which it was sent, less those that have
@@ -91,11 +97,11 @@ type entry struct {
 }
 
 // Outbox holds the deliveries that are not done yet. Each receiver gets its events in
-// order, and no receiver waits for another. It is a core: it has no clock and does no I/O.
+// order, and no receiver waits for another. It has no clock, does no I/O, and is not safe for concurrent use.
 type Outbox struct {
 	// Self is this member of the group.
 	Self cluster.Member
-	// Leaving makes this member begin only the deliveries that nobody else holds.
+	// Leaving says that this member is about to leave. It then begins only the deliveries that nobody else holds.
 	Leaving bool
 
 	members []cluster.Member
@@ -121,7 +127,8 @@ func (o *Outbox) Add(e Notification, to config.Alert) ([]byte, error) {
 	return encode(stepNew, Delivery{To: to.Name, Event: e, Attempts: Attempts(to)}), nil
 }
 
-// Step takes a view or a message of the group.
+// Step takes a view, which is the new list of the group's members, or a message of the group. All members get these
+// in the same order, so their outboxes agree. A message that cannot be decoded is ignored.
 func (o *Outbox) Step(now time.Time, ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.View:
@@ -146,7 +153,7 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 			o.unconfirmed--
 		}
 	case i < 0:
-		return // it is from before this member joined
+		return // The delivery was added before this member joined.
 	case m.Step == stepDone:
 		o.entries = slices.Delete(o.entries, i, i+1)
 	case m.Step == stepFailed && o.entries[i].turnOf(from):
@@ -158,6 +165,7 @@ func (o *Outbox) apply(now time.Time, from cluster.Member, m message) {
 	}
 }
 
+// turnOf reports whether the next attempt is that of m.
 func (x *entry) turnOf(m cluster.Member) bool { return len(x.holders) > 0 && x.holders[0] == m }
 
 // Due returns the deliveries that this member must attempt now, and marks them as under way, so that a second call
@@ -184,7 +192,8 @@ func (o *Outbox) Due(now time.Time) (due []Delivery, next time.Time) {
 	return due, next
 }
 
-// Settled reports whether this member can leave without losing or repeating an event.
+// Settled reports whether this member can leave without losing or repeating an event: it has no notification or
+// attempt under way, and is not the only holder of an entry.
 func (o *Outbox) Settled() bool {
 	return o.unconfirmed == 0 &&
 		!slices.ContainsFunc(o.entries, func(x *entry) bool { return x.attempting || len(x.holders) == 1 })

@@ -12,9 +12,11 @@ import (
 // minKey is the shortest key in bytes that the specification Standard Webhooks 1.0.0 allows.
 const minKey = 24
 
-// Sign returns the headers with which a receiver checks a body, by the specification Standard
-// Webhooks 1.0.0. keys has one or more, separated by blanks: with two, a receiver can change
-// its key at any time. now is the time of this attempt, and id is the same in all of them.
+// Sign returns the HTTP headers with which a receiver verifies a body, as Standard Webhooks 1.0.0 specifies them.
+//
+// keys holds one or more base64 keys, separated by single spaces. Each adds a signature, so that a receiver can change
+// from an old key to a new one at any time. id identifies the message, and is the same in each attempt to deliver it.
+// now is the time of this attempt.
 func Sign(keys, id string, now time.Time, body []byte) (map[string]string, error) {
 	var signatures []string
 	for text := range strings.SplitSeq(keys, " ") {

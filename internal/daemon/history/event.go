@@ -63,6 +63,7 @@ func precedence(e *api.Event) int64 {
 	case e.Op != nil:
 		return int64(e.Op.Attempts)
 	case e.Decision != nil:
+		// Only an rgmanager that was a member at the time knows the fractions.
 		return int64(min(e.Decision.Time.Nanosecond(), 1))
 	case e.Kind == api.EventMoved:
 		return 0
@@ -82,7 +83,8 @@ func Ops(events []api.Event) []api.FenceOp {
 }
 
 // Decisions returns the decisions among the events of the history (saved) and those that rgmanager still has (live),
-// each once. The live ones stay in their order, whatever the clocks said.
+// each once. The live ones stay in their order, whatever the clocks said. Both lists are oldest first, and every event
+// in live must have a Decision.
 func Decisions(saved, live []api.Event) []api.Decision {
 	known := make(map[string]bool, len(live))
 	for _, e := range live {

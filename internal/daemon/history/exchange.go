@@ -19,7 +19,7 @@ import (
 const (
 	// msgHave is followed by the sums of the sender's events, as a CBOR list.
 	msgHave = 's'
-	// msgEvents is followed by lines.
+	// msgEvents is followed by events, one on each line.
 	msgEvents = 'e'
 	// msgRound begins a round.
 	msgRound = 'a'
@@ -29,7 +29,8 @@ const (
 // messages of other groups get through in between.
 const perMessage = 128
 
-// sumsCodec is for msgHave. A sum takes about eight bytes.
+// sumsCodec is for msgHave. No message may be larger than MaxFile, the limit of a history file, and a sum takes about
+// eight bytes of it.
 var sumsCodec = sync.OnceValue(func() *codec.Codec { return codec.New(codec.Options{MaxList: MaxFile / 8}) })
 
 // Group is the group in which the daemons of one name exchange their history. It is not the
@@ -42,7 +43,8 @@ type Exchange struct {
 	Log  *Log
 
 	members []cluster.Member
-	have    map[cluster.Member]map[uint64]bool // nil between two rounds
+	// have holds the checksums that each member has sent in this round. It is nil between two rounds.
+	have map[cluster.Member]map[uint64]bool
 }
 
 // EventsMessage returns the message that gives events to all members at once.
@@ -61,7 +63,7 @@ func (x *Exchange) Step(ev cluster.Event) [][]byte {
 		if len(ev.Joined) > 0 {
 			return x.begin()
 		}
-		return x.finish()
+		return x.finish() // The round may have been waiting only for a member that has left.
 	case cluster.Message:
 		if len(ev.Payload) > 0 && len(ev.Payload) <= MaxFile {
 			return x.message(ev.From, ev.Payload[0], ev.Payload[1:])
@@ -90,6 +92,7 @@ func (x *Exchange) message(from cluster.Member, kind byte, body []byte) [][]byte
 	return nil
 }
 
+// begin starts a round in place of any that is under way, and returns this member's checksums.
 func (x *Exchange) begin() [][]byte {
 	x.have = nil
 	if len(x.members) < 2 {
@@ -106,7 +109,8 @@ func (x *Exchange) begin() [][]byte {
 	return [][]byte{sumsCodec().Append([]byte{msgHave}, 0, sums)}
 }
 
-// finish sends this member's part, once all have said what they have.
+// finish sends this member's part, once all have said what they have. Before that, and between two rounds, it returns
+// nil. All members see the same list of members, so they agree on which one is the first to have an event.
 func (x *Exchange) finish() (send [][]byte) {
 	self := slices.Index(x.members, x.Self)
 	if self < 0 || slices.ContainsFunc(x.members, func(m cluster.Member) bool { return x.have[m] == nil }) {
@@ -115,7 +119,8 @@ func (x *Exchange) finish() (send [][]byte) {
 	events := x.Log.where(func(e *entry) bool {
 		has := func(m cluster.Member) bool { return x.have[m][e.sum] }
 		lacks := func(m cluster.Member) bool { return m != x.Self && !has(m) }
-		return !slices.ContainsFunc(x.members[:self], has) && slices.ContainsFunc(x.members, lacks)
+		sentByEarlierMember := slices.ContainsFunc(x.members[:self], has)
+		return !sentByEarlierMember && slices.ContainsFunc(x.members, lacks)
 	})
 	x.have = nil
 	for part := range slices.Chunk(events, perMessage) {

@@ -15,18 +15,19 @@ import (
 // An event is one line, on disk and in messages: the CRC-32 of its JSON in eight hexadecimal
 // digits, a space, and the JSON. So damage costs the lines that it touches, and no others.
 const (
+	// sumSize is the length of the checksum with its space.
 	sumSize = 9
-	// maxLine bounds a line, in bytes. Ours: a decision about 32 nodes has 4 KiB.
+	// maxLine bounds a line with its newline, in bytes. Our choice: a decision about 32 nodes has 4 KiB.
 	maxLine = 32 << 10
 )
 
-// File is where a daemon keeps its history. Each cluster has its own, so that a node takes
-// none along to another cluster.
+// File returns the path at which a daemon keeps its history. It has the name of the cluster, so that a node that moves
+// to another cluster does not bring the old events along.
 func File(daemon, cluster string) string {
 	return "/var/lib/haobox/" + daemon + "-" + url.PathEscape(cluster) + ".history"
 }
 
-// ReadFile returns up to MaxFile bytes of a file. With an error, it returns those before it.
+// ReadFile returns up to MaxFile bytes of a file. After an error, it also returns the bytes that it has read.
 func ReadFile(files platform.FS, name string) ([]byte, error) {
 	f, err := files.Open(name)
 	if err != nil {
@@ -38,17 +39,18 @@ func ReadFile(files platform.FS, name string) ([]byte, error) {
 
 func sumOf(text []byte) []byte { return fmt.Appendf(nil, "%08x ", crc32.ChecksumIEEE(text)) }
 
-// encode returns the lines of events. It leaves out what decode would refuse.
+// encode returns the lines of events. It leaves out an event that decode would refuse, because it is too long or
+// incomplete. Log.Add relies on that to keep such events out of the history.
 func encode(events ...api.Event) (lines []byte) {
 	for _, e := range events {
 		text, err := json.Marshal(e)
 		fits := sumSize+len(text) < maxLine
-		if err != nil || !fits {
+		if err != nil || !fits || !isComplete(&e) {
 			continue
 		}
-		if isComplete(&e) {
-			lines = append(append(append(lines, sumOf(text)...), text...), '\n')
-		}
+		lines = append(lines, sumOf(text)...)
+		lines = append(lines, text...)
+		lines = append(lines, '\n')
 	}
 	return lines
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Bounds of a log, all ours.
+// These bounds of a log are our choice.
 const (
-	// maxSize is the most bytes of all events, as they are written. An answer of a control
-	// socket has room for them.
+	// maxSize bounds the size of all encoded events, in bytes. They must fit into one answer of a control socket.
 	maxSize = 3 << 20
-	// MaxFile is the most bytes of a file. It is appended to until then, and then replaced.
+	// MaxFile bounds the size of the file, in bytes. Events are appended up to that size, and then the file is
+	// replaced.
 	MaxFile = 2 * maxSize
 	// perSubject is how many events of one kind are kept of one node or service.
 	perSubject = 200
@@ -49,12 +49,14 @@ type subject struct {
 
 type entry struct {
 	api.Event
+	// size is the length of its line in the file, in bytes.
 	size int
-	// sum tells this record from other events, and from other records of the same one.
+	// sum is a hash by which nodes compare their logs. It differs between events, and between two records of the same
+	// event that differ in precedence.
 	sum uint64
 }
 
-// Add keeps the events that the log lacks, or has in a form that says less.
+// Add keeps the events that the log lacks, or of which it has a record with a lower precedence (see insert).
 func (l *Log) Add(events ...api.Event) {
 	for _, e := range events {
 		line := encode(e)
@@ -104,8 +106,8 @@ func (l *Log) Unsaved() (text []byte, whole bool) {
 func (l *Log) WriteFailed() { l.unsaved, l.stored, l.dirty = nil, 0, true }
 
 // insert adds an event whose line has size bytes, and reports whether the log has changed. Several nodes may record
-// the same event, and the record with the higher precedence stays. A subject that is full loses its oldest event,
-// which may be the new one.
+// the same event, and the record with the higher precedence stays, such as the one that counts more attempts of a
+// fencing. A subject that is full loses its oldest event, which may be the new one.
 func (l *Log) insert(e api.Event, size int) bool {
 	s := subject{e.Kind, cmp.Or(e.Service, e.Node)}
 	list := l.subjects[s]
@@ -145,15 +147,18 @@ func (l *Log) trim() {
 	type candidate struct {
 		subject
 		*entry
-		newer int // bytes of the same subject
+		newer int // It is the size of the newer events of the same subject, in bytes.
 	}
 	var all []candidate
 	for s, list := range l.subjects {
 		newer := 0
 		for i := len(list) - 1; i >= 0; i-- {
-			all, newer = append(all, candidate{s, &list[i], newer}), newer+list[i].size
+			all = append(all, candidate{s, &list[i], newer})
+			newer += list[i].size
 		}
 	}
+	// The events with the most newer bytes come first. Within a subject, that is from the oldest to the newest, so it
+	// is enough to count how many each subject loses.
 	slices.SortFunc(all, func(a, b candidate) int {
 		return cmp.Or(cmp.Compare(b.newer, a.newer), compare(a.Event, b.Event))
 	})

@@ -27,11 +27,12 @@ func (s Source) Events(ctx context.Context, q api.EventQuery) ([]api.Event, erro
 	if err == nil || s.Conf == nil {
 		return events, err
 	}
-	text, _ := ReadFile(s.Files, File(string(s.Daemon), s.Conf.Name))
+	text, _ := ReadFile(s.Files, File(string(s.Daemon), s.Conf.Name)) // After an error, use what was read before it.
 	if len(text) == 0 {
 		return nil, err
 	}
-	// "haobox cluster report" asks for each service, so the lines of the others are not decoded.
+	// This filter only saves time: "haobox cluster report" asks once for each service, and need not decode the lines
+	// of the others each time. l.Events makes the exact selection.
 	name, _ := json.Marshal(q.Service) // a string cannot fail
 	var lines []byte
 	for line := range bytes.Lines(text) {

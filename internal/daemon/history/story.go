@@ -16,10 +16,10 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// LastHeard is a kind that only a Line has.
+// LastHeard is the kind of the Line that estimates when a lost node was last heard. No event has this kind.
 const LastHeard api.EventKind = "last-heard"
 
-// namedServices is how many services the text of a line names. Ours.
+// namedServices is how many services the text of a line names. Our choice.
 const namedServices = 10
 
 // Story is the answer of "haobox why NODE".
@@ -69,8 +69,8 @@ type narrator struct {
 	onlyDaemon bool
 }
 
-// Narrate returns the story of a node, oldest first. events are all of fenced, and the moves
-// from that node.
+// Narrate returns the story of a node, oldest first. events are the moves of services away from that node, and
+// fenced's events about all nodes: what became of a witness decides how its report is told.
 func Narrate(node string, events []api.Event) []Line {
 	events = slices.SortedStableFunc(slices.Values(events), compare)
 	n := narrator{lines: []Line{}}
@@ -107,9 +107,11 @@ func (n *narrator) addLine(l Line, format string, args ...any) {
 	n.lines = append(n.lines, l)
 }
 
+// other adds the line of an event whose kind needs no details beyond those in l.
 func (n *narrator) other(l Line) {
 	switch l.Kind {
 	case api.EventReported:
+		// Reports within skew are about the same end of the node, so the first one counts.
 		if l.Time.Sub(n.reportedAt) > skew {
 			n.reportedAt = l.Time
 		}
@@ -156,7 +158,8 @@ func (n *narrator) plausibleLastHeard(heard time.Time) time.Time {
 }
 
 // witnessFenced reports whether the loss events[loss] was seen from the losing side of a split. That is so if the
-// witness was fenced before it next joined, and the lost node has neither been fenced nor joined in between.
+// witness was fenced before it next joined, and the lost node has neither been fenced nor joined in between. The loop
+// also reads the events before the loss, because the clocks may have put the fencing of the witness there.
 func witnessFenced(events []api.Event, loss int) (fenced bool) {
 	node, witness := events[loss].Node, events[loss].By
 	for i, e := range events {
@@ -191,6 +194,7 @@ func JoinsAgain(join api.Event, later []api.Event) bool {
 	return later[i].Instance == join.Instance && later[i].Time.Sub(join.Time) < skew
 }
 
+// rejoined tells of a join, and forgets what was known of the node's absence.
 func (n *narrator) rejoined(l Line) {
 	away := l.Time.Sub(n.goneAt)
 	switch {
@@ -210,7 +214,7 @@ func (n *narrator) rejoined(l Line) {
 	*n = narrator{lines: n.lines, joinedAt: l.Time}
 }
 
-// opLine is the line of an operation, and its device in words.
+// opLine returns the line for the fence operation e.Op, without its text, and a phrase that names its device, or "".
 func opLine(e api.Event) (l Line, device string) {
 	op := e.Op
 	l = Line{Time: op.End.UTC(), Kind: e.Kind, By: e.By, How: op.How.String(), Agent: op.Agent, Detail: op.Detail,
@@ -245,7 +249,7 @@ func (n *narrator) fenced(e api.Event) {
 		notes += "; it had not been seen since the cluster started"
 	}
 	switch {
-	case op.How == api.HowMember: // its join follows
+	case op.How == api.HowMember: // The node came back instead of being fenced. Its join has a line of its own.
 		return
 	case op.How == api.HowOverride:
 		n.addLine(l, "fenced by hand: an administrator on %s confirmed that it is off%s",
@@ -315,7 +319,8 @@ func length(d time.Duration) string {
 	return phrase.Duration(d.Round(time.Second))
 }
 
-// Text is the output of "haobox why NODE". zone is where times are shown.
+// Text is the output of "haobox why NODE", with the newest line first and the times in zone. A blank line separates
+// each absence of the node, which ends with a join, from the next.
 func (s *Story) Text(zone *time.Location) string {
 	var b strings.Builder
 	b.WriteString(s.Summary(zone) + "\n")

@@ -1,4 +1,6 @@
-// This file reports the files that a person has changed, and those that haobox has overwritten.
+// This file reports on the files that haobox keeps the same on all nodes: secrets, files that fence agents need,
+// corosync's key, and corosync.conf. It names those that a person has changed, and those that haobox has overwritten.
+// The cluster "adopts" a change, which makes it the official version, if all members have the same one.
 
 package selfcheck
 
@@ -15,13 +17,14 @@ import (
 
 // Edit is a file that a person has changed on a node, and that the cluster has not adopted.
 type Edit struct {
-	// ID is that of a secret or a fence file, or else has the kind secrets.File and the path of corosync.conf.
+	// ID identifies the file. Its Name is that of a secret, or the path of any other file.
 	secrets.ID
-	// Lacking are the members whose file is different.
+	// Lacking are the members whose file is different. It is nil if all that have answered have the same change.
 	Lacking []string
 }
 
-// FilesChanged takes the edits on a node. The remedy is that of the first.
+// FilesChanged returns one problem that lists all edits on a node, or nil if there are none. It gives only the remedy
+// for the first edit.
 func FilesChanged(node string, edits []Edit) []api.Problem {
 	texts, first := []string(nil), ""
 	for _, e := range edits {
@@ -53,14 +56,15 @@ func (e Edit) describe(node string) (text, remedy string) {
 
 // Restored is a file that haobox has overwritten on a node.
 type Restored struct {
-	// Copy is the path of what File had.
+	// File is the path of the file, and Copy is where its previous content was saved.
 	File, Copy string
 	// Undone says that haobox has reverted a person's change.
 	Undone bool
 }
 
-// FilesRestored takes the overwritten files of a node, the undone changes first. Without one of those, the result is
-// only a remark: nothing is wrong, and nobody's intention is lost. The remedy is that of the first.
+// FilesRestored returns one problem about the overwritten files of a node, or nil if there are none. all must have the
+// undone changes first. If there is one, only those are listed. Otherwise the result is just a remark, with the level
+// "good": nothing is wrong, and nobody's work is lost. The remedy is that for the first file.
 func FilesRestored(node string, all []Restored) []api.Problem {
 	var texts []string
 	for _, r := range all {
@@ -79,15 +83,15 @@ func FilesRestored(node string, all []Restored) []api.Problem {
 	remedy := remove + " to accept that"
 	switch file := all[0].File; {
 	case !all[0].Undone:
-		x := oneProblem(statuspage.KindFileRestored, node, texts,
+		remark := oneProblem(statuspage.KindFileRestored, node, texts,
 			`"haobox config history" says why; to dismiss this, `+remove)
-		x[0].Level = api.LevelGood
-		return x
+		remark[0].Level = api.LevelGood // texts is not empty, so there is exactly one.
+		return remark
 	case file == secrets.KeyPath:
 		remedy = `run "haobox security key" to change the key on all nodes at once, or ` + remedy
 	case file == corosyncconf.Path:
 		remedy += ", and make the change in cluster.conf instead"
-	case secrets.Change{Name: file}.ID().Kind == secrets.File:
+	case secrets.Change{Name: file}.ID().Kind == secrets.File: // It is a shared file, and not a named secret.
 		remedy += fmt.Sprintf("; a new file must be complete, in the same format, and no larger than %d KiB",
 			secrets.MaxFile>>10)
 	}

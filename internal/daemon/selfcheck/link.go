@@ -3,7 +3,8 @@ package selfcheck
 import "slices"
 
 // All limits of a LossMeter are counted in readings, and are our choice. With a reading every 3 s, a link that loses
-// one frame in fifty is reported within a minute. An outage is not, because only its first and last reading count.
+// one frame in fifty is reported within a minute. A complete outage is not reported as loss: readings without any
+// answer do not count, which leaves only the two at its beginning and its end.
 const (
 	// lossWindow is how many readings are remembered, and lossyReadings how many of them must show a loss.
 	lossWindow    = 20
@@ -20,7 +21,8 @@ type LossMeter struct {
 	known          bool
 	// window has the last readings, oldest first.
 	window []lossReading
-	lossy  bool
+	// lossy says that the link is being reported. It is set after lossyReadings, and cleared after cleanReadings.
+	lossy bool
 }
 
 // lossReading is what has happened between two readings.
@@ -33,7 +35,8 @@ type lossReading struct {
 
 func (r lossReading) showsLoss() bool { return r.missing > 0 && !r.silent }
 
-// Observe takes a reading. It returns the share of heartbeats without an answer, in percent, or 0 if the link is fine.
+// Observe takes a reading of the link's running totals. It returns the share of heartbeats without an answer, in
+// percent, or 0 if the link is fine.
 func (m *LossMeter) Observe(sent, answered uint64) (percent int) {
 	cleared := sent < m.sent || answered < m.answered
 	if !m.known || cleared {
@@ -44,15 +47,19 @@ func (m *LossMeter) Observe(sent, answered uint64) (percent int) {
 	m.sent, m.answered = sent, answered
 
 	settled := m.window[:len(m.window)-1] // Answers that the newest reading lacks may be on their way.
-	if !slices.ContainsFunc(settled[max(len(settled)-cleanReadings, 0):], lossReading.showsLoss) {
+	recent := settled[max(len(settled)-cleanReadings, 0):]
+	if !slices.ContainsFunc(recent, lossReading.showsLoss) {
 		if m.lossy {
-			m.lossy, m.window = false, nil
+			m.lossy, m.window = false, nil // The old losses must not count towards the next report.
 		}
 		return 0
 	}
+	// The share counts from the first loss, so that the good time before it does not dilute it. There is such a
+	// reading, as recent has shown. It has sent heartbeats, so sum.sent is not 0.
+	firstLoss := slices.IndexFunc(settled, lossReading.showsLoss)
 	var sum lossReading
 	count := 0
-	for _, r := range settled[slices.IndexFunc(settled, lossReading.showsLoss):] {
+	for _, r := range settled[firstLoss:] {
 		if !r.silent {
 			sum.sent, sum.missing = sum.sent+r.sent, sum.missing+r.missing
 		}

@@ -8,14 +8,15 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Grace is how long a new fault counts as busy, because an orderly start or change passes through
-// most of them. Our choice: the steps of a change are a few seconds apart.
+// Grace is how long a new fault has at most api.LevelBusy, which means that it may pass by itself. Most faults also
+// appear briefly during an orderly start or change. Our choice: the steps of a change are a few seconds apart.
 const Grace = 10 * time.Second
 
 // Ages remembers since when a node has seen what is in its report. The zero value is ready.
 type Ages struct{ since map[string]time.Time }
 
-// Date fills in the times of a report, and lowers the level of its new problems.
+// Date notes in a report since when the node has had its configuration, each problem, and the state of each link. It
+// lowers the level of problems that are younger than Grace. What the report no longer has is forgotten.
 func (a *Ages) Date(now time.Time, r *api.NodeReport) {
 	next := map[string]time.Time{}
 	age := func(what ...any) api.Age {

@@ -2,7 +2,9 @@
 // of it. fenced calls it again and again, and "haobox doctor" once. It has no
 // clock and does no I/O.
 //
-// Each check takes the name of the node for its text, and returns no problem or one.
+// The callers gather the facts, and most functions here turn one kind of fact into at most one api.Problem. The name
+// of the node is only for the problem's text and object. A problem with api.LevelBad needs a person, one with
+// api.LevelBusy is a passing or planned state, and one with api.LevelGood is only a note.
 package selfcheck
 
 import (
@@ -65,7 +67,7 @@ func Activating(node string) []api.Problem {
 		Text: "a new cluster.conf is being activated on " + node}}
 }
 
-// Corosync takes the points in which the running corosync differs from the running cluster.conf.
+// Corosync returns the problem of a running corosync that differs from the active cluster.conf.
 func Corosync(node string, differences []string) []api.Problem {
 	if len(differences) == 0 {
 		return nil
@@ -87,7 +89,8 @@ func NoKey(conf *config.Config, file string) []api.Problem {
 		Text: "there is no secret key " + file + " in use: others on the network can read and forge cluster traffic"}}
 }
 
-// Outsider describes a machine that takes itself for a node, and cannot join. It is only a note while that stays out.
+// Outsider describes a machine that takes itself for a node, but cannot join. That is only a note, unless the machine
+// has a quorum of its own.
 func Outsider(node string, removed, quorate bool) api.Problem {
 	x := api.Problem{Level: api.LevelGood, Kind: statuspage.KindOutsider, Object: node,
 		Text:   node + " is running with an old key or a diverged cluster.conf",
@@ -115,10 +118,11 @@ type Qdiskd struct {
 func (s Qdiskd) Check(node string, q *config.Quorumd, sharedMachine bool) []api.Problem {
 	const noVote = "the quorum disk is not voting on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
-	// Where the master wins, it alone casts the votes.
-	hasLeader := s.Master != 0 || s.Successor != 0
-	follows := q.MasterWins && s.State == "Running" && hasLeader && s.Master != s.Node
-	lacksWatchdog := q.Watchdog != "" && s.Watchdog == 0
+	// With master_wins, the disk votes only on its master. So a healthy node has no vote while another node is the
+	// master, or while that role is moving to a successor.
+	hasMaster := s.Master != 0 || s.Successor != 0
+	followsMaster := q.MasterWins && s.State == "Running" && hasMaster && s.Master != s.Node
+	lacksWatchdog := q.Watchdog != "" && s.Watchdog == 0 // s.Watchdog is the timeout of the armed watchdog.
 	switch {
 	case s.NoStatusReason != "":
 		text = fmt.Sprintf(noVote, node, s.NoStatusReason)
@@ -132,13 +136,13 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, sharedMachine bool) []api.
 			"the quorum disk has lost its content, so qdiskd cannot start again",
 			fmt.Sprintf(`check that %[1]s on %[2]s is still the right disk, and run "mkqdisk -c %[1]s -l %[3]s" there`,
 				s.Device, node, cmp.Or(s.Label, "QDISK")))
-	case !s.Vote && !follows:
+	case !s.Vote && !followsMaster:
 		text = fmt.Sprintf(noVote, node,
 			fmt.Sprintf("is in state %s, with a score of %d (%d needed)", s.State, s.Score, s.Needed))
 		remedy = `see "journalctl -u haobox-qdiskd" there`
 	case lacksWatchdog && !sharedMachine:
 		text = fmt.Sprintf("qdiskd on %s has not armed the watchdog %s", node, q.Watchdog)
-	case len(s.Pending) > 0:
+	case len(s.Pending) > 0: // These attributes of quorumd have changed, and wait for a restart of qdiskd.
 		text = fmt.Sprintf("qdiskd on %s is still using the old %s of the quorum disk",
 			node, strings.Join(s.Pending, ", "))
 	default:
@@ -150,7 +154,7 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, sharedMachine bool) []api.
 // AlertFile returns the file without which a node cannot send an alert, or "".
 func AlertFile(a config.Alert) string { return cmp.Or(a.Program, a.CA) }
 
-// AlertsMissing takes the alerts whose AlertFile the node does not have.
+// AlertsMissing returns the problem of alerts whose AlertFile the node does not have.
 func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 	var texts []string
 	for _, a := range alerts {
@@ -161,7 +165,8 @@ func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 		`install it on every node, then run "haobox alert test"`)
 }
 
-// SecretsMissing takes the secrets that cluster.conf names and the node lacks. The remedy is that of the first.
+// SecretsMissing returns the problem of secrets that cluster.conf names and the node lacks. The remedy is for the
+// first of them.
 func SecretsMissing(node string, names []string) []api.Problem {
 	if len(names) == 0 {
 		return nil
@@ -172,13 +177,13 @@ func SecretsMissing(node string, names []string) []api.Problem {
 		secrets.Remedy(names[0]))
 }
 
-// SecretDamaged takes what is wrong with a key, a secret or their record after an attempt to repair it.
+// SecretDamaged returns the problem of a key, a secret or their record that a repair could not put right.
 func SecretDamaged(node, fault, remedy string) []api.Problem {
 	return problem(statuspage.KindSecretDamaged, node,
 		fmt.Sprintf("%s on %s, and cannot be repaired", fault, node), remedy)
 }
 
-// SecretConflict takes a secret for which nobody knows which of several values is right.
+// SecretConflict returns the problem of a secret that has several values, of which none is known to be right.
 func SecretConflict(node string, id secrets.ID) []api.Problem {
 	return problem(statuspage.KindSecretConflict, node,
 		fmt.Sprintf("%v was given different values on different nodes, so %s may have the wrong one", id, node),
@@ -188,7 +193,7 @@ func SecretConflict(node string, id secrets.ID) []api.Problem {
 // Failure is the error of the last attempt to use an alert or a fence device, with what helps.
 type Failure struct{ Name, Error, Advice string }
 
-// AlertsFailed takes the alerts that the node's last attempt did not reach.
+// AlertsFailed returns the problem of alerts that the node's last attempt could not deliver.
 func AlertsFailed(node string, all []Failure) []api.Problem {
 	var texts []string
 	for _, f := range all {
@@ -198,7 +203,8 @@ func AlertsFailed(node string, all []Failure) []api.Problem {
 		`fix the receiver, then run "haobox alert test" on `+node)
 }
 
-// Rivals takes what starts resources outside the cluster. The remedy is that of the first.
+// Rivals returns the problem of things outside the cluster that also start its resources. The remedy is the first that
+// a finding has.
 func Rivals(node string, all []api.Finding) []api.Problem {
 	texts, remedy := []string(nil), ""
 	for _, x := range all {
@@ -214,7 +220,7 @@ func oneProblem(kind api.ProblemKind, node string, texts []string, remedy string
 	return problem(kind, node, phrase.Clauses(texts), remedy)
 }
 
-// Replaced takes the daemons whose program was replaced after their start.
+// Replaced returns the problem of daemons whose program file was replaced after their start.
 func Replaced(node string, daemons []string) []api.Problem {
 	if len(daemons) == 0 {
 		return nil
@@ -225,7 +231,9 @@ func Replaced(node string, daemons []string) []api.Problem {
 		`run "systemctl start haobox-restart" there, on one node at a time; the services keep running`)
 }
 
-// Device is what a node knows of a hypervisor's fence device.
+// Device is what a node knows of a hypervisor's fence device. The device may be an SSI cluster: several z/VM systems,
+// its members, between which guests can move. The node subscribes to the events at each address of the device, to
+// learn at once when a guest fails.
 type Device struct {
 	Name string
 	// Broken are the subscriptions to events that do not work, one for each such address.
@@ -240,11 +248,13 @@ type Device struct {
 	Summary string
 	// Away is how many members of that cluster are not joined. It is 0 if the system stands alone, or has not said.
 	Away int
-	// Down is how many of those are known to be shut down, and so run no guest.
+	// Down is how many of those are known to be shut down, and so run no guest. It is either 0 or Away, because a
+	// member counts as down only if all that are not down are joined.
 	Down int
 }
 
-// Devices returns the problems of paths, of events and of SSI members; it may return several.
+// Devices returns the problems of fence devices: lost network paths, missing SSI members, and subscriptions that do
+// not work. It may return several.
 func Devices(node string, all []Device) (out []api.Problem) {
 	var texts []string
 	advice := ""
@@ -257,7 +267,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 				Text:   node + " leaves the events of fence device " + f.Name + " to another node: " + f.Error,
 				Remedy: f.Advice})
 		}
-		// A member that is shut down has no guests, and so no events.
+		// Each member that is shut down explains one broken subscription. It has no guests, so no event is lost.
 		if len(d.Broken) > d.Down {
 			for _, f := range d.Broken {
 				why, remedy := api.Diagnose(d.Name, f.Error)
