@@ -9,15 +9,17 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Action is something that the core wants the daemon to do.
+// Action is something that the core wants the daemon to do. The core is the logic of fenced, which does no I/O. The
+// daemon carries each action out, and reports its result as an event. A "victim" is a node that must be fenced.
 type Action interface{ action() }
 
 type (
-	// Send sends a message to Group.
+	// Send sends a message to the fence daemons of all nodes.
 	Send struct{ Payload []byte }
 	// Fence begins an attempt to fence a node. It is answered by FenceEnded with the
 	// same Run. Several may run at once, one for each victim.
 	Fence struct {
+		// Run identifies the attempt.
 		Run  int
 		Node cluster.NodeID
 		Name string
@@ -28,11 +30,13 @@ type (
 		// Probe, with StatusOnly, says that the node may be healthy. Only devices that control its power are asked,
 		// and only by agents that are known to understand the question.
 		Probe bool
-		// Early says that the node is still a member. It is not switched on again.
+		// Early says that corosync still counts the node as a member: the attempt follows a report of its failure, and
+		// does not wait for the token timeout. Even a device that reboots leaves the node off then.
 		Early bool
-		// SwitchOn, with Early, switches the node on that an early attempt left off.
+		// SwitchOn, with Early, only switches on a node that an early attempt has left off.
 		SwitchOn bool
-		// OpenOff is for how long an order of the previous master may still switch the node off.
+		// OpenOff is how long the fence device may still carry out an "off" from the previous master, which is the
+		// daemon that was in charge of fencing before this one.
 		OpenOff time.Duration
 	}
 	// Cancel ends an attempt: its agents are killed and its result does not
@@ -40,24 +44,23 @@ type (
 	Cancel struct{ Run int }
 	// Unfence runs this node's unfence devices. Unfenced answers it.
 	Unfence struct{}
-	// Kill asks the engine to end a node's engine (cluster.Admin.Kill). It is
-	// not fencing.
+	// Kill ends corosync on a node (cluster.Admin.Kill). That is not fencing, because the node keeps running.
 	Kill struct {
 		Node   cluster.NodeID
 		Reason string
 	}
-	// Override says whether the FIFO of fence_ack_manual is to be there; what
-	// is written to it comes as Ack.
+	// Override creates or removes the FIFO through which an administrator confirms with fence_ack_manual that a victim
+	// is off. What is written to it comes back as the event Ack.
 	Override struct{ Open bool }
 	// StopCheck ends a fence_check that held fencing up for too long.
 	StopCheck struct{ PID int }
-	// Log is a line for the log file; Level is that of the original.
+	// Log writes a line to the log. The levels are those of RHEL 6's fenced.
 	Log struct {
 		Level slog.Level
 		Text  string
 	}
-	// Exit ends the daemon: the engine is lost (Err says why), the group was left
-	// (nil), or the others speak another version.
+	// Exit ends the daemon. Err is nil if it has left its group. Otherwise it has lost corosync, or the other daemons
+	// speak another version of the protocol.
 	Exit struct{ Err error }
 )
 
@@ -79,7 +82,7 @@ type DeviceResult struct {
 	Agent      string
 	Code       api.FenceCode
 	Start, End time.Time
-	// Detail is one line more of what went wrong, or "". It holds no secret.
+	// Detail says in one line what went wrong, or is "". It holds no secret.
 	Detail string
 }
 
@@ -99,7 +102,7 @@ func (e DeviceResult) Line(name string) string {
 type Result struct {
 	OK      bool
 	Entries []DeviceResult
-	// Linked says, after a status check, that the network reaches corosync on the node, and yet
-	// it does not become a member.
+	// Linked says, after a StatusOnly attempt, that corosync has a network link to the node, although that
+	// is not a member.
 	Linked bool
 }

@@ -21,6 +21,10 @@ import (
 //  2. PhaseMessages: it waits for the kindStart of all members, and then chooses the master.
 //  3. PhaseFencing: the master fences the victims, and then sends kindComplete. The others go to PhaseIdle at once.
 //
+// The domain is the group of all fenced daemons, and a victim is a node that must be fenced. The engine is corosync.
+// It reports each ring, or set of connected nodes, twice: as its own members and as a view of the group. Nothing is
+// decided until the two agree (ringsAgree). ch.sent has the last change for which each command was sent.
+//
 // The debug lines, with their flags and counts, imitate those of RHEL 6's fenced. They decide nothing.
 type changeProgress struct {
 	*link
@@ -43,13 +47,14 @@ type changeProgress struct {
 // advance takes this node through the states of the newest change.
 func (ch *changeProgress) advance() {
 	if ch.ringsAgree() {
+		// The state now has all consequences of this ring, such as its victims.
 		ch.engine.processedRing = max(ch.engine.processedRing, ch.engine.members.Ring.Seq)
 		if ch.engine.quorate() && len(ch.state.Victims) == 0 {
-			ch.engine.justGainedQuorum = false // A node that fails from now on gets post_fail_delay.
+			ch.engine.justGainedQuorum = false // The cluster has formed, so later victims get post_fail_delay.
 		}
 	}
 	mine := ch.localMember()
-	if mine == nil {
+	if mine == nil { // This node is not in the domain.
 		ch.phase, ch.seq, ch.blocked = api.PhaseIdle, 0, false
 		ch.fencer.dropJobs()
 		return
@@ -98,6 +103,7 @@ func (ch *changeProgress) fenceAsMaster() {
 		return
 	}
 	done := ch.fencer.fenceVictims()
+	// With done, the ends of all victims are sent, but not yet in the state. The phase lasts until they are.
 	if done {
 		ch.sendComplete()
 	}
@@ -113,6 +119,7 @@ func (ch *changeProgress) awaitQuorum(mine *member) {
 		return
 	}
 	if !ch.engine.quorate() {
+		// The lack of quorum is logged once, and only if the report is about the present ring.
 		if !ch.notQuorate && ch.engine.quorum.Ring == ch.engine.members.Ring {
 			ch.notQuorate = true
 			ch.log(slog.LevelDebug, "check_quorum not quorate")
@@ -147,6 +154,7 @@ func (ch *changeProgress) awaitMessages() {
 	}
 	ch.log(slog.LevelDebug, "wait_messages cg %d got all %d", ch.seq, len(ch.state.Members))
 	master, established := ch.state.master()
+	// The log calls an established master "complete", and any other one "low".
 	word := "low"
 	if established {
 		word = "complete"

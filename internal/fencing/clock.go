@@ -6,11 +6,14 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// A core has three kinds of time, so that nothing is decided by a time of day that somebody may set. outbox.now is
-// the node's clock, of which only differences decide something. Maintenance mode, the proofs, the refusals and the
-// identities have the cluster time. The history, the events and the status have the time of day.
+// A core has three kinds of time, so that nothing is decided by a time of day that somebody may set:
+//   - lk.now is the node's own clock. Only differences between its readings decide anything.
+//   - lk.clock has the cluster time, which all members share and which advances with their monotonic clocks.
+//     Replicated times use it: those of maintenance mode, proofs of fencing, refused logins and identities.
+//   - The time of day is only shown, in the history, the events and the status.
 
-// hasClusterTime reports whether the commands have the cluster time. Version 4 goes by each node's time of day.
+// hasClusterTime reports whether the group's protocol has the cluster time, which came with version 5. Version 4 goes
+// by each node's time of day. The version is 0 before the daemons have agreed on one, which stands for the newest.
 func (lk *link) hasClusterTime() bool { return lk.state.version == 0 || lk.state.version >= 5 }
 
 // advanceClock brings the cluster time up to the present step. It must run after setTime.
@@ -30,7 +33,8 @@ func (lk *link) resumeAfter(saved time.Time) {
 	}
 }
 
-// adoptTime takes the time out of a snapshot.
+// adoptTime sets the cluster time to that of a snapshot of the state that another member has sent. A snapshot of
+// version 4 has none. It clears the stamp, which is not part of the replicated state.
 func (lk *link) adoptTime(st *state) {
 	if st.Stamp == 0 {
 		lk.clock.UseTimeOfDay()

@@ -1,3 +1,7 @@
+// This file has the settings of the core, which is the state machine of the fence daemon. "Startup fencing" fences the
+// nodes that have not been seen since the cluster started. The "token timeout" is how long corosync waits for a silent
+// node. To "unfence" is to give a node its access to storage back.
+
 package fencing
 
 import (
@@ -39,7 +43,8 @@ type Config struct {
 	Race Race
 	// RaceDelay is how much later the other half may fence. 0 means Token plus OffTime.
 	RaceDelay time.Duration
-	// Token bounds how much later than the other one half notices a split. 0 means 10 s, cman's default.
+	// Token is the token timeout. It bounds how much later one half notices a split than the other. 0 means 10 s, the
+	// default of cman, the original cluster manager.
 	Token time.Duration
 	// Tolerance is how long a node, its storage or its hypervisor may pause. It is at least Token.
 	Tolerance time.Duration
@@ -52,9 +57,9 @@ type Config struct {
 	// Unfence says that this node has unfence devices, to be run before it
 	// joins.
 	Unfence bool
-	// Events lets voters and missed heartbeats speed up a failover.
+	// Events lets a failover begin before the token timeout, on missed heartbeats or on the report of a hypervisor.
 	Events bool
-	// Prove lets the daemon prove fencing by itself.
+	// Prove lets the daemon test the fence devices by itself, to prove that fencing would work.
 	Prove bool
 	// NextRelease makes the daemon offer a version of the protocol that stands in for the next release. Only the
 	// simulator sets it, and only New reads it.
@@ -79,12 +84,13 @@ type Node struct {
 	// UntrustedAgent is the third-party agent that makes its failover wait for the token timeout, or "". [ConfigOf]
 	// leaves it empty.
 	UntrustedAgent string
-	// Fingerprint is the result of [Fingerprint] for the node.
+	// Fingerprint is a checksum of all that cluster.conf says about fencing the node.
 	Fingerprint uint64
 	// Votes are what it counts toward quorum.
 	Votes int
-	// The other fields are those of [api.ProofStatus].
-	Postponed  bool
+	// Postponed says that it has an empty fence element, as "haobox init --no-fencing" writes it.
+	Postponed bool
+	// Hypervisor is the kind of hypervisor that it is fenced as a guest of, and Hosts are those that may run it.
 	Hypervisor config.Hypervisor
 	Hosts      []string
 }
@@ -120,8 +126,8 @@ func ParseRace(word string) (Race, bool) {
 	return RaceNone, false
 }
 
-// ConfigOf returns the configuration of the fence daemon of the node self. What
-// the command line says is the caller's to put over it.
+// ConfigOf returns the configuration of the fence daemon on the node self. The caller applies the options of the
+// command line afterwards.
 func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 	fd := c.FenceDaemon
 	out := Config{

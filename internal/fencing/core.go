@@ -7,8 +7,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Group is the group that all fence daemons of a cluster are in. Being in it is
-// not being in the fence domain: that is what Join asks for.
+// The fence domain is the set of nodes that fence each other. A victim is a node that must be fenced, and the master
+// is the member that does it. A ring is one membership of the cluster. A daemon is stale if its node was cut off from
+// the cluster and cannot rejoin. "The original" is the fenced of RHEL 6.
+
+// Group is the process group of all fence daemons of a cluster. A daemon in it is not yet in the fence domain: the
+// event Join asks for that.
 const Group = "haobox:fenced"
 
 // Limits and defaults.
@@ -25,19 +29,19 @@ const (
 	// the original's 5 s on a busy machine, and the node's services run meanwhile.
 	// It begins again with each sign of progress: see restart.go.
 	processGrace = 15 * time.Second
-	// loggedRetries are the attempts logged in full.
+	// loggedRetries is how many attempts to fence a victim are logged in full.
 	loggedRetries = 4
-	// retryLogEvery is how often a victim that cannot be fenced is in the log: 600
-	// retries of the original's 3 s.
+	// retryLogEvery is how often a victim that cannot be fenced is logged after that. It equals 600 of the original's
+	// retries, which are 3 s apart.
 	retryLogEvery = 30 * time.Minute
-	// externalLimit is how long the report of fence_node waits for its node to
-	// become a victim. Our choice: longer than any token, and short, because nothing
-	// but the ring tells the incarnations of a node apart.
+	// externalLimit is how long the report that fence_node has fenced a node waits for that node to become a victim.
+	// Our choice: it is longer than any token timeout, but short, because only the ring tells this failure of the node
+	// from a later one.
 	externalLimit = time.Minute
 	// compareEvery is how often the members compare their states. Our choice: a
 	// difference is a fault of the program, and a daemon at rest should sleep.
 	compareEvery = time.Minute
-	// defaultCheckDelay is fence_check_delay.
+	// defaultCheckDelay is the default of fence_check_delay: how long a fencing waits for a running fence_check.
 	defaultCheckDelay = 5 * time.Second
 )
 
@@ -47,23 +51,23 @@ const (
 // Core itself only hands each event to the part that it concerns, and then lets the parts act in a fixed order. A part
 // has a field for each other part that it uses, and New shows all of these dependencies.
 type Core struct {
-	*link
-	*reporter
+	*link     // holds what all parts share: the replicated state, the group, the time and the pending actions
+	*reporter // answers questions between two steps
 
-	maintenance *maintenanceKeeper
-	logins      *loginGate
-	prover      *prover
-	identifier  *identifier
-	relocations *relocationTracker
-	early       *earlyFencer
-	race        *raceInput
-	joiner      *joiner
-	rejoiner    *rejoiner
-	manual      *manualFencing
-	fencer      *fencer
-	logged      *domainLog
-	change      *changeProgress
-	rollCall    *rollCall
+	maintenance *maintenanceKeeper // keeps maintenance mode on the disk
+	logins      *loginGate         // limits logins to fence devices with passwords that they refuse
+	prover      *prover            // tracks the proofs, which are tests that a node could be fenced
+	identifier  *identifier        // tells the group which machine this node is
+	relocations *relocationTracker // knows which nodes their hypervisor is moving
+	early       *earlyFencer       // acts on a hypervisor's report of a failure, before the ring has changed
+	race        *raceInput         // holds this node's input for deciding which side of a split fences first
+	joiner      *joiner            // joins and leaves the fence domain
+	rejoiner    *rejoiner          // has this node readmitted after it was cut off
+	manual      *manualFencing     // passes on what fence_node and fence_ack_manual report
+	fencer      *fencer            // runs and repeats the attempts to fence the victims
+	logged      *domainLog         // logs the changes of the domain
+	change      *changeProgress    // takes a change of the domain through its phases
+	rollCall    *rollCall          // finds daemons that do not answer
 }
 
 // New returns the core of the daemon that is the member self of Group.
@@ -95,7 +99,7 @@ func New(cfg Config, self cluster.Member) *Core {
 
 	// The replica is the only one that calls back, with what the group has agreed on.
 	var m cluster.Machine = (*stateMachine)(c)
-	if cfg.NextRelease {
+	if cfg.NextRelease { // Only the simulator sets this, to test an upgrade of the protocol.
 		m = &nextRelease{stateMachine: (*stateMachine)(c), oldest: oldest}
 	}
 	c.replica = cluster.NewReplica(m, self)
@@ -113,7 +117,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	if !c.exited {
 		c.handleEvent(ev)
 		c.relocations.expireRelocations()
-		if c.logins.endPauses() {
+		if c.logins.endPauses() { // A refused password may be tried again.
 			c.fencer.retryNow()
 		}
 		c.decide()
@@ -122,7 +126,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		c.maintenance.watchClock()
 	}
 	if c.visibleStatus() != before {
-		c.revision++
+		c.revision++ // This tells the daemon that the status has changed.
 	}
 	if len(c.fencer.jobs) > 0 {
 		c.wakeAt(c.now.Add(c.cfg.tickEvery())) // Regular ticks show whether this node was paused.
@@ -146,7 +150,7 @@ func (c *Core) handleEvent(ev Event) {
 		c.joiner.wantLeave(ev)
 	case PreviousDomain:
 		c.joiner.previousDomain = ev.Nodes
-	case FenceEnded:
+	case FenceEnded: // Each of these ignores a result that it has not asked for.
 		c.fencer.attemptEnded(ev)
 		c.early.earlyRunEnded(ev)
 		c.early.switchOnEnded(ev)
@@ -222,7 +226,7 @@ func (c *Core) exit(err error) {
 func (c *Core) decide() {
 	c.logged.logTransitions()
 	c.rejoiner.advance()
-	if !c.ready() {
+	if !c.ready() { // This node does not know the state of the domain, or may not act on it.
 		if c.group.stale || c.group.rejoining {
 			c.fencer.dropJobs()
 			c.fencer.setOverride(false)
@@ -240,6 +244,7 @@ func (c *Core) decide() {
 	c.prover.shareProofs()
 	c.compareStates()
 	c.shareClock()
+	// The override is the FIFO of fence_ack_manual. It is open only while a failed attempt waits for its retry.
 	c.fencer.setOverride(c.fencer.awaitsRetry())
 }
 

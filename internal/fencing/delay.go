@@ -7,10 +7,13 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// This file has what the master waits for before it fences a victim: post_fail_delay or post_join_delay, a running
-// fence_check, the node's own delay, the restart of the victim's fence daemon, the end of maintenance mode, and the
-// end of a relocation. A job is the fencing of one victim. It is held until post_fail_delay or post_join_delay is
-// over, and released from then on.
+// This file has what the master, the one daemon that fences, waits for before it fences a victim, which is a failed
+// node: post_fail_delay or post_join_delay, a running fence_check, the node's own delay, the restart of the victim's
+// fence daemon, the end of maintenance mode, and the end of a relocation.
+//
+// A job is the fencing of one victim. It is held until post_fail_delay or post_join_delay is over, and released from
+// then on. A change is a change of the fence domain's members, and each begins a new delay. Nothing here blocks: a
+// function that has to wait asks with wakeAt to be called again.
 
 // fenceDelay is the post_fail_delay or post_join_delay before the victims of a change are fenced.
 type fenceDelay struct {
@@ -38,6 +41,7 @@ func (fc *fencer) awaitDelay() {
 		return
 	}
 	if d.changeSeq != fc.state.ChangeSeq {
+		// The command fence_check may be using the fence devices. It gets some time to finish before the delay begins.
 		if fc.checkPID != 0 {
 			fc.limitCheck()
 			if fc.now.Before(d.checkUntil) {
@@ -49,7 +53,8 @@ func (fc *fencer) awaitDelay() {
 		fc.beginDelay(held)
 	}
 	if held < d.victims {
-		// Some came back: the others may be on their way too.
+		// Some victims have come back, and the others may be on their way too. So the delay begins again, and is
+		// lengthened to post_join_delay if that is longer.
 		d.victims, d.startedAt = held, fc.now
 		joinDelayIsLonger := fc.cfg.PostJoinDelay == Forever || fc.cfg.PostJoinDelay > d.length
 		if d.length != Forever && joinDelayIsLonger {
@@ -120,6 +125,7 @@ func (fc *fencer) release(j *job, end time.Time) {
 		end = longer
 	}
 	j.released, j.lead = true, longer.Sub(end)
+	// A node whose fence daemon has ended gets at least processGrace to start a new one.
 	grace := later(end, j.seenAt.Add(processGrace))
 	for _, n := range fc.cfg.Nodes {
 		if n.ID == j.node {
@@ -153,11 +159,14 @@ func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
 	return base, true
 }
 
-// detectPause holds fencing back if this node was paused since the last step.
+// detectPause holds fencing back if this node was paused since the last step. It runs at the start of a step, while
+// fc.now is still the time of the last one.
 func (fc *fencer) detectPause(now time.Time) {
 	if gap := now.Sub(fc.now); len(fc.jobs) > 0 && gap >= fc.cfg.PauseLimit {
-		// The engine may have news that this Step does not know of. It needs a token timeout to learn that the
-		// others have declared this node failed. It knows at once that the votes of a quorum disk have expired.
+		// This node may have lost quorum during the pause, so the engine gets time to say so. It knows at once that
+		// the votes of a quorum disk have expired, so PauseLimit is enough after a short pause. After a pause of a
+		// token timeout, the others may have declared this node failed, and the engine needs as long again to learn
+		// that.
 		wait := fc.cfg.PauseLimit
 		if gap >= fc.cfg.Token {
 			wait = fc.cfg.Token

@@ -11,7 +11,21 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// This file hands the commands and views of the group, and the events of the engine, to the parts that they concern.
+// This file hands the commands and views of the group, and the events of the engine (corosync), to the parts that they
+// concern. The group consists of the fenced daemons of all nodes. Each applies the same commands in the same order,
+// its own included: a command has "returned" when the group delivers it to its sender. A view is the list of the
+// group's members after a change. A victim is a node that must be fenced.
+//
+// These parts of a Core appear here:
+//
+//   - fencer runs the fence agents. It gives an agent a "permit" for each order to switch a node off.
+//   - early fences a node before corosync has dropped it.
+//   - logins lets the nodes take turns at logging in to a fence device, so that a wrong password locks no account.
+//   - prover tests whether the nodes could be fenced. The result of such a test is a "proof".
+//   - identifier shares which machine each node runs on.
+//   - rollCall notices a member whose daemon has stopped working.
+//   - rejoiner lets a daemon that was cut off return without being fenced.
+//   - sent records the commands that this daemon has sent, so that it sends nothing twice.
 
 // stateMachine lets cluster.Replica drive a Core, without adding the methods for that to those of Core.
 type stateMachine Core
@@ -51,19 +65,19 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 		c.logins.commandReturned(cmd)
 	}
 	if cmd.Kind == kindLoginVerdict && cmd.Accepted {
-		c.fencer.retryNow()
+		c.fencer.retryNow() // A fencing that has failed for a wrong password may work now.
 	}
 	if cmd.Kind == kindProof && !cmd.FromDisk {
 		c.prover.proofReceived(from, cmd.Proof)
 	}
 	c.identifier.received(from, cmd)
 	c.rollCall.received(from, cmd)
-	if cmd.Kind != kindPresent { // Its effects show in visibleStatus.
-		c.revision++
+	if cmd.Kind != kindPresent { // That one changes the status only in ways that are detected separately.
+		c.revision++ // This tells the daemon that its status may have changed.
 	}
 	wasVictim := c.state.victim(cmd.Node) != nil
 	c.logged.logReceived(from, cmd, len(b))
-	noted := len(c.state.transitions)
+	noted := len(c.state.transitions) // apply appends what it changes to this list, for the log.
 	c.state.apply(from, c.replica.View(), cmd)
 	c.reportCommand(c.state.transitions[noted:], cmd.SentAt)
 	if cmd.Kind == kindFenceIssued {
@@ -75,10 +89,11 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	}
 	c.logged.logApplied(from, cmd, released)
 	if c.isEstablished() {
-		c.group.reliedOn = true
+		c.group.reliedOn = true // From now on, services may rely on the fencing that this daemon has done.
 	}
 }
 
+// Snapshot returns the state for a member that joins, with the present cluster time.
 func (m *stateMachine) Snapshot() []byte {
 	stamped := *m.state
 	stamped.Stamp = m.clock.Now().UnixNano()
@@ -116,7 +131,8 @@ func (c *Core) replaceState(st *state) {
 	c.fencer.dropJobs()
 }
 
-// Versions implements cluster.Versioned, as the next methods do.
+// Versions returns the oldest and the newest version of the protocol that this daemon knows. It implements
+// cluster.Versioned.
 func (m *stateMachine) Versions() (uint8, uint8) { return oldest, version }
 
 // Agreed changes over to the version that the members use, and refuses the daemons that do not know it.
@@ -170,7 +186,8 @@ func (m *stateMachine) Differed(members []cluster.Member) {
 	}
 }
 
-// Changed applies a view of the group.
+// Changed applies a view of the group. current says that this daemon's state is that of the cluster. The daemon may
+// decide on it only then, and is then no longer refused for its version.
 func (m *stateMachine) Changed(v cluster.View, current bool) {
 	c := (*Core)(m)
 	c.group.usable, c.group.refused = current, c.group.refused && !current
@@ -180,7 +197,8 @@ func (m *stateMachine) Changed(v cluster.View, current bool) {
 	c.reportView(c.state.transitions[noted:], v)
 }
 
-// Dropped makes this daemon send again what nobody has applied.
+// Dropped is called for a command of this daemon that nobody will apply. It makes the daemon send again what is still
+// needed. A person's report that a node is off is not repeated, so that gets a warning.
 func (m *stateMachine) Dropped(b []byte) {
 	c := (*Core)(m)
 	c.sent = inFlight{}

@@ -1,10 +1,9 @@
 // Package fencing is the fence domain: when a node fails, exactly one survivor
 // fences it, until it is off.
 //
-// Core decides for the fence daemon of one node. The daemon, in package fenced
-// below, joins the group Group of the cluster engine, watches the engine, and hands
-// every event to Step; it carries out the actions and calls Step with a Tick at the
-// time that Next gives:
+// Core is a state machine without I/O that decides for the fence daemon of one node. The daemon (package fenced) joins
+// the process group named Group in the cluster engine, such as corosync, and hands every event to Step. It carries out
+// the actions that Step returns, and calls Step with a Tick at the time that Next gives:
 //
 //	core := fencing.New(cfg, group.Self())
 //	for _, a := range core.Step(now, fencing.Cluster{Event: ev}) { … }
@@ -13,12 +12,11 @@
 // cluster.conf has for the node, and gets the event FenceEnded with a Result that is OK only
 // if the node is known to be off.
 //
-// The behaviour is that of fenced(8) of the cluster suite: the newest change of
-// the domain goes through the states quorum, messages and fencing; the lowest
-// member that has been through a whole change is the master and fences; the
-// others defer to it and take over when it fails. What the domain knows (its
-// members, victims, history) is replicated by package cluster's Replica, so that
-// a new master goes on where the old one was.
+// The behaviour is that of fenced(8) of the Red Hat cluster suite, "the original". A failed node is a victim until it
+// is fenced. After each change of its members, the domain waits for quorum, then for a message from each member, and
+// then fences the victims. Only the master fences: it is the member with the lowest node id among those that have been
+// through a whole change. The others take over when it fails. cluster.Replica replicates the members, the victims and
+// the history, so that a new master goes on where the old one stopped.
 //
 // # The parts
 //
@@ -63,13 +61,13 @@
 //
 // # Staleness
 //
-// A node that was frozen or cut off comes back with its daemon. The domain
-// declared it failed, so it is a victim in the state it then receives; it does
-// nothing until the master readmits it (rejoin.go). If that cannot be, it is stale,
-// and is fenced. A daemon that was restarted, and therefore sends kindNewDaemon,
-// ends its node's time as a victim by itself. A daemon must not start on
-// a node where something still runs that relies on fencing; to find that out is
-// the work of the daemon.
+// A node that was frozen or cut off comes back with its old daemon. The domain has declared it failed, so it is a
+// victim in the state that it then receives. It does nothing until the master readmits it (rejoin.go). If the master
+// cannot, the daemon is "stale", and its node is fenced.
+//
+// A daemon that has just started announces that with kindNewDaemon, which spares its node the fencing. That is safe
+// only if nothing that relies on fencing is left over on the node. The daemon, not the core, has to check that before
+// it starts.
 //
 // Attempts belong to a victim, not to a node: a node that comes back and fails
 // again is another victim, and what an attempt at the first one says does not
@@ -83,28 +81,27 @@
 //
 //	turn = token + off time + the longest delay of a node
 //
-// token bounds how much later than the other one side notices the split; the off
-// time (5 s) is what it takes from the decision until the victim is off. With
-// fence_race_delay set, that stands for token + off time. A node's delay
-// (fence/@delay) is added before it is fenced, race or not.
+// The token timeout bounds how much later one side notices the split than the other. The off time (5 s) is the time
+// from the decision until the victim is off. If fence_race_delay is set, it replaces the sum of the two. A node's
+// delay (fence/@delay) is added before it is fenced, whether or not there is a race.
 //
-// The policies compare the members of the domain that stay with those that
-// failed: "services" by the sum of the weights of the services they run, as
-// rgmanager says; "qdisk" by where the master of the quorum disk is; "lowest" by
-// the lowest node id, which also decides all that is a tie or not known. A failed
-// attempt or order is repeated in the first half of the own turns only, which
-// alternate with those of the other side by node id.
+// The policies compare the surviving members of the domain with the failed ones:
+//   - With "services", the side wins whose services have the greater total weight, as rgmanager reports it.
+//   - With "qdisk", the side wins that has the master of the quorum disk.
+//   - With "lowest", the side wins that has the lowest node id. That also decides a tie, and if the input is unknown.
 //
-// What decides was replicated before the split. As a change of it can have
-// reached one side only, every member confirms it: while confirmations are
-// missing, a side waits two or three turns (by node id) and not none or one. If
-// one side has all confirmations, then the other one has the same input, or
-// knows that it is in the middle of a change: both sides' ranks always differ.
+// After the first turns, the sides alternate by node id. A side repeats a failed attempt only early in one of its own
+// turns, so that the attempt can take effect before the other side's turn.
+//
+// The input to the policy was replicated before the split. A change of it may have reached only one side, so every
+// member confirms each change. A side that lacks a confirmation waits longer than any side that has them all. If one
+// side has them all, the other side has the same input, or knows that a change was under way. So the two sides always
+// get different ranks:
 //
 //	rank 0, fences at once:   all confirmed, wins by the policy
 //	rank 1, waits one turn:   all confirmed, loses
-//	rank 2, waits two turns:  unconfirmed, has the lower node
-//	rank 3, waits three:      unconfirmed, has not
+//	rank 2, waits two turns:  unconfirmed, has the lowest node id
+//	rank 3, waits three:      unconfirmed, does not have it
 //
 // A side that has to wait asks the fence devices for the other side's status, and
 // goes ahead if that is off. With more than two nodes quorum decides, so the

@@ -21,20 +21,24 @@ import (
 //
 // Nothing changes in the fence domain: the node becomes a victim as usual when corosync has noticed, and is switched
 // on again then. See "Failover before the token timeout" in docs/rules/fencing.md.
+//
+// The ring is corosync's membership, and the engine is corosync itself. The fence domain is the group of all fence
+// daemons, whose master does the regular fencing. A Run is the number that matches the result of an agent to its
+// request. ef.revision is raised to tell the daemon that something it publishes has changed.
 
 const (
-	// WatchLease is how long api.VoteWatch counts. Ours: three heartbeats of a voter.
+	// WatchLease is how long api.VoteWatch counts. Our choice: three heartbeats of a voter.
 	WatchLease = 90 * time.Second
 	// stallTime is how long the ring must stand still before a report is believed.
-	// Ours: a message goes round in a few milliseconds.
+	// Our choice: a message goes round in a few milliseconds.
 	stallTime = 150 * time.Millisecond
 	// echoesToRefute is how many messages in a row must come back to refute a report. The node
 	// that holds the token can deliver one without the others.
 	echoesToRefute = 2
-	// maxStatusChecks is how often the devices are asked after a report, statusCheckPause apart. Ours.
+	// maxStatusChecks is how often the devices are asked after a report, statusCheckPause apart. Our choice.
 	maxStatusChecks  = 3
 	statusCheckPause = 250 * time.Millisecond
-	// maxSwitchOns is how often a node is switched on again, switchOnPause apart. Ours:
+	// maxSwitchOns is how often a node is switched on again, switchOnPause apart. Our choice:
 	// long enough for SMAPI to restart.
 	maxSwitchOns  = 10
 	switchOnPause = 30 * time.Second
@@ -73,9 +77,10 @@ type earlyFencer struct {
 
 	// watchedUntil is how long a voter has promised to report this node's failure. It is zero if none has.
 	watchedUntil time.Time
-	// heartbeatsVisible is the last Heartbeats event.
+	// heartbeatsVisible says that the daemon can see the heartbeats of the other members.
 	heartbeatsVisible bool
-	budget            probeBudget
+	// budget limits the probes of silent nodes.
+	budget probeBudget
 	// ring is the ring that the suspects belong to.
 	ring uint64
 	// spareVotes is how many votes the cluster could lose at the last report, and keep quorum.
@@ -112,7 +117,7 @@ type suspect struct {
 	aliveAt time.Time
 	// probes are the questions about a silent node.
 	probes probeSeries
-	// refutedBy is the echo whose return shows that the node passes the token on.
+	// refutedBy is the value of echoesReturned that shows that the node passes the token on.
 	refutedBy int
 	// stallAt is when the ring counts as stalled, unless an echo has refuted the report.
 	stallAt time.Time
@@ -192,9 +197,12 @@ func (ef *earlyFencer) addSuspect(v Vote) {
 	}
 	ef.ring, ef.spareVotes = ef.engine.members.Ring.Seq, v.Spare
 	if ef.configuredNode(v.Node).UntrustedAgent != "" {
-		return // It stays a suspect, because the others cannot count on its votes.
+		// The answers of a third-party agent prove nothing here, so nothing is done about this node. It stays a
+		// suspect, because the others cannot count on its votes.
+		return
 	}
 	if v.Verb == VoteSilent {
+		// An "off" can be believed only from devices that have lately called this running node "on".
 		s.silent = ef.statusIsProven(v.Node)
 		return
 	}
@@ -205,7 +213,7 @@ func (ef *earlyFencer) addSuspect(v Vote) {
 	switch {
 	case v.Verb == api.VoteFailed:
 		s.failed = true
-	case s.offAt.IsZero():
+	case s.offAt.IsZero(): // Any other report says that the node is off.
 		s.offAt = ef.now
 	}
 }
@@ -300,8 +308,8 @@ func (ef *earlyFencer) refute(s *suspect) {
 	ef.reportEarly(api.EventRefuted, s.node, s.voter, "")
 }
 
-// switchOnAgain finishes early attempts if the next ring has no quorum. Nobody fences
-// then, so nobody would switch on the nodes that the cluster needs.
+// switchOnAgain switches on the nodes that were switched off early, if the next ring has no quorum. Normally the
+// regular fencing does that. But without quorum nobody fences, so the nodes that the cluster needs would stay off.
 func (ef *earlyFencer) switchOnAgain() {
 	ring := ef.engine.members.Ring
 	nextRingIsKnown := ef.ring != ring.Seq && ef.engine.quorum.Ring == ring
@@ -371,7 +379,8 @@ func (ef *earlyFencer) awaitStall(s *suspect) {
 	if s.stalled {
 		return
 	}
-	if ef.now.Sub(s.stallAt) > stallTime { // This node was paused: the echo may be waiting.
+	// If this call comes much too late, this node was paused. The echo may be waiting in a queue, so wait again.
+	if ef.now.Sub(s.stallAt) > stallTime {
 		s.stallAt = ef.now.Add(stallTime)
 	}
 	s.stalled = !ef.now.Before(s.stallAt)

@@ -6,54 +6,58 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Event is something that the daemon tells the core.
+// Event is something that the daemon fenced tells its core, the state machine that decides whom to fence.
+//
+// The fence domain is the set of nodes that are fenced when they fail. A victim is a node that must be fenced. A ring
+// is one membership of corosync, and later ones have higher numbers.
 type Event interface{ event() }
 
 type (
-	// Tick is the passing of time: see Core.Next.
+	// Tick says that time has passed. The daemon must send it no later than Core.Next.
 	Tick struct{}
-	// Cluster is an event of the engine: of the group Group, and of the watch.
-	// The order between the two does not matter.
+	// Cluster is an event from corosync. These come in two streams: the views and messages of the process group Group,
+	// and the changes of membership and quorum. The order between the streams does not matter.
 	Cluster struct{ cluster.Event }
 	// Join asks to join the fence domain (fence_tool join).
 	Join struct{}
-	// Leave asks to leave it (fence_tool leave). Whether file systems or
-	// services are in use is for the daemon to find out before.
+	// Leave asks to leave it (fence_tool leave). The core does not check whether file systems or services are in use;
+	// the daemon must do that first.
 	Leave struct {
-		// Busy says that services may still run on this node. The others then call
-		// it unknown instead of left.
+		// Busy says that services may still run on this node. The others then record its state as unknown, and not
+		// as having left.
 		Busy bool
 		// Stopping says that the daemon is about to end, and that nothing can start on this node meanwhile. The leave
-		// may then wait for another restart. That of fence_tool is not: scripts stop corosync right after it.
+		// may then wait for fenced on another node to finish a restart. A leave by fence_tool never waits, because
+		// scripts stop corosync right after it.
 		Stopping bool
 	}
-	// PreviousDomain tells a new daemon what Domain said last on this node, since the engine
-	// started. It comes before Join.
+	// PreviousDomain gives a restarted daemon the nodes that were members or victims for its predecessor on this
+	// node. The list does not outlast corosync. It comes before Join.
 	PreviousDomain struct{ Nodes []cluster.NodeID }
-	// FenceEnded answers Fence.
+	// FenceEnded is the result of the action Fence with the same Run.
 	FenceEnded struct {
 		Run    int
 		Result Result
 	}
-	// Unfenced answers Unfence. The result is OK if the node has no unfence devices.
+	// Unfenced is the result of the action Unfence. The result is OK if the node has no unfence devices.
 	Unfenced struct{ Result Result }
 	// Ack says that a person confirms that a victim is off
 	// (fence_ack_manual). The name is compared without case.
 	Ack struct{ Name string }
-	// ExternalFence says that a node was fenced by somebody else (fence_node). Ring
-	// is the Ring of the node's api.FenceNode from before that began, on this node: it
-	// tells which incarnation of the node ended.
+	// ExternalFence says that a node was fenced by somebody else (fence_node). Ring is what this node reported as the
+	// fenced node's api.FenceNode.Ring before the fencing began. It tells which incarnation of the node has ended.
 	ExternalFence struct {
 		Node cluster.NodeID
 		Ring uint64
 	}
-	// Weight is the weight of the services that run on this node.
+	// Weight is the weight of the services that run on this node. When two halves of a cluster race to fence each
+	// other, it can decide which goes first.
 	Weight struct{ Weight uint32 }
 	// QuorumDisk is the node that this node sees as the master of the quorum
 	// disk; 0 for none.
 	QuorumDisk struct{ Master cluster.NodeID }
-	// SetMaintenance begins no attempt to fence anybody until then; the zero time ends
-	// that. By says who wants it, and why. See Core.CheckMaintenance.
+	// SetMaintenance turns maintenance mode on, in which no fencing begins before Until. The zero time turns it off.
+	// By says who wants it, and why. The event is ignored while Core.CheckMaintenance returns an error.
 	SetMaintenance struct {
 		Until time.Time
 		By    string

@@ -25,6 +25,11 @@ import (
 // A job is the work on one victim, and an attempt is one run through the victim's fence methods. An order is a
 // request to a fence device to switch the node off. A probe only asks whether the node has power. In a fence race,
 // both sides of a split have quorum, and take turns to fence.
+//
+// A victim is a failed node that has yet to be fenced. It "ends" when the state, which all fence daemons replicate, no
+// longer lists it. A command that is sent to their group changes the state only when it "comes back". The engine is
+// corosync, and a ring is one of its memberships. A Run is the number that matches the result of an agent to its
+// request. A runTime is a time on a clock that stands still while this process is paused.
 type fencer struct {
 	*link
 	relocations *relocationTracker
@@ -86,7 +91,7 @@ type job struct {
 	ordered bool
 	// deviceWasSilent says that an attempt or a probe has not got through to the fence devices.
 	deviceWasSilent bool
-	// mergedBy is until when the first order waits for corosync to find the victim, because the network may just have
+	// mergedBy is the end of the first order's wait for corosync to find the victim, because the network may just have
 	// come back: see orderDue. It is zero if no such wait has begun.
 	mergedBy time.Time
 	// retryAt is the earliest time for the next attempt.
@@ -143,7 +148,8 @@ func (fc *fencer) dropFinishedJobs() {
 	fc.jobs = remaining
 }
 
-// detachOrCancel deals with the running agent of a victim that has ended: see fencer.detached.
+// detachOrCancel cancels the running agent of a victim that has ended. But if the node is back and the order has
+// already gone out, the agent may finish, because it has to switch the node on again.
 func (fc *fencer) detachOrCancel(j *job) {
 	r := fc.findRecord(j.node)
 	nodeIsBack := r != nil && r.How == api.HowMember
@@ -234,6 +240,7 @@ func (fc *fencer) advanceJob(j *job) {
 	}
 	fc.probeVictim(j, v)
 	delaysEndAt, waitsAreOver := fc.awaitRelease(j)
+	// A node that has restarted its daemon while an order may be under way cannot join yet. advanceAttempt handles it.
 	if !fc.restartedDespiteOrder(v) && fc.awaitsReturn(v) {
 		return // The node is back in the cluster, and still has time to rejoin.
 	}
@@ -296,6 +303,7 @@ func (fc *fencer) beginAttempt(j *job) {
 		fc.log(slog.LevelInfo, "fencing node %s still retrying", name)
 		j.logAgainAt = fc.now.Add(retryLogEvery)
 	}
+	// The agent must not switch the node on while an order of the previous master could still switch it off.
 	openOff := max(j.foreignUntil.Sub(fc.runTime()), 0)
 	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt, OpenOff: openOff})
 }
@@ -375,8 +383,8 @@ func (fc *fencer) logResult(j *job, r Result) {
 	fc.log(slog.LevelError, "fence %s %s", name, outcome)
 }
 
-// takeRetryPause returns the time between a failed attempt and the next one. It clears j.outdated, so it must be
-// called only once for each attempt.
+// takeRetryPause returns the time between a failed attempt and the next one. That is OverrideTime at first, and
+// doubles with each attempt up to RetryMax. It clears j.outdated, so it must be called only once for each attempt.
 func (fc *fencer) takeRetryPause(j *job) time.Duration {
 	if j.outdated {
 		j.outdated = false
@@ -450,7 +458,7 @@ func (fc *fencer) job(id cluster.NodeID) *job {
 	return nil
 }
 
-// victimNow returns the victim of a running attempt, or else one that awaits a retry.
+// victimNow returns the victim of a running attempt, or else one that awaits a retry, or else 0.
 func (fc *fencer) victimNow() cluster.NodeID {
 	for _, running := range []bool{true, false} {
 		for _, j := range fc.jobs {

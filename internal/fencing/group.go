@@ -8,6 +8,14 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// These terms are used here:
+//   - The domain is the set of fence daemons that fence each other's nodes after a failure. A change is one round of
+//     agreement on its members.
+//   - A victim is a node that must be fenced, and an order is a request to a fence device to switch it off.
+//   - The engine is corosync or its embedded replacement. A ring is one membership of the cluster, and a view is one
+//     membership of the group.
+//   - An instance is one run of a daemon. The parts are the types that make up Core.
+
 // link is this daemon's connection to the group of all fence daemons. It holds the local copy of the replicated state,
 // and what the engine has reported. Every other part embeds it.
 //
@@ -33,7 +41,7 @@ type link struct {
 	lastOrderAt time.Time
 	// restarts holds what each node has last said about a restart of its fence daemon.
 	restarts map[cluster.NodeID]restartProgress
-	// idleRing is the ring of the newest Idle event, or 0.
+	// idleRing is the ring in which this node's rgmanager has last ended with all services stopped, or 0.
 	idleRing uint64
 	// stalledAt is when the ring was last seen to stand still while a victim waited. rollCall sets it.
 	stalledAt time.Time
@@ -64,7 +72,11 @@ type groupState struct {
 }
 
 // inFlight records what this daemon has sent to the group, so that it sends nothing twice. It is reset when
-// commands were dropped or the state was replaced.
+// commands were dropped or the state was replaced. A command has "come back" when the group has delivered it here.
+//
+// A proof is the result of a test that a node can be fenced, and an identity is what a node says its machine is. The
+// race input decides which side of a split fences first. Logins are those at a fence device; the nodes take turns, so
+// that a wrong password does not lock the account.
 type inFlight struct {
 	newDaemon        bool // kindNewDaemon was sent.
 	join             bool // kindJoin was sent.
@@ -102,7 +114,7 @@ func (lk *link) send(cmd command) {
 	lk.do(Send{lk.replica.Command(cmd.encode())})
 }
 
-// compareStates makes the members compare their states now and then. The lowest one asks.
+// compareStates makes the members compare their states now and then. The first member of the sorted view asks.
 func (lk *link) compareStates() {
 	v := lk.replica.View()
 	if len(v.Members) < 2 || v.Members[0] != lk.self {
@@ -160,9 +172,9 @@ func (lk *link) findRecord(id cluster.NodeID) *nodeRecord {
 	return nil
 }
 
-// mayBeRestarting reports whether a new daemon may still end a victim: its node is in the cluster without the old one,
-// and no order was permitted. That includes a node that rebooted within the token timeout, which leaves and joins in
-// one membership.
+// mayBeRestarting reports whether a new daemon may still spare a victim its fencing. That is so if the node is in the
+// cluster, its old daemon is gone, and no order was permitted. It includes a node that rebooted within the token
+// timeout, which leaves and joins in one membership.
 func (lk *link) mayBeRestarting(v *victim) bool {
 	return lk.engine.has(v.Node) && !v.FenceIssued &&
 		!lk.replica.View().Has(cluster.Member{Node: v.Node, Instance: v.Instance})

@@ -11,7 +11,11 @@ import (
 
 // This file keeps the cluster from trusting a fence device that controls the wrong machine. Each node tells the group
 // which machine it is, and which devices have "called it off": they have answered "off" in a proof (a test of the
-// fence devices) while the node was running. Package method does not use such a device to fence the node.
+// fence devices) while the node was running. Package method does not use such a device to fence the node. A "target"
+// is a machine as a fence device names it.
+//
+// The code here does no I/O. send puts a command into the group's agreed order, and do passes an action to the daemon.
+// The flags in sent keep a command from being sent twice. They are cleared when commands may have been lost.
 
 // Identity is what a node has said about itself as a member. It outlives the node, so that a device which does not
 // control that machine is not believed when the node has failed: its "off" would be about another machine.
@@ -58,7 +62,8 @@ func (all Identities) Of(node string) Identity {
 // lacks reports whether x is newer than the entry of its node.
 func (all Identities) lacks(x Identity) bool { return x.Time.After(all.Of(x.Node).Time) }
 
-// put keeps an identity unless a later one of its node is known.
+// put keeps an identity unless a later one of its node is known. Beyond maxProofs nodes, the first entries are
+// dropped.
 func (all *Identities) put(x Identity) {
 	if all.lacks(x) {
 		*all = append(slices.DeleteFunc(*all, func(o Identity) bool { return o.Node == x.Node }), x)
@@ -109,7 +114,8 @@ func (id *identifier) staysOut(ev StaysOut) {
 	}
 }
 
-// received sees each command before the state takes it.
+// received sees each command before the state takes it. Identities from a disk (FromDisk) are old news, so they make
+// no proof due.
 func (id *identifier) received(from cluster.Member, cmd command) {
 	if cmd.Kind == kindIdentity && from == id.self {
 		id.sent.identity = false
@@ -146,7 +152,8 @@ func (id *identifier) noteProof(p api.Proof) {
 	id.heard = append(id.heard, p)
 }
 
-// advance saves what is new, offers what the others lack, and then corrects this node's own identity.
+// advance saves the identities of the state that are newer than those on disk, and offers the group those on disk that
+// are newer than the state's. It then corrects this node's own identity.
 func (id *identifier) advance() {
 	if slices.ContainsFunc(id.state.Identities, id.saved.lacks) {
 		for _, x := range id.state.Identities {
@@ -163,9 +170,8 @@ func (id *identifier) advance() {
 	if id.sent.identity || id.localMember() == nil {
 		return
 	}
-	// A target is a machine as a fence device names it. For each target, the newest proof that has an answer decides
-	// whether it counts as called off. id.heard is kept until the state has the result, because the command may be
-	// lost.
+	// For each target, the newest proof that has an answer decides whether it counts as called off. id.heard is kept
+	// until the state has the result, because the command may be lost.
 	old := id.IdentityOf(id.nodeName(id.self.Node))
 	calledOff := slices.Clone(old.CalledOff)
 	for _, p := range id.heard {
@@ -174,7 +180,7 @@ func (id *identifier) advance() {
 		})
 		calledOff = append(calledOff, p.CalledOff...)
 	}
-	calledOff = calledOff[max(0, len(calledOff)-maxAnswers):]
+	calledOff = calledOff[max(0, len(calledOff)-maxAnswers):] // Keep the newest, to bound the size of the state.
 	if old.Machine == id.machine && slices.Equal(old.CalledOff, calledOff) {
 		id.heard = nil
 		return

@@ -19,13 +19,18 @@ import (
 // A daemon that stops delays its leave while the daemon of another node is restarting, for as long as the others wait
 // for that restart. Say that A left while the daemon of B restarts, and no other member stays. The new daemon of B
 // would never learn that A has left cleanly, and would fence A.
+//
+// The fence domain is the set of nodes that fence each other, and a victim is a node that it has to fence. To unfence
+// a node means to give it access to its disks again. The embedded link holds the replicated state. joiner changes that
+// only by sending commands to the group of all fence daemons, and link.sent notes which commands are under way.
 type joiner struct {
 	*link
+	// race tells the group this node's weight, which decides who fences first after a split.
 	race *raceInput
 
 	// joinWanted says that Join was asked for, and Leave has not taken it back.
 	joinWanted bool
-	// held is Identified.HoldJoin.
+	// held keeps this node from joining, because the machine may be a clone of the real node.
 	held bool
 	// leaveWanted says that Leave was asked for, and this node is still a member.
 	leaveWanted bool
@@ -37,7 +42,8 @@ type joiner struct {
 	unfenceAt    time.Time
 	// previousDomain is the domain as the previous daemon of this node knew it.
 	previousDomain []cluster.NodeID
-	// orphanedAt is the runTime at which the domain that was fencing this node lost its last member, or zero.
+	// orphanedAt is when the domain that was fencing this node lost its last member, or zero. It is a reading of
+	// runTime, the clock that stands still while this process is paused.
 	orphanedAt time.Time
 	// restartSeenAt is since when the fence daemon of some other node has been restarting. It is zero if none is.
 	restartSeenAt time.Time
@@ -79,7 +85,7 @@ func (jn *joiner) advance() {
 		jn.sent.newDaemon, jn.sent.join = false, false // It introduces itself again later.
 		return
 	}
-	if mine == nil {
+	if mine == nil { // This node is not a member of the domain.
 		jn.sent.leave, jn.leaveWanted = false, false
 		jn.askToJoin()
 		return
@@ -88,7 +94,7 @@ func (jn *joiner) advance() {
 	leaveIsDue := jn.leaveWanted && jn.leaveAwaits == 0
 	if leaveIsDue && !jn.sent.leave {
 		jn.sent.leave = true
-		if jn.leave.Busy {
+		if jn.leave.Busy { // Services may still run here, so the others must not record a clean leave.
 			jn.send(command{Kind: kindLeaveBusy})
 		} else {
 			jn.send(command{Kind: kindLeave})
@@ -109,9 +115,10 @@ func (jn *joiner) awaitRestart() {
 		jn.restartSeenAt = jn.now
 	}
 	node, end := jn.state.Victims[i].Node, jn.restartSeenAt.Add(LeaveDelayLimit)
-	for i := range jn.state.Victims {
+	for i := range jn.state.Victims { // A restart that shows progress extends the wait.
 		end = later(end, jn.restartDeadline(&jn.state.Victims[i]))
 	}
+	// Only a daemon that stops can wait. After "fence_tool leave", scripts stop corosync at once.
 	if !jn.leave.Stopping || !jn.now.Before(end) {
 		jn.leaveAwaits = 0
 		return
@@ -128,6 +135,7 @@ func (jn *joiner) awaitRestart() {
 func (jn *joiner) askToJoin() {
 	if !jn.sent.newDaemon {
 		jn.sent.newDaemon = true
+		// Ordered lists the victims that may have got an order to switch off, although the state does not say so.
 		jn.send(command{Kind: kindNewDaemon, Ordered: jn.orderedVictims()})
 	}
 	if !jn.joinWanted || jn.sent.join {
@@ -136,7 +144,8 @@ func (jn *joiner) askToJoin() {
 	if len(jn.engine.members.Members) == 0 { // The startup victims are not known before the first membership.
 		return
 	}
-	// After a restart of fenced alone, services may be running here, and the others must go on watching this node.
+	// A held node stays out, unless it was a member before a restart of fenced alone. Services may then be running
+	// here, and the others must go on watching this node.
 	if jn.held && !slices.Contains(jn.previousDomain, jn.self.Node) {
 		return
 	}
@@ -205,7 +214,7 @@ func unfenceFault(r Result) string {
 // left to fence it, it starts a wait that ends once the last attempt can no longer switch the node off.
 func (jn *joiner) awaitOwnFencing() bool {
 	x := jn.state.victim(jn.self.Node)
-	if x == nil || !x.FenceIssued {
+	if x == nil || !x.FenceIssued { // No agent has been allowed to switch this node off.
 		jn.orphanedAt = time.Time{}
 		return false
 	}

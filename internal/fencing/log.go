@@ -12,22 +12,28 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// domainLog writes the log lines of the original fenced about changes of the domain, which scripts and people know. It
-// remembers what the log already says, so that no line is repeated. It decides nothing.
+// domainLog logs the changes of the fence domain, which is the set of nodes that fence each other. It remembers what
+// the log already says, so that no line is repeated. It decides nothing.
+//
+// The terse debug lines copy those of the original fenced word for word, because scripts and people know them. In
+// them, "cg" is the number of a change of the domain, "cpg" is corosync's process group, and a "ring" is one
+// membership of the cluster. "reason" is corosync's code for a departure: 2 for a clean leave, 3 for a failed node,
+// and 5 for a failed process. "m", "j", "r" and "f" count the members, and those joined, removed and failed.
 type domainLog struct {
 	*link
 	fencer *fencer
 
+	// domain and ring are the members and the ring that were seen last.
 	domain []cluster.NodeID
 	ring   cluster.RingID
 	// ringPending says that the domain has changed, and its ring is not in the log yet.
 	ringPending bool
 }
 
-// logTransitions logs what happened to the state.
+// logTransitions logs the transitions that the state has collected, and clears that list.
 func (dl *domainLog) logTransitions() {
 	dl.logDomain()
-	// Who came and went, then the sum of it, then what follows from it.
+	// The order is that of the original: who came and went, then the totals, then the effects on the victims.
 	joined, removed, failed := 0, 0, 0
 	for _, n := range dl.state.transitions {
 		switch n.kind {
@@ -57,6 +63,7 @@ func (dl *domainLog) logTransitions() {
 			dl.log(slog.LevelInfo,
 				"node %d failed outside the fence domain: it is not fenced, and its state is unknown", n.node)
 		case victimEnded:
+			// The fencing is averted if the victim has rejoined, or somebody else has fenced it.
 			averted := n.how == api.HowMember || n.how == api.HowExternal
 			if averted && dl.fencer.job(n.node) != nil {
 				dl.log(slog.LevelDebug, "averting fence of node %s cluster member %d cpg member %d external %d",
@@ -68,32 +75,32 @@ func (dl *domainLog) logTransitions() {
 	dl.state.transitions = nil
 }
 
-// logDomain logs a change of the domain as the original does, which has a
-// group of its own for it. Nodes outside hear nothing of that group.
+// logDomain logs a change of the domain's members, if this node is one of them before or after it. In the original,
+// the domain is a process group of its own, so other nodes do not hear of its changes.
 func (dl *domainLog) logDomain() {
-	now := memberIDs(dl.state.Members)
+	after := memberIDs(dl.state.Members)
 	before := dl.domain
-	if slices.Equal(now, before) {
+	if slices.Equal(after, before) {
 		return
 	}
-	dl.domain = now
-	if !slices.Contains(now, dl.self.Node) && !slices.Contains(before, dl.self.Node) {
+	dl.domain = after
+	if !slices.Contains(after, dl.self.Node) && !slices.Contains(before, dl.self.Node) {
 		return
 	}
 	without := func(a, b []cluster.NodeID) []cluster.NodeID {
 		return slices.DeleteFunc(slices.Clone(a), func(id cluster.NodeID) bool { return slices.Contains(b, id) })
 	}
-	joined, left := without(now, before), without(before, now)
+	joined, left := without(after, before), without(before, after)
 	dl.log(slog.LevelDebug, "fenced:default conf %d %d %d memb%s join%s left%s",
-		len(now), len(joined), len(left), formatIDs(now), formatIDs(joined), formatIDs(left))
+		len(after), len(joined), len(left), formatIDs(after), formatIDs(joined), formatIDs(left))
 	dl.ringPending = true
 }
 
-// logRing logs the ring in which the domain is now: until then it was in the
-// last one.
+// logRing logs that the group has moved to a new ring, and the ring of a change that logDomain has logged.
 func (dl *domainLog) logRing() {
 	v := dl.replica.View()
-	if old := dl.ring; old != v.Ring && old != (cluster.RingID{}) {
+	old := dl.ring
+	if old != v.Ring && old != (cluster.RingID{}) {
 		dl.log(slog.LevelDebug, "check_ringid cluster %d cpg %d:%d", dl.engine.members.Ring.Seq, old.Node, old.Seq)
 	}
 	dl.ring = v.Ring
@@ -135,6 +142,7 @@ func (dl *domainLog) logApplied(from cluster.Member, cmd command, released bool)
 	}
 }
 
+// formatIDs returns the IDs with a space before each.
 func formatIDs(list []cluster.NodeID) string {
 	var b strings.Builder
 	for _, id := range list {
@@ -143,6 +151,7 @@ func formatIDs(list []cluster.NodeID) string {
 	return b.String()
 }
 
+// seconds returns a delay as the log shows it: in whole seconds, or -1 for Forever.
 func seconds(d time.Duration) int {
 	if d == Forever {
 		return -1

@@ -17,6 +17,11 @@ import (
 // Logins that can wait take turns: one daemon at a time has the turn, and all nodes hear its verdict (the password
 // was accepted or refused) before the next turn. Logins that cannot wait run out of turn, and are counted too. The
 // urge of a login says which kind it is. See "Proofs and logins" in docs/rules/fencing.md.
+//
+// Three urges cannot wait: UrgeFence fences a node, UrgeProbe asks whether a silent node has power, and UrgeReport
+// asks that about a node that was reported as failed. A refusal is counted in two records: one for the password
+// (PasswordID), and one for the password at the servers that refused it (serversID). "The state" is what the fence
+// daemons replicate, by sending commands through corosync's ring.
 
 const (
 	// maxRefusals is how often one password is sent to a server in vain, unless a person insists. Source:
@@ -123,7 +128,7 @@ func (r Refusal) allows(w WantLogin, now time.Time) bool {
 
 // after returns the record after a command of kindLoginVerdict.
 func (r Refusal) after(c command) Refusal {
-	r.At = later(c.stamp(), r.At.Add(1))
+	r.At = later(c.stamp(), r.At.Add(1)) // At must rise by a nanosecond at least, or put would drop the record.
 	if c.Accepted {
 		r.Count, r.ConfigVersion = 0, 0
 	} else {
@@ -139,6 +144,7 @@ type Refusals []Refusal
 func (Refusals) event()  {}
 func (Refusals) action() {}
 
+// find returns the record with an ID, or an empty one for that ID.
 func (all Refusals) find(password string) Refusal {
 	if i := slices.IndexFunc(all, func(r Refusal) bool { return r.PasswordID == password }); i >= 0 {
 		return all[i]
@@ -146,6 +152,7 @@ func (all Refusals) find(password string) Refusal {
 	return Refusal{PasswordID: password}
 }
 
+// lacks reports whether r is newer than what the list has for its ID.
 func (all Refusals) lacks(r Refusal) bool { return r.At.After(all.find(r.PasswordID).At) }
 
 // put keeps a record unless a later one of its password is known.
@@ -156,7 +163,8 @@ func (all *Refusals) put(r Refusal) {
 	}
 }
 
-// refused counts the passwords whose last login was refused.
+// refused counts the passwords whose last login was refused. It skips the records by servers, which would count a
+// password twice.
 func (all Refusals) refused() (n int) {
 	for _, r := range all {
 		if r.Count > 0 && !strings.Contains(r.PasswordID, serversSuffix) {
@@ -173,7 +181,7 @@ func (s *state) applyLogin(from cluster.Member, c command) {
 		s.Refusals.put(Refusal{c.PasswordID, min(c.Refusals, maxRefusals), c.ConfigVersion, c.DecidedAt})
 	case c.Kind == kindLoginVerdict:
 		s.Refusals.put(s.Refusals.find(c.PasswordID).after(c))
-	case c.OutOfTurn:
+	case c.OutOfTurn: // Here WantsTurn says whether the sender has logins running out of turn.
 		s.endLoginsOutOfTurn(from)
 		if c.WantsTurn {
 			s.LoginsOutOfTurn = append(s.LoginsOutOfTurn, from)
@@ -295,7 +303,8 @@ func (lg *loginGate) knownIDs() (ids []string) {
 	return ids
 }
 
-// refusalsAt returns how often the servers of a login may have refused its password in a row.
+// refusalsAt returns how often the servers of a login may have refused its password in a row. That includes the
+// refusals of logins that named no servers, because those may have gone to the same ones.
 func (lg *loginGate) refusalsAt(l Login) uint8 {
 	return lg.known(l.serversID()).Count + lg.known(l.anyServersID()).Count
 }
@@ -305,7 +314,8 @@ func (lg *loginGate) isPaused(l Login) bool {
 	return slices.ContainsFunc(lg.pauses, func(p fencingPause) bool { return p.serversID() == l.serversID() })
 }
 
-// endPauses ends those that are over, and reports whether a fencing has a try now.
+// endPauses drops the pauses whose time is over, or whose password has been accepted since. It reports whether one of
+// them leaves a fencing another try.
 func (lg *loginGate) endPauses() (mayRetry bool) {
 	var lasting []fencingPause
 	for _, p := range lg.pauses {
@@ -339,10 +349,12 @@ func (lg *loginGate) commandReturned(c command) {
 // advance answers logins and passes verdicts on. A daemon keeps the turn of the cluster while it has logins.
 func (lg *loginGate) advance() {
 	lg.running = slices.DeleteFunc(lg.running, func(l runningLogin) bool { return !lg.now.Before(l.until) })
+	// Each login that is answered here leaves the queue.
 	lg.waiting = slices.DeleteFunc(lg.waiting, lg.answerWithoutTurn)
 	if lg.ready() {
 		lg.shareRefusals()
 		lg.announceLoginsOutOfTurn()
+		// sent.logins counts the commands of this node that have not come back. With 0, the state has them all.
 		if len(lg.running) == 0 && lg.sent.logins == 0 {
 			lg.passTurn()
 		}

@@ -9,6 +9,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// In maintenance mode, nobody is fenced. Its end is kept in cluster time, which all members share and which does not
+// jump when a time of day is set. "The state" is the one that all fence daemons replicate, and group.usable says that
+// this node has it. The code here does no I/O: it receives events, and passes actions to the daemon with do.
+
 // watchClockEvery is how soon a jump of the clock is noticed in maintenance mode. Our choice: a reboot takes longer.
 const watchClockEvery = 5 * time.Second
 
@@ -45,7 +49,8 @@ type SavedDecision struct {
 func (MaintenanceDecision) event()  {}
 func (MaintenanceDecision) action() {}
 
-// load takes what an earlier daemon has saved.
+// load takes what an earlier daemon has saved. The saved cluster time counts only as long as this node does not have
+// the group's state.
 func (mk *maintenanceKeeper) load(saved MaintenanceDecision) {
 	mk.savedDecision = saved
 	if !mk.group.usable {
@@ -67,7 +72,7 @@ func (mk *maintenanceKeeper) watchClock() {
 		mk.wakeAt(mk.now.Add(min(mk.state.Maintenance.Until.Sub(mk.clock.Now()), watchClockEvery)))
 	}
 	if mk.group.usable && mk.clock.Offset() != mk.savedDecision.Clock.Offset {
-		mk.revision++ // The status has times of day.
+		mk.revision++ // The status shows times of day, so it has changed with the offset.
 		mk.save(mk.savedDecision)
 	}
 }
@@ -92,10 +97,11 @@ func (mk *maintenanceKeeper) shareDecision() {
 	}
 }
 
-// sendDecision sends an administrator's new decision to the group, unless CheckMaintenance refuses it.
+// sendDecision sends an administrator's new decision to the group, unless CheckMaintenance refuses it. The daemon has
+// called CheckMaintenance before, and has told the administrator of a refusal.
 func (mk *maintenanceKeeper) sendDecision(ev SetMaintenance) {
 	if mk.CheckMaintenance() == nil {
-		until := api.ShiftEnd(ev.Until, -mk.clock.Offset())
+		until := api.ShiftEnd(ev.Until, -mk.clock.Offset()) // from the time of day to the cluster time
 		mk.send(command{Kind: kindMaintenance, MaintenanceUntil: until, MaintenanceBy: ev.By})
 	}
 }

@@ -8,17 +8,18 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// manualFencing passes on what administrators say about victims, with fence_node and fence_ack_manual. Each of its
-// commands names the incarnation or the failure that it is about, so that it cannot end a later victim of the same
-// node.
+// manualFencing tells the other fence daemons what administrators have done about victims, the nodes that are to be
+// fenced: fence_node has fenced one, or fence_ack_manual confirms that one is off. Each command says which failure it
+// is about, by a ring or a FailureID, so that it cannot be mistaken for news of a later failure of the same node.
 type manualFencing struct {
 	*link
 
 	externalFences []externalFence
 }
 
-// externalFence is the report of a fence_node on this node. It is kept until its node is a victim, or until it
-// expires.
+// externalFence is the report that fence_node, run on this node, has fenced another one. corosync may not have noticed
+// that yet, so the report is kept until that node is a victim, or until it expires. ring is the number of corosync's
+// membership in which fence_node began.
 type externalFence struct {
 	node  cluster.NodeID
 	ring  uint64
@@ -31,7 +32,8 @@ func (mf *manualFencing) noteExternalFence(ev ExternalFence) {
 }
 
 // sendExternalFences passes the reports of fence_node on, once their nodes are victims. This node sends them before
-// its kindStart, so the master has not begun to fence.
+// its kindStart, the message that it has quorum for the change. So the master, the one daemon that fences, learns of
+// them before it begins.
 func (mf *manualFencing) sendExternalFences() {
 	member := mf.localMember() != nil
 	var remaining []externalFence

@@ -1,3 +1,8 @@
+// This file tracks the two memberships that fenced gets from the cluster engine, corosync. A "ring" is one membership
+// of the cluster's nodes, and its Seq grows with each change. A "view" lists the fence daemons that are in their
+// process group, and names the ring that it belongs to. The link is this daemon's connection to that group, and its
+// replica has the latest view.
+
 package fencing
 
 import (
@@ -14,7 +19,7 @@ type engineView struct {
 	quorum  cluster.Quorum
 	// joinedRing holds, for each node, the ring in which it last became a member of the cluster.
 	joinedRing map[cluster.NodeID]uint64
-	// joinedAt holds the runTime of those rings.
+	// joinedAt holds when that was, by the clock runTime, which stands still while this process is paused.
 	joinedAt map[cluster.NodeID]time.Time
 	// justGainedQuorum says that the last change of the members has brought quorum.
 	justGainedQuorum bool
@@ -28,8 +33,9 @@ type engineView struct {
 // quorate reports whether this node has quorum in the present ring.
 func (e *engineView) quorate() bool { return e.quorum.Quorate && e.quorum.Ring == e.members.Ring }
 
-// quorumChanged records a report of the quorum. Votes that come late to a ring that has only lost nodes, as those of
-// a quorum disk do after the failure of its master, are no sign that nodes are joining.
+// quorumChanged records a report of the quorum. A gain of quorum usually means that nodes are joining. But a ring that
+// has only lost nodes can regain it through late votes, such as those of a quorum disk after the failure of its
+// master. That does not count as justGainedQuorum.
 func (e *engineView) quorumChanged(ev cluster.Quorum) {
 	sameRing := ev.Ring == e.quorum.Ring && ev.Ring == e.members.Ring
 	lateVotes := sameRing && len(e.members.Left) > 0 && len(e.members.Joined) == 0
@@ -49,6 +55,7 @@ func (lk *link) membersChanged(ev cluster.Membership) {
 		}
 	}
 	for _, id := range ev.Members {
+		// The nodes that were members before this daemon started may be missing from ev.Joined.
 		if lk.engine.joinedRing[id] == 0 || slices.Contains(ev.Joined, id) {
 			lk.engine.joinedRing[id], lk.engine.joinedAt[id] = ev.Ring.Seq, lk.runTime()
 		}
@@ -57,11 +64,12 @@ func (lk *link) membersChanged(ev cluster.Membership) {
 		lk.log(slog.LevelDebug, "cluster node %d added seq %d", id, ev.Ring.Seq)
 	}
 	lk.engine.members = ev
-	lk.revision++
+	lk.revision++ // The daemon's status may have changed.
 }
 
 // ringsAgree reports whether the engine's members and the group's view are about the same ring. The engine may
-// deliver either one first.
+// deliver either one first. So the view must not be ahead of the members, must not be behind a ring that has lost a
+// daemon, and must list no node that has left. It may be behind a ring that has not changed the group.
 func (lk *link) ringsAgree() bool {
 	v := lk.replica.View()
 	return v.Ring.Seq <= lk.engine.members.Ring.Seq && v.Ring.Seq >= lk.engine.awaitedViewRing &&

@@ -10,12 +10,15 @@ import "github.com/haobox/haobox/internal/cluster"
 // snapshot has that count in front, so this release can neither read it nor arrive at the same checksum.
 const nextVersion = version + 1
 
-// nextRelease is the state machine of a release that knows the versions from oldest to nextVersion.
+// nextRelease is the cluster.Machine of a release that knows the versions from oldest to nextVersion. It wraps that of
+// this release. Sum is the checksum by which the daemons compare their states.
 type nextRelease struct {
 	*stateMachine
-	oldest   uint8
-	agreed   uint8
-	commands uint8 // It stays 0 unless nextVersion is agreed.
+	oldest uint8
+	// agreed is the version that the group of daemons uses.
+	agreed uint8
+	// commands counts the applied commands, and may wrap around. It stays 0 unless nextVersion is agreed.
+	commands uint8
 }
 
 func (n *nextRelease) Versions() (uint8, uint8) { return n.oldest, nextVersion }

@@ -10,15 +10,19 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
+// This file turns changes of the fence domain into entries of the nodes' history. The state changes by a command (a
+// message of a member) or by a view (a new list of members), and records each effect on a node as a transition. A
+// voter is a source of reports that a node has failed, such as its hypervisor.
+
 // NodeEvent is an action that reports what has happened to a node, for the history that people read.
 // Nothing is decided by it.
 type NodeEvent struct {
 	Kind api.EventKind
 	// Name is the name of the node.
 	Name string
-	// By is the name of this node, or of the voter.
+	// By names who has seen or done it: this node, or a voter.
 	By string
-	// ID is the same on all nodes that see the event.
+	// ID is the same on all nodes that see the event, so it is made only of values that they share.
 	ID     string
 	Detail string
 	// Instance is that of the daemon that has joined. It is 0 for other kinds.
@@ -27,51 +31,52 @@ type NodeEvent struct {
 
 func (NodeEvent) action() {}
 
-// reportCommand reports the joins and leaves among the transitions of a command that was sent at a time.
-func (lk *link) reportCommand(transitions []transition, at time.Time) {
-	for _, n := range transitions {
-		if n.kind == memberJoined || n.kind == memberLeft {
-			lk.reportTransition(n, fmt.Sprint(at.UnixNano()))
+// reportCommand reports the joins and leaves among the transitions of a command that was sent at sentAt.
+func (lk *link) reportCommand(transitions []transition, sentAt time.Time) {
+	for _, t := range transitions {
+		if t.kind == memberJoined || t.kind == memberLeft {
+			lk.reportTransition(t, fmt.Sprint(sentAt.UnixNano()))
 		}
 	}
 }
 
-// reportView reports the transitions of a view. A node that was paused finds all others gone
-// for a moment; they were not lost.
+// reportView reports the transitions of a view, unless it is this node that has been away and not the others.
 func (lk *link) reportView(transitions []transition, v cluster.View) {
-	if lk.group.stale || lk.group.rejoining {
+	cutOff := lk.group.stale || lk.group.rejoining
+	// A node that was paused finds itself alone for a moment, until the next view brings the others back.
+	aloneAfterPause := v.Transitional && len(v.Members) == 1
+	if cutOff || aloneAfterPause {
 		return
 	}
-	if v.Transitional && len(v.Members) == 1 {
-		return
-	}
-	for _, n := range transitions {
-		lk.reportTransition(n, fmt.Sprint(v.Ring, "/", lk.state.ChangeSeq))
+	for _, t := range transitions {
+		lk.reportTransition(t, fmt.Sprint(v.Ring, "/", lk.state.ChangeSeq))
 	}
 }
 
-func (lk *link) reportTransition(n transition, id string) {
-	w := NodeEvent{Name: lk.nodeName(n.node), By: lk.nodeName(lk.self.Node), ID: id}
-	switch n.kind {
+// reportTransition reports a join, a failure or a leave as an event with the given ID, and ignores other transitions.
+// It also keeps lk.reportedLost up to date for reportReunion.
+func (lk *link) reportTransition(t transition, id string) {
+	event := NodeEvent{Name: lk.nodeName(t.node), By: lk.nodeName(lk.self.Node), ID: id}
+	switch t.kind {
 	case memberJoined:
-		lk.reportedLost = slices.DeleteFunc(lk.reportedLost, func(id cluster.NodeID) bool { return id == n.node })
-		w.Kind, w.Instance = api.EventJoined, lk.state.member(n.node).Instance
+		lk.reportedLost = slices.DeleteFunc(lk.reportedLost, func(n cluster.NodeID) bool { return n == t.node })
+		event.Kind, event.Instance = api.EventJoined, lk.state.member(t.node).Instance
 	case nodeFailed:
-		w.Kind = api.EventLost
-		if !slices.Contains(lk.reportedLost, n.node) {
-			lk.reportedLost = append(lk.reportedLost, n.node)
+		event.Kind = api.EventLost
+		if !slices.Contains(lk.reportedLost, t.node) {
+			lk.reportedLost = append(lk.reportedLost, t.node)
 		}
 	case daemonFailed:
-		w.Kind = api.EventDaemonEnded
+		event.Kind = api.EventDaemonEnded
 	case memberLeft:
-		w.Kind = api.EventLeft
-		if r := lk.findRecord(n.node); r != nil && r.Departure != departureLeft {
-			w.Detail = "services may have been left running there"
+		event.Kind = api.EventLeft
+		if r := lk.findRecord(t.node); r != nil && r.Departure != departureLeft {
+			event.Detail = "services may have been left running there"
 		}
 	default:
 		return
 	}
-	lk.do(w)
+	lk.do(event)
 }
 
 // reportReunion reports the return of the members that this daemon has reported as lost during a split. This daemon
@@ -95,7 +100,8 @@ func (lk *link) reportVote(v Vote) {
 	}
 }
 
-// reportEarly reports what happens before the ring ends.
+// reportEarly reports something about a node that corosync has not given up yet, such as a voter's report. There is no
+// transition for that, so the ID is made of the current ring and the content.
 func (lk *link) reportEarly(what api.EventKind, node cluster.NodeID, by, detail string) {
 	id := fmt.Sprint(lk.engine.members.Ring, "/", by, "/", detail)
 	lk.do(NodeEvent{Kind: what, Name: lk.nodeName(node), By: by, ID: id, Detail: detail})

@@ -10,35 +10,39 @@ import (
 )
 
 // outbox is the context of the present step: the configuration, the time, and the actions that the step has produced
-// so far. It is the lowest part, and every other part embeds it through link.
+// so far. A step is one call of Core.Step, which takes an event and returns actions for the daemon to carry out. Core
+// is made of parts, and they all share one outbox. A Tick is the event with which the daemon wakes Core at nextTickAt.
 //
 // nextTickAt is worked out again in each step. So a part that waits for a time must call wakeAt in every step until
-// then. Whatever changes the result of Info, Nodes or History must raise revision.
+// then. Whatever changes the result of Core's Info, Nodes or History must raise revision.
 type outbox struct {
 	cfg        Config
 	self       cluster.Member
 	now        time.Time
-	nextTickAt time.Time // See Core.Next.
+	nextTickAt time.Time // It is zero if no Tick is needed.
 	actions    []Action  // They are the result of the present step.
-	revision   uint64    // See Core.Revision.
+	revision   uint64    // It tells the daemon that the status may have changed.
 	exited     bool      // The daemon has ended.
 	// paused is how long this process has not run, as far as late Ticks have shown that.
 	paused time.Duration
-	// lastRun is the Run of the newest Fence action. All parts share the series, so a Run names one action.
+	// lastRun is the Run of the newest Fence action. A Run is the number by which a result or a Cancel refers to its
+	// action. The numbers begin at 1, and are unique among all parts.
 	lastRun int
 }
 
-// wakeAt asks for a Tick.
+// wakeAt asks for a Tick no later than at.
 func (ob *outbox) wakeAt(at time.Time) {
 	if ob.nextTickAt.IsZero() || at.Before(ob.nextTickAt) {
 		ob.nextTickAt = at
 	}
 }
 
-// tickEvery is how often a part that must notice a pause of this node asks for a Tick.
+// tickEvery is how often a part that must notice a pause of this node asks for a Tick. PauseLimit is the shortest
+// pause that matters. At a quarter of it, such a pause always makes a Tick late by more than one interval.
 func (c Config) tickEvery() time.Duration { return c.PauseLimit / 4 }
 
-// setTime begins a step.
+// setTime begins a step. If that comes more than tickEvery after the Tick was due, this process has been paused. A
+// Tick that was asked for in the past is late only from the previous step on.
 func (ob *outbox) setTime(now time.Time) {
 	if late := now.Sub(later(ob.nextTickAt, ob.now)); !ob.nextTickAt.IsZero() && late > ob.cfg.tickEvery() {
 		ob.paused += late

@@ -14,6 +14,10 @@ import (
 //  2. The master checks again that the victim must be fenced, and answers with Permit or Cancel.
 //  3. With the first permit, the master tells the group that an order may go out (kindFenceIssued). From then on, the
 //     victim cannot rejoin without being fenced.
+//
+// The master is the node that fences, and the group is all fence daemons. A job is the master's work on one victim,
+// and Run identifies one attempt of it. job.ordered says that the attempt has had a permit. In a fence race, both
+// sides of a split have quorum and want to fence each other, so they take turns.
 
 const (
 	// promptLimit is how soon an agent has reached its device if nothing was in the way. TCP repeats a connection
@@ -51,6 +55,8 @@ func (Permit) action()  {}
 func (fc *fencer) orderDue(ev OrderDue) {
 	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
 	if i < 0 {
+		// The attempt has no job, so it gets no permit. It may be a detached one: its node came back just as an order
+		// went out, and the agent was left running to switch the node on again.
 		fc.detached = slices.DeleteFunc(fc.detached, func(j *job) bool { return j.run == ev.Run })
 		fc.do(Cancel{ev.Run})
 		return
@@ -60,6 +66,7 @@ func (fc *fencer) orderDue(ev OrderDue) {
 	switch {
 	case !j.ordered:
 		j.permitAt = fc.now
+		// If the device answers only after a delay, the network may have been down, and the victim may be alive.
 		late := j.deviceWasSilent || fc.now.Sub(j.startedAt) > promptLimit
 		networkMayBeBack := ev.Reached && late
 		if networkMayBeBack && fc.mayStillMerge(v) {
@@ -99,7 +106,7 @@ func (fc *fencer) isBack(v *victim) bool {
 // would hit the same boot as the first one.
 func (lk *link) restartedDespiteOrder(v *victim) bool { return v.FenceIssued && lk.hasRestarted(v) }
 
-// reviewOrder denies the permit that an attempt waits for, if the attempt would not begin now.
+// reviewOrder denies the permit that an attempt is waiting for, if there is now a reason not to begin such an attempt.
 func (fc *fencer) reviewOrder(j *job, v *victim) {
 	switch {
 	case !j.awaitsPermit():
@@ -155,9 +162,10 @@ func (fc *fencer) denyPermit(j *job, why string) {
 	}
 	fc.log(slog.LevelInfo, "not fencing %s now: %s", fc.nodeName(j.node), why)
 	fc.do(Cancel{j.run})
-	fc.revision++
+	fc.revision++ // The status has changed.
 	j.running, j.permitAt = false, time.Time{}
 	if j.ordered {
+		// An earlier order of this attempt may still switch the node off.
 		j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
 	}
 }

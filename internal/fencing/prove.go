@@ -20,17 +20,21 @@ import (
 // A routine proof is one that the daemon makes by itself. An authoritative one comes from a real fencing, or from a
 // check on which a person insists. The Sum of a proof is the Fingerprint of the configuration that it was made with.
 // See "Proofs and logins" in docs/rules/fencing.md.
+//
+// The group is that of all fence daemons. It has a replicated state, which changes only when a command that a daemon
+// has sent comes back to all in the same order. A victim is a node that must be fenced, and the master is the member
+// that fences. "Ours" marks a value that is our own choice.
 
 const (
 	// proveEvery is how often the proof of each node is repeated. Ours.
 	proveEvery = api.RoutineProofMaxAge / 3
-	// monitorEvery takes its place for one node of each fence device. Source: the monitor interval that pcs sets.
+	// monitorEvery replaces proveEvery for one node of each fence device. Source: the monitor interval that pcs sets.
 	monitorEvery = time.Minute
 	// restFactor times the duration of a proof takes the place of monitorEvery if that is longer, so that a slow
 	// device is left alone most of the time. Ours.
 	restFactor = 10
-	// fullProofEvery is how often a proof that works asks all its questions. Ours: one that the user may not ask is a
-	// line in z/VM's security log.
+	// fullProofEvery is how often a proof that works asks all its questions. Ours: each question for which the
+	// device's account has no permission adds a line to z/VM's security log.
 	fullProofEvery = time.Hour
 	// renewEvery is the age from which a proof is sent to the group although it says nothing new, and saveEvery the
 	// age from which it is also written to the disks. Ours.
@@ -49,8 +53,7 @@ const (
 )
 
 // WithheldDetail is the Detail of a device that was not asked, because its last failure may have been a wrong
-// password.
-// Its words are protocol: all members must recognize them, or their replicated proofs differ.
+// password. The text is a part of the protocol: all members must recognize it, or their replicated proofs differ.
 const WithheldDetail = "not asked again after a failure, because wrong passwords may lock the account"
 
 // Proofs outlive the daemons. As an action, the daemon saves them on disk; as an event, they are what was saved.
@@ -64,8 +67,8 @@ func (Proved) event()  {}
 func (Proofs) event()  {}
 func (Proofs) action() {}
 
-// Fingerprint returns a checksum of all that cluster.conf says about fencing a node. A secret counts with
-// the 16 bits of Login.PasswordID. What a password script prints does not count.
+// Fingerprint returns a checksum of all that cluster.conf says about fencing a node. A secret contributes only 16
+// bits, so that the checksum does not help much in guessing it. What a password script prints does not count.
 func Fingerprint(c *config.Config, n *config.Node) uint64 {
 	text := fmt.Appendf(nil, "%q %q", c.Name, n.Name)
 	for _, m := range n.Methods {
@@ -98,7 +101,7 @@ func (all Proofs) find(id cluster.NodeID) *api.Proof {
 	return nil
 }
 
-// put keeps a proof unless a later one of its node is known.
+// put keeps a proof unless a later one of its node is known. Beyond maxProofs, it drops those that were put first.
 func (all *Proofs) put(p api.Proof) {
 	if !all.lacks(p) {
 		return
@@ -127,6 +130,7 @@ func (s *state) applyProof(cmd command) {
 	case sameConfig && !hasAnswer(p):
 		return // No device has given an answer, so the old proof stays.
 	case old != nil:
+		// The new proof must be the later one even if its clock was behind, or put would ignore it.
 		p.Time = later(p.Time, old.Time.Add(1))
 		if old.Sum == p.Sum {
 			inheritFailures(&p, *old)
@@ -149,6 +153,7 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 			if o.Method != a.Method || o.Device != a.Device {
 				continue
 			}
+			// A failure stands until the device is asked again. A denial stands until an authoritative proof.
 			unasked := a.Outcome == api.OutcomeUnknown || a.Detail == WithheldDetail
 			stillFailed := o.Failed() && unasked
 			stillDenied := o.Outcome == api.OutcomeDenied && !p.Authoritative
@@ -165,8 +170,8 @@ func inheritFailures(p *api.Proof, old api.Proof) {
 // prover is this node's part in proving that fencing works. It says when a proof is due, sends the result to the
 // group, and keeps the proofs on this node's disk up to date. The daemon asks the devices.
 //
-// A proof never makes a node a victim, and never ends one. It only decides whether a probe may be believed; see
-// statusIsProven.
+// A proof never makes a node a victim, and never counts as its fencing. It only decides whether a device may be
+// believed when it later says that a suspected node is off; see statusIsProven.
 type prover struct {
 	*link
 
@@ -195,9 +200,9 @@ type proofAttempt struct {
 
 // proofInputs holds everything that calls for a new proof when it changes.
 type proofInputs struct {
-	sum      uint64
-	instance uint32 // It names the node's daemon.
-	refusals int
+	sum      uint64 // the Fingerprint of the node
+	instance uint32 // the run of the node's fence daemon
+	refusals int    // how many passwords were refused at their last login
 }
 
 func (pv *prover) proofInputsOf(n Node) proofInputs {
@@ -242,8 +247,8 @@ func (pv *prover) standsForDevice(n Node) bool {
 	})
 }
 
-// nextProof implements NextProof. A proof is due at once when its inputs have changed, soon after a failure, and
-// otherwise every monitorEvery or proveEvery.
+// nextProof returns the node that this one has to prove next, or 0, and when. A proof is due at once when its inputs
+// have changed, soon after a failure, and otherwise every monitorEvery or proveEvery.
 func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 	for _, n := range pv.cfg.Nodes {
 		if !pv.isProvable(n) || pv.proverOf(n.ID) != pv.self.Node {
@@ -252,6 +257,7 @@ func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 		t, pause := pv.attempts[n.ID], proveEvery
 		switch {
 		case t.inputs != pv.proofInputsOf(n) || t.at.After(pv.now):
+			// This includes a node without an attempt so far, and an attempt that lies in the future of the clock.
 			return n.ID, time.Time{}
 		case t.failures > 0:
 			pause = reproveFirst << min(t.failures-1, maxDoublings)
@@ -416,7 +422,8 @@ func (pv *prover) endAttempt(p api.Proof) {
 	pv.attempts[p.Node] = t
 }
 
-// proveSharers makes the proofs due at once that a changed one contradicts, because their nodes share a device.
+// proveSharers is called when the verdict of p has changed. The nodes that share a device with p's node, and whose
+// proofs have the other verdict, are then proven again at once.
 func (pv *prover) proveSharers(p api.Proof) {
 	for _, o := range pv.state.Proofs {
 		devices := pv.configuredNode(o.Node).Devices
@@ -466,7 +473,8 @@ func (pv *prover) proofReceived(from cluster.Member, p api.Proof) {
 	}
 }
 
-// shareProofs saves the proofs that say more than this node's, and offers those that are newer than the others'.
+// shareProofs synchronizes this node's disk and the replicated state. It saves the group's proofs that are worth it,
+// and offers the group, once, those saved proofs that are newer than its own.
 func (pv *prover) shareProofs() {
 	changed := false
 	for _, p := range pv.state.Proofs {
@@ -476,6 +484,7 @@ func (pv *prover) shareProofs() {
 		}
 	}
 	if changed {
+		// As an action, Proofs makes the daemon write them to disk.
 		pv.do(slices.Clone(pv.saved))
 	}
 	if pv.sent.savedProofs {

@@ -14,14 +14,17 @@ import (
 // So the sides take turns. A policy says which side wins, from input that was replicated before the split. That input
 // is settled if all members had confirmed it. The rank of a side is the number of turns that it waits for its first
 // attempt. See "Fence races" in the package comment.
+//
+// A victim is a node that must be fenced, and a job is this node's work on one victim. An attempt runs the fence
+// agents, and needs a permit for each order, which is a request to a device to switch the victim off. A probe only
+// asks the device whether the victim is off.
 
 // winsEveryRace is the victim.RaceWins of survivors that win under every policy.
 const winsEveryRace = 1<<RaceServices | 1<<RaceLowest | 1<<RaceQdisk
 
-// decideRace decides the fence race between the members of the domain that failed and
-// those that stay, for every policy: bit p of wins says that those that stay
-// win by policy p. settled says that all members of the domain are known to
-// have known the same input; rank explains why that matters.
+// decideRace decides the fence race between the members that have failed and the survivors, for every policy at once.
+// Bit p of wins says that the survivors win by policy p. A tie, or an unknown master of the quorum disk, goes to the
+// side with the lowest node id. settled says that all members have confirmed the present input.
 func (s *state) decideRace(failed []cluster.NodeID) (settled bool, wins uint8) {
 	var low, lowFailed cluster.NodeID
 	var weight, weightFailed uint64
@@ -68,10 +71,11 @@ func (s *state) diskMaster() (disk cluster.NodeID) {
 	return disk
 }
 
-// Defaults of the arithmetic of fence races.
+// These are the defaults of Config.Token, corosync's token timeout, and of Config.OffTime, the time from the decision
+// to fence until the victim is off.
 const (
-	defaultToken   = 10 * time.Second // cman's token
-	defaultOffTime = 5 * time.Second  // ours: agent, SMAPI and a forced logoff take one or two
+	defaultToken   = 10 * time.Second // It is cman's default.
+	defaultOffTime = 5 * time.Second  // Our choice: the agent, SMAPI and a forced logoff take 1 to 2 s.
 )
 
 // Turn returns how long the turn of one side of a race lasts. The configuration must have its defaults.
@@ -112,16 +116,18 @@ func (c *Config) rank(v *victim) int {
 	return phrase.Bit(v.RaceWins&(1<<c.Race) == 0)
 }
 
-// laterRank is the first of the turns that this side has after those of the two settled ranks. These alternate by the
-// lowest node, which both sides agree on even if only one of them is settled.
+// laterRank returns 2 for the side with the lowest node, and 3 for the other. Turns 0 and 1 belong to settled sides.
+// All later turns alternate by the lowest node, which both sides agree on even if only one of them is settled.
 func (x *victim) laterRank() int { return 2 + phrase.Bit(x.RaceWins&(1<<RaceLowest) == 0) }
 
-// isRace reports whether the fencing of a victim takes turns with the other side of a split.
+// isRace reports whether the fencing of a victim takes turns with the other side of a split. With ReasonProcess there
+// is no split: the node is still there, and only its fence daemon has ended.
 func (c *Config) isRace(v *victim) bool { return c.Race != RaceNone && v.Reason != api.ReasonProcess }
 
 // mayStart reports whether an attempt against a victim may begin now, or send an order. It may for half the head start
 // in each turn of this side, which leaves the other half for the order to take effect. base is when the victim's
-// delays have ended, and lead is job.lead. If the answer is no, the time says when to ask again.
+// delays have ended. lead is how much later they end for a side that is not settled; the later turns of both sides
+// count from then. If the answer is no, the time says when to ask again.
 func (c *Config) mayStart(v *victim, base time.Time, lead time.Duration, now time.Time) (bool, time.Time) {
 	if !c.isRace(v) {
 		return !now.Before(base), base
@@ -134,7 +140,7 @@ func (c *Config) mayStart(v *victim, base time.Time, lead time.Duration, now tim
 		round := 2 * turn
 		start = base.Add(round + (lead+time.Duration(v.laterRank())*turn)%round)
 		late := max(now.Sub(start)-open, 0)
-		start = start.Add((late + round - 1).Truncate(round))
+		start = start.Add((late + round - 1).Truncate(round)) // This rounds late up to whole rounds.
 	}
 	return !now.Before(start), later(start, now)
 }
@@ -148,7 +154,8 @@ type raceInput struct {
 	diskMaster cluster.NodeID // It is the master of the quorum disk, or 0.
 }
 
-// share sends this node's input to fence races, and confirms that of the others.
+// share sends this node's input to fence races, and confirms that of the others. mine is this node's entry in the
+// replicated state. ri.sent remembers what is on its way to the group, so that nothing is sent twice.
 func (ri *raceInput) share(mine *member) {
 	sameAsSent := ri.sent.weight == ri.weight && ri.sent.diskMaster == ri.diskMaster
 	if mine.Weight == ri.weight && mine.DiskMaster == ri.diskMaster {
@@ -195,9 +202,9 @@ func (fc *fencer) probeVictim(j *job, v *victim) {
 	due, _ := fc.cfg.mayStart(v, j.releasedAt, j.lead, fc.now)
 	orderAwaitsTurn := j.awaitsPermit() && !j.raceOver
 	switch {
-	case due, j.running && !orderAwaitsTurn:
+	case due, j.running && !orderAwaitsTurn: // Nothing is waiting for a turn.
 		return
-	case !fc.statusIsProven(j.node):
+	case !fc.statusIsProven(j.node): // The devices' "off" might be about another machine.
 		return
 	case fc.now.Before(j.retryAt):
 		fc.wakeAt(j.retryAt)

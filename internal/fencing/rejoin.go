@@ -16,6 +16,10 @@ import (
 //  1. The returning daemon checks what its own side has done, and that DLM is not in use on its node.
 //  2. It sends kindOfferRejoin. If it cannot rejoin, it becomes stale instead, and sends kindStale to be fenced.
 //  3. When all victims that are back have answered in one of these ways, the master sends kindReadmit.
+//
+// A victim is a node that must be fenced, and the master is the member that fences. A stale daemon does nothing until
+// it is restarted. A ring is one membership of corosync; their numbers grow. DLM is the kernel's distributed lock
+// manager. link.ordered lists the daemons for which this one knows of an order.
 
 // returnGrace is how long a victim that is back in the cluster may take to rejoin, or to start a new daemon. Our
 // choice: both take a moment, but a machine that boots is busy. A longer Config.Tolerance takes its place.
@@ -50,9 +54,10 @@ const (
 	dlmUnused
 )
 
-// begin is called when the state of another side has replaced this daemon's own, which is lost. mustRejoin says that
-// services may have relied on this daemon. In any case, begin remembers the nodes that this daemon's side has fenced
-// or begun to fence, so that the winning side learns of them and does not readmit them.
+// begin is called when the state of another side has replaced this daemon's own. lost is the old state, and rj.state
+// is already the winning one. mustRejoin says that services may have relied on this daemon. In any case, begin
+// remembers the nodes that this daemon's side has fenced or begun to fence, so that the winning side learns of them
+// and does not readmit them.
 func (rj *rejoiner) begin(lost *state, mustRejoin bool) {
 	rj.group.rejoining, rj.dlm = mustRejoin && !rj.group.stale, dlmNotAsked
 	for _, v := range lost.Victims {
@@ -61,6 +66,8 @@ func (rj *rejoiner) begin(lost *state, mustRejoin bool) {
 		}
 	}
 	for _, r := range lost.Records {
+		// OffRing is the last ring in which a node was known to be off. If the lost state has a later one, this side
+		// has counted the node as off without the winning side's knowledge.
 		if known := cmp.Or(rj.findRecord(r.Node), &nodeRecord{}); r.OffRing > known.OffRing {
 			rj.giveUp("its side may have taken over from " + rj.nodeName(r.Node))
 			if v := rj.state.victim(r.Node); v != nil {
@@ -77,7 +84,8 @@ func (rj *rejoiner) begin(lost *state, mustRejoin bool) {
 	}
 }
 
-// overlooksOrder reports whether the state has the daemon that an order was sent for, and does not know of the order.
+// overlooksOrder reports whether the state is unaware of an order against the daemon target: it has that daemon as a
+// member, or as a victim for which no order was issued.
 func (s *state) overlooksOrder(target cluster.Member) bool {
 	if m := s.member(target.Node); m != nil && m.Instance == target.Instance {
 		return true
@@ -91,7 +99,7 @@ func (rj *rejoiner) advance() {
 	if !rj.group.rejoining {
 		return
 	}
-	if !rj.group.usable || rj.exited {
+	if !rj.group.usable || rj.exited { // usable says that this node's state is that of the fence domain.
 		return
 	}
 	switch v := rj.state.victim(rj.self.Node); {
@@ -158,8 +166,9 @@ func (lk *link) orderedVictims() (out []cluster.Member) {
 // daemon returns the daemon that has failed.
 func (x *victim) daemon() cluster.Member { return cluster.Member{Node: x.Node, Instance: x.Instance} }
 
-// mayRejoin reports whether the state knows of nothing against a victim's return. A master that was lost has begun no
-// attempt while the cluster was in maintenance mode. now is the cluster time.
+// mayRejoin reports whether the state knows of nothing against a victim's return. A master that has failed since may
+// have permitted an order that nobody else knows of. That does not count in maintenance mode, in which a master begins
+// no attempt to fence. now is the cluster time.
 func (s *state) mayRejoin(x *victim, now time.Time) bool {
 	if x.FenceIssued || x.Barred {
 		return false
@@ -190,7 +199,7 @@ func (s *state) applyOffer(from cluster.Member, c command) {
 	if x == nil || x.daemon() != from {
 		return
 	}
-	if x.FailureID == c.FailureID {
+	if x.FailureID == c.FailureID { // An offer about an earlier failure of the node does not count.
 		x.Answered = true
 	}
 }
@@ -219,7 +228,8 @@ func (s *state) readmit(x victim, by cluster.NodeID, v cluster.View, c command) 
 	if x.Answered && s.mayRejoin(&x, c.stamp()) {
 		s.endVictim(x.Node, api.HowMember, by, c.SentAt, 0)
 		s.addMember(x.daemon(), v, command{})
-		// Only an established daemon offers to rejoin, even if this side never saw it become established.
+		// A daemon is established once services may rely on it. Only such a daemon offers to rejoin, even if this side
+		// never saw it become established.
 		s.member(x.Node).Established = true
 	}
 }
@@ -267,5 +277,6 @@ func (fc *fencer) awaitsReturn(v *victim) bool {
 	if hasOldDaemon && !fc.state.mayRejoin(v, fc.clock.Now()) {
 		return false
 	}
+	// awaitRunTime does not block. It reports whether that time is still ahead, and arranges to be woken.
 	return fc.awaitRunTime(fc.engine.joinedAt[v.Node].Add(max(returnGrace, fc.cfg.Tolerance)))
 }

@@ -12,13 +12,19 @@ import (
 
 // A guest that is relocated stands still for a moment, and both hosts may call it inactive then. So nothing is asked
 // about it, and it is not fenced, while its hypervisor says that it is moving.
+//
+// A Vote is such a report, and its Voter is the source; neither has to do with the votes of quorum. To "prove" a node
+// is to test that it can be fenced. A move to another host makes the earlier proofs worthless.
 
-// RelocationLimit is how long fencing waits for a victim that is moving. Ours: z/VM gives a relocation up when the
-// guest has stood still for 10 s (MAXQUIESCE of VMRELOCATE), and a site may allow several times that.
+// RelocationLimit is how long fencing waits for a victim that is moving. Our choice: z/VM abandons a relocation when
+// the guest has stood still for 10 s (MAXQUIESCE of VMRELOCATE), and a site may allow several times that.
 const RelocationLimit = time.Minute
 
 // relocationTracker knows which nodes their hypervisor is moving. That knowledge is not replicated, and each report
 // expires unless it is renewed. When a relocation ends, all proofs become due.
+//
+// The embedded link provides the configuration, the time of the present step and the log. Raising its revision tells
+// the daemon that the status has changed.
 type relocationTracker struct {
 	*link
 	prover *prover
@@ -42,7 +48,8 @@ func (all relocations) index(id cluster.NodeID) int {
 
 func (all relocations) has(id cluster.NodeID) bool { return all.index(id) >= 0 }
 
-// reportRelocation takes api.VoteMoving and api.VoteArrived.
+// reportRelocation takes a report that a node is moving (api.VoteMoving), or has arrived (api.VoteArrived). It ignores
+// a node that is not in cluster.conf.
 func (rt *relocationTracker) reportRelocation(v Vote) {
 	if rt.configuredNode(v.Node).ID == 0 {
 		return
@@ -52,9 +59,9 @@ func (rt *relocationTracker) reportRelocation(v Vote) {
 	case v.Verb == api.VoteArrived:
 		rt.log(slog.LevelInfo, "%s reports that the relocation of %s has ended; proving fencing again",
 			v.Voter, rt.nodeName(v.Node))
-		rt.reportEarly(api.EventReported, v.Node, v.Voter, "the end of a relocation")
+		rt.reportEarly(api.EventReported, v.Node, v.Voter, "the end of a relocation") // This is for the history.
 		rt.endRelocation(v.Node)
-	case i >= 0:
+	case i >= 0: // The report is renewed.
 		rt.moving[i].until = until
 	default:
 		rt.log(slog.LevelInfo, "%s reports that %s is moving to another host", v.Voter, rt.nodeName(v.Node))
@@ -70,7 +77,8 @@ func (rt *relocationTracker) endRelocation(id cluster.NodeID) {
 	rt.revision++
 }
 
-// expireRelocations ends the reports that were not renewed.
+// expireRelocations ends the reports that were not renewed, and asks to be woken when the others expire. It works on a
+// copy of the list, because endRelocation changes it.
 func (rt *relocationTracker) expireRelocations() {
 	for _, r := range slices.Clone(rt.moving) {
 		if rt.now.Before(r.until) {

@@ -12,6 +12,9 @@ import (
 // processGrace for that. Meanwhile they ask the node's other daemons whether systemd is starting the fence daemon,
 // and processGrace begins again with each "yes" (the event Starting). Otherwise a slow restart on a busy node would
 // cost that node its services.
+//
+// A victim is a node that must be fenced, and the "ring" is corosync's membership. link holds this daemon's copy of
+// the replicated state, and reporter answers questions about it for the code around Core.
 
 const (
 	// RestartPoll is how often the daemon asks the nodes of [Core.Restarting]. Our choice: several answers may be
@@ -35,8 +38,9 @@ type restartProgress struct {
 	first, last time.Time
 }
 
-// awaitsDaemon reports whether only the fence daemon of a victim has ended. A node that has booted again is not
-// waited for in this way, because its services are down meanwhile.
+// awaitsDaemon reports whether only the fence daemon of a victim has ended, and a new one may still come. A node that
+// has joined the ring after its failure has booted again. It is not waited for in this way, because its services are
+// down meanwhile.
 func (lk *link) awaitsDaemon(v *victim) bool {
 	return v.Reason == api.ReasonProcess && lk.mayBeRestarting(v) && lk.engine.joinedRing[v.Node] <= v.FailRing
 }
@@ -69,12 +73,13 @@ func (lk *link) noteStarting(id cluster.NodeID) {
 
 // restartDeadline returns until when a victim may still get its new daemon, beyond the first processGrace. That grace
 // begins again with each Starting of the node. It also does after the ring has stood still, because the node could
-// not answer then.
+// not answer then. The result is zero for a victim that is not waited for.
 func (lk *link) restartDeadline(v *victim) (deadline time.Time) {
 	if !lk.awaitsDaemon(v) {
 		return deadline
 	}
 	if p := lk.restarts[v.Node]; p.failureID == v.FailureID {
+		// That is processGrace after the last Starting, but at most RestartLimit after the first.
 		deadline = p.first.Add(min(p.last.Sub(p.first)+processGrace, RestartLimit))
 	}
 	return later(deadline, lk.stalledAt.Add(processGrace))

@@ -9,18 +9,21 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// Without events, the first sign of a failure is that a member misses heartbeats. The fence devices are then asked
-// for its status. "Off" starts the early takeover of early.go, and "on" changes nothing. Silence alone never has a
-// node switched off, because it may only be paused.
+// Unless a hypervisor reports it, the first sign of a failure is that a member misses heartbeats. That member becomes
+// a "suspect", and a "probe" asks its fence devices for its power status. The answer "off" lets its services be taken
+// over before corosync's token timeout (early.go), and "on" changes nothing. Silence alone never has a node switched
+// off, because it may only be paused.
+//
+// A "proof" is the last test of a node's fence devices. A "voter" is a program that reports failed nodes.
 
 const (
 	// maxProbes is how often the devices are asked during one wait. The pause between two probes doubles from
-	// probePause. Ours: a guest is silent a moment before its logoff is complete, one that panics may be logged off
-	// seconds later, and six probes cover a token of 10 s.
+	// probePause. Our choice: a guest is silent a moment before its logoff is complete, one that panics may be logged
+	// off seconds later, and six probes cover a token timeout of 10 s.
 	maxProbes  = 6
 	probePause = 250 * time.Millisecond
-	// silenceBudget is how many probes of silent members this node makes in budgetPeriod. Ours: a hypervisor that
-	// pauses its guests all the time is overloaded already.
+	// silenceBudget is how many probes of silent members this node makes in budgetPeriod. Our choice: a hypervisor
+	// that pauses its guests all the time is overloaded already.
 	silenceBudget = 30
 	budgetPeriod  = time.Minute
 )
@@ -62,7 +65,7 @@ func (p *probeSeries) takeResult(now time.Time, ev FenceEnded) bool {
 	}
 	p.run, p.nextAt = 0, now.Add(probePause<<(p.count-1))
 	switch {
-	case ev.Result.OK:
+	case ev.Result.OK: // A status run succeeds only if the node is off.
 		p.last = api.CodeStatusOff
 	case slices.ContainsFunc(ev.Result.Entries, func(e DeviceResult) bool { return e.Code == api.CodeStatusOn }):
 		p.last = api.CodeStatusOn
@@ -134,7 +137,7 @@ func (ef *earlyFencer) probeSilent(s *suspect) {
 	if !s.silent || s.seenOff {
 		return
 	}
-	// While a report is acted on, its agents tell as much as a probe would.
+	// If a voter has reported the node too, the agents that run for that report tell as much as a probe would.
 	agentRuns := s.statusRun != 0 || s.offRun != 0
 	checksFollow := !s.offAt.IsZero() && s.checks < maxStatusChecks
 	if agentRuns || checksFollow {
@@ -144,9 +147,10 @@ func (ef *earlyFencer) probeSilent(s *suspect) {
 		return
 	}
 	name := ef.nodeName(s.node)
+	// If a probe needs a password, only a few members may make it, so that a wrong one cannot lock the account.
 	allowed := ef.mayProbe(s.node) && ef.budget.spend(ef.now)
 	if !allowed {
-		s.probes.count = maxProbes
+		s.probes.count = maxProbes // This ends the series, so the message appears only once.
 		ef.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices will not be queried again now; "+
 			"waiting for the token timeout", name)
 		return
@@ -163,7 +167,7 @@ func (ef *earlyFencer) silenceProbed(s *suspect, r Result) {
 	case s.probes.last == api.CodeStatusOff:
 		s.seenOff = true
 		if s.offAt.IsZero() {
-			s.offAt = s.aliveAt
+			s.offAt = s.aliveAt // The exact time is unknown, so its last sign of life stands in for it.
 			ef.reportEarly(api.EventReported, s.node, "its fence device", "off")
 		}
 	case s.probes.last == api.CodeStatusError:
@@ -177,7 +181,7 @@ func (ef *earlyFencer) silenceProbed(s *suspect, r Result) {
 	}
 }
 
-// silenceEnded notes that a member answers again. Unless its devices have said "on" meanwhile, they are proven
+// silenceEnded notes that a member answers again. Unless its devices have said "on" meanwhile, they are tested
 // again: the pause may have been a relocation to a host that they do not know.
 func (ef *earlyFencer) silenceEnded(s *suspect) {
 	if s.probes.count > 0 && s.probes.last != api.CodeStatusOn {

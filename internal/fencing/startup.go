@@ -1,3 +1,7 @@
+// This file deals with an "unseen" node: one that has been missing ever since the fence domain began. Services wait
+// for such a node as for any other that must be fenced. It has a job, which is the master's work on one such node,
+// and setting the job's success ends the wait.
+
 package fencing
 
 import (
@@ -6,16 +10,15 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// checkUnseen finds out whether a node is off that was never seen since the domain began.
-// It may be starting, or nobody has started the cluster there yet, so it is not
-// fenced: it is waited for, until it comes, is found to be off, or a person fences
-// it or confirms that it is off.
+// checkUnseen asks the fence devices whether an unseen node is off. The node may be booting, or nobody may have
+// started the cluster there yet, so it is not fenced. The job waits until the node joins or is found to be off, or
+// until a person fences it or confirms that it is off.
 func (fc *fencer) checkUnseen(j *job) {
 	if j.running {
 		return
 	}
 	switch {
-	case fc.engine.has(j.node):
+	case fc.engine.has(j.node): // The node has joined corosync.
 		j.success = &api.FenceOp{
 			Node: j.node, Name: fc.nodeName(j.node), Master: fc.self.Node, How: api.HowMember, OK: true, Start: fc.now,
 			End: fc.now, Attempts: 1, Reason: api.ReasonStartup,
@@ -31,12 +34,15 @@ func (fc *fencer) checkUnseen(j *job) {
 	}
 }
 
-// unseenChecked takes the result of a status check.
+// unseenChecked takes the result of a status check. r.OK means that the node is off. Otherwise the check is repeated
+// later, and the log says why the services are waiting.
 func (fc *fencer) unseenChecked(j *job, r Result) {
 	name := fc.nodeName(j.node)
 	wasLinked := j.wasLinked
 	j.wasLinked = r.Linked
-	var last DeviceResult // This entry decides. Methods that cannot tell may follow it.
+	// last is the answer that explains the result. If the node is off, that is the last device that said so. Otherwise
+	// it is the first device that said "on", or else the last one that was asked.
+	var last DeviceResult
 	for _, e := range r.Entries {
 		if last.Code == api.CodeStatusOn {
 			break
@@ -55,7 +61,8 @@ func (fc *fencer) unseenChecked(j *job, r Result) {
 			Method: last.Method, Device: last.Device, Agent: last.Agent, Code: last.Code,
 		}
 		return
-	case r.Linked && wasLinked: // Once is not enough: it may have been about to join.
+	// corosync has a network link to the node. After a single such check, the node may just have been about to join.
+	case r.Linked && wasLinked:
 		text = "corosync there is reachable, but does not join: does it have a different byte order, " +
 			"version or configuration?"
 	case last.Code == api.CodeStatusOn:

@@ -16,6 +16,10 @@ import (
 // A failed member is a "victim" until it is fenced or can be trusted again. Each join, leave or failure is a "change",
 // which the "master" (the member that fences) completes when no victim is left. An "order" is a request to a fence
 // device to switch a node off. In a "fence race", both sides of a split have quorum, and take turns to fence.
+//
+// A victim's daemon that is still running may offer to rejoin, and the master may "readmit" it. One that cannot rejoin
+// is "stale", and its node must be fenced. A "startup victim" is a node that is missing when a new domain forms.
+// A "proof" is the last test of a node's fence devices, and an "identity" says which machine a node runs on.
 
 // HistorySize is how many operations are remembered.
 const HistorySize = 1000
@@ -90,7 +94,8 @@ type member struct {
 	// Unresponsive says that another member has found the daemon hanging. Only kindPresent changes it, and raises
 	// state.ChangeSeq when it does.
 	Unresponsive bool `cbor:"50,keyasint,omitempty"`
-	// IdleRing is that of the member's last kindIdle, or 0.
+	// IdleRing is the last ring in which the member has said (kindIdle) that its rgmanager has exited with all
+	// services stopped, or 0.
 	IdleRing uint64 `cbor:"65,keyasint,omitempty"`
 }
 
@@ -118,7 +123,7 @@ type victim struct {
 	// RaceSettled says that all members had confirmed the newest race input when the node failed. It is true for
 	// a victim that was not a member.
 	RaceSettled bool `cbor:"9,keyasint,omitempty"`
-	// RaceWins has bit p set if the survivors win the fence race under the policy p: see decideRace.
+	// RaceWins has bit p set if the survivors win the fence race under the policy p.
 	RaceWins uint8 `cbor:"10,keyasint,omitempty"`
 	// FenceIssued says that an agent may be switching the node off. That cannot be taken back, so the node stays a
 	// victim even if it returns. The master sets it when it permits an order, and clears it only if the node is back
@@ -145,8 +150,8 @@ const (
 	departureUnknown departure = iota // Nothing is known. Unknown is not off.
 	departureOff                      // The node was fenced, and no daemon of it has spoken since.
 	departureLeft                     // The node left in order, and runs no service.
-	// departureRefused is as departureUnknown, but the node's daemon was refused and has not sent its greeting. Such a
-	// daemon may leave the group in order while services are running.
+	// departureRefused is as departureUnknown, but the node's daemon was refused for its protocol version, and has not
+	// announced itself as a new daemon. Such a daemon may leave the group in order while services are running.
 	departureRefused
 )
 
@@ -238,7 +243,8 @@ func (s *state) addVictim(v victim) {
 	s.addTransition(victimAdded, v.Node)
 }
 
-// endVictim removes a victim, because its node is off or is back with a daemon that can be trusted.
+// endVictim removes a victim, because its node is off or is back with a daemon that can be trusted (api.HowMember).
+// ring is one in which the node was off, and is not used with api.HowMember.
 func (s *state) endVictim(id cluster.NodeID, how api.FenceHow, by cluster.NodeID, at time.Time, ring uint64) {
 	s.Victims = slices.DeleteFunc(s.Victims, func(v victim) bool { return v.Node == id })
 	r := s.ensureRecord(id)
@@ -346,17 +352,18 @@ func (s *state) addFailedMembers(failed []cluster.NodeID, v cluster.View) {
 	}
 }
 
-// apply takes a command of a member of the group in the view v.
+// apply takes a command of a member of the group in the view v. The first cases are open to any daemon of the group.
+// Then come the commands of a member of the domain, and last those of a daemon outside it.
 func (s *state) apply(from cluster.Member, v cluster.View, c command) {
 	if !v.Has(from) {
 		return
 	}
 	switch self := s.member(from.Node); {
 	case c.Kind == kindNewDaemon:
-		for _, daemon := range c.Ordered {
+		for _, daemon := range c.Ordered { // The sender knows of an order against these, so they must not rejoin.
 			s.bar(daemon)
 		}
-		s.admitDaemon(from, c.SentAt)
+		s.admitDaemon(from, c.SentAt) // Its result matters only for a join.
 	case c.Kind == kindLoginTurn, c.Kind == kindLoginVerdict:
 		s.applyLogin(from, c)
 	case c.Kind == kindProof:
@@ -394,7 +401,7 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 	case kindLeave, kindLeaveBusy:
 		s.removeMember(from.Node)
 		s.ensureRecord(from.Node).Departure = departureLeft
-		if c.Kind == kindLeaveBusy {
+		if c.Kind == kindLeaveBusy { // Services may still be running on the node.
 			s.ensureRecord(from.Node).Departure = departureUnknown
 		}
 		s.ChangeSeq++
@@ -425,6 +432,7 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 		}
 	case kindMaintenance:
 		s.Maintenance.Until, s.Maintenance.By = c.MaintenanceUntil, c.MaintenanceBy
+		// At must rise, by at least a nanosecond, even if the sender's clock is behind.
 		s.Maintenance.At = later(c.stamp(), s.Maintenance.At.Add(1))
 	case kindRaceAck:
 		if c.RaceVersion <= s.RaceVersion {
@@ -476,6 +484,8 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 	x := s.victim(from.Node)
 	if x != nil {
+		// Without members, nobody would ever end the victim. The daemon then delays its own join until the last order
+		// can no longer take effect.
 		mayBeSwitchedOff := x.FenceIssued && len(s.Members) > 0
 		if mayBeSwitchedOff || x.wasReliedOn(from) {
 			return false

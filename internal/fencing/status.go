@@ -1,3 +1,15 @@
+// This file answers questions about the fence domain, the nodes whose fence daemons share one replicated state.
+//
+//   - A victim is a node that must be fenced, and the master is the member that fences.
+//   - A member is established once the services on it may rely on fencing.
+//   - A ring is one membership of corosync. Their numbers grow.
+//   - A daemon is ready if it knows the state and may act on it. After a split it may be rejoining instead, or stale,
+//     which lasts until it is restarted.
+//   - A proof is a harmless test that a node's fence devices work.
+//   - A voter is a source of reports that a guest has ended, such as z/VM. It has nothing to do with quorum.
+//   - A suspect is a member that a voter has reported, or that has missed heartbeats. It is stalled once the ring has
+//     stopped too, and proven once it is known to be off.
+
 package fencing
 
 import (
@@ -9,8 +21,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// reporter answers questions between two steps. It changes nothing, and adds no action. Core embeds it, so other
-// packages see its exported methods as those of Core.
+// reporter answers questions between two steps of the Core. It changes nothing, and adds no action. Core embeds it, so
+// other packages see its exported methods as those of Core.
 type reporter struct {
 	*link
 	prover      *prover
@@ -31,7 +43,7 @@ func (rr *reporter) Info() api.FenceDomain {
 	if !in.Joined {
 		in.Master = 0
 	}
-	if rr.change.blocked && rr.change.phase == api.PhaseFencing {
+	if rr.change.blocked && rr.change.phase == api.PhaseFencing { // The master has no quorum to fence.
 		in.Wait = api.PhaseQuorum
 	}
 	if rr.inMaintenance() {
@@ -68,7 +80,7 @@ func (rr *reporter) Nodes() []api.FenceNode {
 	return out
 }
 
-// nodeView returns one node as of a ring.
+// nodeView returns one node as of a ring, which is 0 if this daemon is not ready.
 func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	n := api.FenceNode{ID: id, Name: rr.nodeName(id), State: api.NodeUnknown, Ring: ring}
 	r := rr.findRecord(id)
@@ -85,7 +97,8 @@ func (rr *reporter) nodeView(id cluster.NodeID, ring uint64) api.FenceNode {
 	if n.State != api.NodeOff {
 		return n
 	}
-	// The state has the node as off, so it has a record, and r is not nil.
+	// The state has the node as off, so it has a record, and r is not nil. OffRing is the last ring in which it was
+	// known to be off. If it has joined in that very ring, it is back only if corosync has it now.
 	since := rr.engine.joinedRing[id]
 	cameBack := since > r.OffRing
 	if since == r.OffRing {
@@ -126,9 +139,10 @@ func (rr *reporter) Inputs() Inputs {
 	}
 }
 
-// Domain returns the nodes that are in the domain or failed in it, sorted. The next
-// daemon of this node has to know them, should no other one be left to tell. While
-// this one does not know the domain it returns nil. A refused daemon returns only its own node, if that was a member.
+// Domain returns the nodes that are in the domain or have failed in it, sorted. They are saved for the next daemon of
+// this node, in case no other one is left to tell it. Domain returns nil while this daemon does not know the domain. A
+// daemon is refused if the others use a version that it does not know. It then returns only its own node, if that was
+// a member.
 func (rr *reporter) Domain() []cluster.NodeID {
 	if rr.group.refused {
 		return rr.joiner.previousDomain // stateMachine.Refused has removed all other nodes from it.
@@ -146,7 +160,7 @@ func (rr *reporter) Domain() []cluster.NodeID {
 	return ids
 }
 
-// Stale reports whether this node was cut off from the domain: see Info.
+// Stale reports whether this daemon was cut off from the domain, and cannot be readmitted.
 func (rr *reporter) Stale() bool { return rr.group.stale }
 
 // Transfers counts how often the state was taken over from others: what Nodes
@@ -199,7 +213,8 @@ func (rr *reporter) visibleStatus() visibleStatus {
 	}
 }
 
-// addEarlyStatus adds what is known from voters to the view of a node.
+// addEarlyStatus adds to the view of a node what is known before corosync notices a failure. A suspect counts only in
+// the ring in which it became one.
 func (rr *reporter) addEarlyStatus(n *api.FenceNode) {
 	n.Watched = n.ID == rr.self.Node && rr.isWatched()
 	n.Moving = rr.relocations.moving.has(n.ID)
@@ -211,7 +226,8 @@ func (rr *reporter) addEarlyStatus(n *api.FenceNode) {
 	}
 }
 
-// Unfencing returns what this node waits for before it joins the fence domain, or "" if that is not its unfencing.
+// Unfencing returns why this node still waits to be unfenced (to have its fence devices let it in again) before it
+// joins the fence domain. It returns "" if it does not wait for that.
 func (rr *reporter) Unfencing() string {
 	needsUnfencing := rr.cfg.Unfence && rr.joiner.unfence != unfenceDone
 	if !rr.joiner.joinWanted || !needsUnfencing {
@@ -223,8 +239,8 @@ func (rr *reporter) Unfencing() string {
 	return rr.joiner.unfenceFault
 }
 
-// MayProve reports whether this node may ask devices now: nobody is to be fenced, is reported as failed, or is
-// moving.
+// MayProve reports whether this node may ask fence devices for a proof now: nobody is to be fenced, is reported as
+// failed, or is moving.
 func (rr *reporter) MayProve() bool {
 	if !rr.cfg.Prove {
 		return false
@@ -241,8 +257,8 @@ func (rr *reporter) MayProve() bool {
 // NextProof returns the node that this one is to prove next, and when. The node is 0 if there is none.
 func (rr *reporter) NextProof() (next cluster.NodeID, due time.Time) { return rr.prover.nextProof() }
 
-// ProofIsBrief reports whether the proof of a node that has just begun only repeats one that has worked. It need not
-// ask what seldom changes.
+// ProofIsBrief reports whether the proof that has just begun for a node only repeats one that has worked. Such a proof
+// need not ask what seldom changes.
 func (rr *reporter) ProofIsBrief(id cluster.NodeID) bool { return rr.prover.attempts[id].brief }
 
 // ProofInFlight reports whether a Proof of this node is on its way to all nodes.
@@ -294,7 +310,8 @@ func (rr *reporter) isWatched() bool {
 // HasVoter reports whether a voter has promised to report failures.
 func (rr *reporter) HasVoter() bool { return !rr.early.watchedUntil.IsZero() }
 
-// visibleStatus is what Info and Nodes show beside the state.
+// visibleStatus is what Info and Nodes show beside the replicated state. The Core compares it before and after each
+// step, and raises the Revision if it differs.
 type visibleStatus struct {
 	ready, blocked bool
 	watched, voter bool

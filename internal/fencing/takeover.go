@@ -1,3 +1,8 @@
+// The domain is the group of the fence daemons of all nodes. A victim is a node that has to be fenced, and the master
+// is the one member that fences. All members, including the sender, receive each command in the same order. A change
+// is the step in which they agree on the members and the master. In a fence race, both sides of a split try to fence
+// each other, and take turns.
+
 package fencing
 
 import (
@@ -37,7 +42,8 @@ const (
 	missedLimit   = 5
 )
 
-// advance sends kindPresent if it is due. An unresponsive member also sends it to end its mark.
+// advance sends kindPresent if it is due, and if the previous one has come back (sent.present). An unresponsive member
+// also sends it to end its mark.
 func (rc *rollCall) advance() {
 	mine := rc.localMember()
 	if mine == nil || !rc.isNeeded(mine) {
@@ -64,7 +70,8 @@ func (rc *rollCall) isNeeded(mine *member) bool {
 	return len(rc.state.Victims) > 0 || mine.Unresponsive
 }
 
-// detectStall notes that this node's kindPresent has not come back by the time of the next one.
+// detectStall notes that this node's kindPresent has not come back by the time of the next one. The ring is standing
+// still then, so a daemon that is restarting gets more time before its node is fenced.
 func (rc *rollCall) detectStall() {
 	overdue := !rc.nextAt.IsZero() && rc.now.After(rc.nextAt)
 	if rc.sent.present && overdue {
@@ -91,7 +98,8 @@ func (rc *rollCall) findUnresponsive(mine *member) cluster.Member {
 	return cluster.Member{}
 }
 
-// received takes each command of the group.
+// received takes each command of the group. Any command shows that its sender is alive. The return of this node's own
+// kindPresent counts as one miss for every other member.
 func (rc *rollCall) received(from cluster.Member, cmd command) {
 	delete(rc.missed, from)
 	if from != rc.self || cmd.Kind != kindPresent {
@@ -105,8 +113,9 @@ func (rc *rollCall) received(from cluster.Member, cmd command) {
 	}
 }
 
-// applyPresent marks the member that the command names. The sender's own mark ends when that interrupts no master:
-// there is no victim, or the sender is needed in the place of another member.
+// applyPresent applies a kindPresent to the shared state. self is the member that has sent it, which need not be this
+// node. It marks the member that the command names, unless that daemon has been restarted since. The sender's own mark
+// ends when that interrupts no master: there is no victim, or the sender is needed in the place of another member.
 func (s *state) applyPresent(self *member, c command) {
 	changed := false
 	other := s.member(c.Unresponsive.Node)

@@ -1,3 +1,10 @@
+// This file has the messages that the fence daemons (fenced) send each other, and their encoding. All daemons apply
+// these commands in the same order, so they hold the same state.
+//
+// The "domain" is the set of nodes that are fenced when they fail, and each join, leave or failure is a "change" of
+// it. A "victim" is a node that must be fenced, and the "master" is the one daemon that does so. An "order" is a
+// request to a fence device to switch a node off. In a "fence race", both sides of a split try to fence each other.
+
 package fencing
 
 import (
@@ -24,7 +31,7 @@ var (
 // group use the newest one that all of them know: what is decided must be the same
 // everywhere. CONTRIBUTING.md says when there is a new one.
 const (
-	// version is the newest, and that of this release. Version 5 has the cluster time; 4 is that of 0.3.0.
+	// version is the newest, and that of this release. It adds the cluster time to version 4 of release 0.3.0.
 	version = 5
 	// oldest is the oldest that this release works with.
 	oldest = 4
@@ -61,14 +68,16 @@ const (
 	kindClock                            // Only the stamp, which keeps the clocks together. It is new in version 5.
 )
 
-// command is a message: uint8 version @0, then CBOR. The sender sets only the fields of its kind.
+// command is a message. It is sent as one byte with the version, followed by CBOR. The sender sets only the fields of
+// its kind. A field with the tag since is left out in older versions.
 type command struct {
 	// version is the protocol version of the message. The encoder takes 0 for the newest.
 	version uint8 `cbor:"-"`
 	Kind    kind  `cbor:"1,keyasint,omitempty"`
 	// SentAt is the sender's time of day. It is for the history.
 	SentAt time.Time `cbor:"2,keyasint,omitzero"`
-	// Stamp is the sender's cluster time, in Unix nanoseconds. Decisions use stamp.
+	// Stamp is the sender's cluster time, in Unix nanoseconds. That clock does not jump with the time of day. Read it
+	// with the method stamp.
 	Stamp int64 `cbor:"95,keyasint,omitempty" since:"5"`
 
 	// StartupVictims are the nodes that kindJoin makes victims if the domain is new.
@@ -81,7 +90,8 @@ type command struct {
 
 	// Node is the victim of kindVictimDone, kindOverride, kindFenceIssued, kindReadmit and kindExternal.
 	Node cluster.NodeID `cbor:"5,keyasint,omitempty"`
-	// FailureID is the victim.FailureID that the first four of these, and kindOfferRejoin, refer to.
+	// FailureID tells this failure of the victim from earlier ones. It is set in kindVictimDone, kindOverride,
+	// kindFenceIssued, kindReadmit and kindOfferRejoin.
 	FailureID uint64 `cbor:"6,keyasint,omitempty"`
 	// ExternalRing is the ring in which the fence_node of kindExternal began.
 	ExternalRing uint64 `cbor:"7,keyasint,omitempty"`
@@ -89,7 +99,7 @@ type command struct {
 	How api.FenceHow `cbor:"8,keyasint,omitempty"`
 	// Op is the history entry of kindVictimDone and kindAttemptFailed.
 	Op api.FenceOp `cbor:"9,keyasint,omitempty"`
-	// Issued is the value that kindFenceIssued gives to victim.FenceIssued.
+	// Issued says in kindFenceIssued that an agent may be switching the victim off. false takes that back.
 	Issued bool `cbor:"10,keyasint,omitempty"`
 
 	// Weight is the weight of the sender's services, in kindRaceInput.
@@ -148,9 +158,10 @@ type namedNode struct {
 const (
 	maxText  = 255   // bytes of a name or detail; node names have at most 254
 	maxNodes = 4096  // nodes in a message; corosync has no more than a hundred or so
-	maxOps   = 10000 // operations in a snapshot, for future versions
+	maxOps   = 10000 // elements of any other list, such as the history; it leaves room for future versions
 )
 
+// wireCodec returns the codec, with the limits that each decoded command and snapshot must keep.
 var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
 		codec.Range(kindNewDaemon, kindClock), codec.MaxLen[Identities](maxProofs),
@@ -168,7 +179,7 @@ func encode(v uint8, value any) []byte {
 
 func (c command) encode() []byte { return encode(c.version, c) }
 
-// encode returns the snapshot: uint8 version @0, then CBOR.
+// encode returns the snapshot: one byte with the version, followed by CBOR.
 func (s *state) encode() []byte { return encode(s.version, s) }
 
 // decode reads the result of encode into what pointer points to, and returns its version. Errors wrap ErrVersion or

@@ -46,7 +46,7 @@ func ParseAction(word string) (string, error) {
 	return "", usagef("Failed: Unrecognised action '%s'", abbreviate(word))
 }
 
-// NeedsPlug reports whether an action is about one guest.
+// NeedsPlug reports whether an action needs the option "plug", which names the guest that it is about.
 func NeedsPlug(action string) bool {
 	switch action {
 	case On, Off, Reboot, Status, ValidateAll:

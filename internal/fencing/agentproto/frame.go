@@ -16,7 +16,8 @@ import (
 // URL is the vendor's address in the metadata of our agents.
 const URL = "https://github.com/haobox/haobox"
 
-// PasswordScriptLimit bounds password_script at the first attempt. Our choice.
+// PasswordScriptLimit bounds password_script. Our choice. fenced multiplies it, through the option [LimitFactor], for
+// a device that was too slow before.
 const PasswordScriptLimit = 10 * time.Second
 
 // LogOptions are the options that [Frame] reads for the [Log].
@@ -39,8 +40,8 @@ var HelpOptions = []Option{
 		Summary: "Print this help and exit"},
 }
 
-// Frame is the part of a run that is the same in all agents. Its options include action, [LogOptions] and
-// [HelpOptions].
+// Frame is the part of a run that is the same in all fence agents. The options of its Description must include action,
+// [LogOptions] and [HelpOptions].
 type Frame struct {
 	Description
 	// Version is what the action version prints.
@@ -133,9 +134,10 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 	switch {
 	case script != "":
 		if action == ValidateAll {
-			return "", nil // nothing is run to validate
+			return "", nil
 		}
-		// The Runner of a daemon in a sandbox would mix standard error into the password.
+		// The script's standard error is discarded, because the Runner of a daemon in a sandbox would mix it into the
+		// password. Head keeps only the beginning of the output.
 		out := platform.Head{Limit: 64 << 10}
 		res, err := env.Runner.Run(ctx, platform.Cmd{
 			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out,
@@ -173,15 +175,15 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 	return "", usagef("Failed: You have to set login password; the password script or file gave an empty one")
 }
 
-// HostPort splits an address that may carry a port of its own: HOST,
-// HOST:PORT, [V6]:PORT, [V6] or V6. The host comes back ready to be joined
-// with a port.
+// HostPort splits an address of the form HOST, HOST:PORT, [V6]:PORT, [V6] or V6 into host and port. port is the
+// default for an address without one. An IPv6 host is returned in brackets, ready to be joined with a port.
 func HostPort(addr, port string) (string, string, error) {
 	host := addr
-	if _, err := netip.ParseAddr(addr); err != nil {
-		if h, p, ok := strings.Cut(addr, ":"); ok && !strings.HasPrefix(addr, "[") {
+	if _, err := netip.ParseAddr(addr); err != nil { // The colons of a bare IPv6 address must not be split.
+		bracketed := strings.HasPrefix(addr, "[")
+		if h, p, ok := strings.Cut(addr, ":"); ok && !bracketed {
 			host, port = h, p
-		} else if h, p, ok := strings.Cut(addr, "]"); ok && strings.HasPrefix(addr, "[") {
+		} else if h, p, ok := strings.Cut(addr, "]"); ok && bracketed {
 			host = h[1:]
 			if p != "" {
 				port = strings.TrimPrefix(p, ":")

@@ -65,7 +65,7 @@ func FromCommandLine(options []Option, line *CommandLine) (*Values, error) {
 	v := &Values{options: options, set: map[string]string{}}
 	verbose := 0
 	for _, s := range line.Settings {
-		o, value := find(options, s.Name), s.Value
+		o, value := find(options, s.Name), s.Value // The flags were made from options, so o is not nil.
 		if !o.TakesValue() {
 			value = "1"
 		}
@@ -99,11 +99,11 @@ func namesOtherAction(operand string, v *Values) bool {
 	if err != nil {
 		return false
 	}
-	given, _ := ParseAction(v.Text("action"))
+	given, _ := ParseAction(v.Text("action")) // An invalid action is "", which differs from every operand.
 	return meant != given
 }
 
-// silentlyIgnored reports whether a key is one that callers send and an agent does not need.
+// silentlyIgnored reports whether a key is one that fenced or Pacemaker sends, and an agent does not need.
 func silentlyIgnored(key string) bool {
 	switch key {
 	case "agent", "name", "nodename", "node", "fail_time", "stonith_timeout", "priority", "provides":
@@ -112,9 +112,9 @@ func silentlyIgnored(key string) bool {
 	return strings.HasPrefix(key, "pcmk_") || strings.HasPrefix(key, "crm_")
 }
 
-// FromStdin reads key=value lines to the end of r. If r falls silent for
-// InputIdle without ending, what has come counts, but only if it says what to
-// do: the rest could have been an action other than the default.
+// FromStdin reads key=value lines to the end of r. If r falls silent for InputIdle without ending, the lines so far
+// are used, but only if they name an action. Otherwise the missing rest could have named another one than the default,
+// which is a reboot.
 func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, error) {
 	type chunk struct {
 		data []byte
@@ -163,14 +163,13 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 			return v, err
 		}
 	}
-	return FromText(options, text) // too long
+	return FromText(options, text) // The text exceeds maxInput, so FromText returns the error for that.
 }
 
-// FromText reads key=value lines. Blank lines, lines that start with # and
-// lines without = are skipped; blanks around key and value do not count;
-// one pair of enclosing double quotes is dropped; keys fold case and take -
-// for _. A key that looks like a misspelt "action" is an error: falling
-// through to the default, a reboot, would be the worst reading of a slip.
+// FromText reads key=value lines. It skips blank lines, lines that start with #, and lines without =. It drops the
+// blanks around the key and the value, and one pair of double quotes around the value. In keys, case does not matter,
+// and - is the same as _. A key that looks like a misspelt "action" is an error, because ignoring it would turn a typo
+// into the default action, which is a reboot.
 func FromText(options []Option, text []byte) (*Values, error) {
 	if len(text) > maxInput {
 		return nil, usagef("Parse error: more than %d bytes on standard input", maxInput)
@@ -224,9 +223,8 @@ func (v *Values) readLine(n int, line string) error {
 	return v.put(o, value, onStdin)
 }
 
-// misspeltAction reports whether an unknown key, or the words of a line
-// without =, is within two slips of "action" or "option", or has one of them
-// as its first word.
+// misspeltAction reports whether an unknown key, or a line without =, may be meant as "action" or its old name
+// "option". That is so if its letters are within two typos of one of them, or if its first word begins with one.
 func misspeltAction(key string) bool {
 	letters := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' {
@@ -244,13 +242,13 @@ func misspeltAction(key string) bool {
 }
 
 // editDistance counts the insertions, deletions, changes and swaps of
-// neighbours that turn a into b (optimal string alignment). Long texts are
-// cut: they are far from any option.
+// neighbours that turn a into b (optimal string alignment). For a long a it simply returns its length, because such a
+// text is far from the name of any option.
 func editDistance(a, b string) int {
 	if len(a) > 32 {
 		return len(a)
 	}
-	d := make([][]int, len(a)+1)
+	d := make([][]int, len(a)+1) // d[i][j] is the distance between a[:i] and b[:j].
 	for i := range d {
 		d[i] = make([]int, len(b)+1)
 		d[i][0] = i
@@ -306,7 +304,7 @@ func (v *Values) put(o *Option, value string, strict bool) error {
 			value = "1"
 		case ok:
 			value = "0"
-		case strict && o.Arg != "":
+		case strict && o.Arg != "": // Only a boolean with an Arg takes a value on the command line.
 			return usagef("Failed: %s must be true or false, not '%s'", o.Name, abbreviate(value))
 		default:
 			v.Notes = append(v.Notes,

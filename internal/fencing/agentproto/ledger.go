@@ -28,10 +28,10 @@ const (
 	DeferOn = "defer_on"
 	// OpenOff is the option by which fenced says for how many seconds the "off" of another node may still be executed.
 	OpenOff = "open_off"
-	// HoldLimit bounds the wait for open requests, to which other agents may keep adding. Ours: it is longer than an
-	// exchange of 60 s and api.RequestLifetime together.
+	// HoldLimit bounds the wait for open requests, to which other agents may keep adding. Our choice: it is longer
+	// than an exchange of 60 s and api.RequestLifetime together.
 	HoldLimit = 2 * time.Minute
-	// holdPoll is how often an agent looks whether the open requests have ended. Ours.
+	// holdPoll is how often an agent looks whether the open requests have ended. Our choice.
 	holdPoll = 250 * time.Millisecond
 	// ledgerDir has a symbolic link for each open request. Its target is a linkTarget in JSON.
 	ledgerDir = "/run/haobox/fence-requests"
@@ -46,7 +46,7 @@ type Ledger struct {
 	Now func() time.Time
 	// files is shared with the other agents. It is nil if there are none.
 	files platform.FS
-	// foreignUntil is the end of the option OpenOff.
+	// foreignUntil is until when an "off" from another node may still be executed, according to the option OpenOff.
 	foreignUntil time.Time
 
 	mu sync.Mutex
@@ -61,7 +61,8 @@ type openRequest struct {
 	until     time.Time
 }
 
-// linkTarget says when a request was recorded, and for how long it counts from then.
+// linkTarget says when a request was recorded, and for how long it counts from then. Stamp is the uptime, which a
+// change of the time of day does not affect.
 type linkTarget struct {
 	Stamp    uptime.Stamp  `json:"stamp"`
 	Time     time.Time     `json:"time"`
@@ -73,12 +74,13 @@ func NewLedger(env platform.Env, v *Values) *Ledger {
 	return &Ledger{Now: env.Clock.Now, files: env.FS, foreignUntil: env.Clock.Now().Add(v.Duration(OpenOff))}
 }
 
-// requestKey has no address, because several addresses and several devices can reach one guest.
+// requestKey returns the prefix of the links for an action on a guest. It leaves out the address of the hypervisor,
+// because several addresses and several devices can reach one guest.
 func requestKey(action, guest string) string { return action + "," + url.QueryEscape(guest) + "," }
 
 // Begin records a request before it is sent. action is Off or On, and limit is how long the agent will wait for the
-// answer. Call end after that, with open if the fate of the request is unknown. It then counts for
-// api.RequestLifetime, as does that of an agent that is killed.
+// answer. Call end after that wait, with true if the fate of the request is unknown. Such a request stays open for
+// api.RequestLifetime more. If the agent is killed and never calls end, it stays open for that long after limit.
 func (l *Ledger) Begin(action, guest string, limit time.Duration) (end func(open bool)) {
 	r := &openRequest{key: requestKey(action, guest)}
 	if l.files != nil {
@@ -94,8 +96,8 @@ func (l *Ledger) Begin(action, guest string, limit time.Duration) (end func(open
 	}
 }
 
-// record says for how long a request counts from now on. A fencing goes on even if that cannot be written, as
-// without root, and a link that cannot be removed expires.
+// record says for how long a request counts from now on, and ends it with 0. It ignores the errors of the file system:
+// fencing must go on even if nothing can be written, as for a user who is not root, and a link that stays expires.
 func (l *Ledger) record(r *openRequest, lifetime time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +111,7 @@ func (l *Ledger) record(r *openRequest, lifetime time.Duration) {
 		return
 	case lifetime == 0:
 		_ = l.files.Remove(r.link)
-	default: // Another agent must never find the link missing.
+	default: // The link is replaced by a rename, so that another agent never finds it missing.
 		_ = l.files.MkdirAll(ledgerDir, 0o755)
 		target, _ := json.Marshal(linkTarget{uptime.Now(l.files), l.Now(), lifetime}) // These types cannot fail.
 		_ = l.files.Symlink(string(target), r.link+".new")
@@ -142,7 +144,8 @@ func (l *Ledger) Remaining(action, guest string) (longest time.Duration) {
 	return longest
 }
 
-// readLink returns for how long the request of a link still counts. It removes one that has expired.
+// readLink returns for how long the request of a link still counts. It removes a link that has expired, and the result
+// is then 0 or less.
 func (l *Ledger) readLink(link string, now time.Time) time.Duration {
 	text, err := l.files.Readlink(link)
 	if err != nil { // Its request has just ended.

@@ -21,7 +21,7 @@ const (
 )
 
 // SingleLogin is the option by which fenced has an agent send only one request until the device has accepted the
-// password.
+// password. So a wrong password uses up only one of the tries that the device allows.
 const SingleLogin = "single_login"
 
 // CallerOptions are the options that only fenced sets.
@@ -30,7 +30,7 @@ var CallerOptions = []Option{
 	{Name: DeferOn, Kind: Boolean, Internal: true}, {Name: OpenOff, Kind: Seconds, Internal: true},
 }
 
-// Limit returns the value of an option in Seconds that bounds a wait for the device.
+// Limit returns the value of an option of the kind Seconds that bounds a wait for the device, times the LimitFactor.
 func (v *Values) Limit(name string) time.Duration { return v.scale(v.Duration(name)) }
 
 func (v *Values) scale(d time.Duration) time.Duration {

@@ -1,3 +1,6 @@
+// This file prints a fence agent's description of itself: the XML of the action "metadata", and the text of --help.
+// Both follow the format of the Python agents in the package fence-agents.
+
 package agentproto
 
 import (
@@ -20,11 +23,11 @@ type Description struct {
 func (o *Option) getoptText() string {
 	var names []string
 	if o.Short != "" {
-		names = append(names, "-"+o.Short[:1])
+		names = append(names, "-"+o.Short[:1]) // Short may hold several letters, of which the first is shown.
 	}
 	if o.Long != "" {
 		long := "--" + o.Long
-		if o.TakesValue() && !o.Bare {
+		if o.TakesValue() && !o.Bare { // The Python agents show a Bare option without its value.
 			long += "=[" + o.Arg + "]"
 		}
 		names = append(names, long)
@@ -68,6 +71,7 @@ func (d *Description) XML(manpage bool) string {
 		if o.Internal {
 			continue
 		}
+		// Each old name is a parameter of its own. The attribute obsoletes has room for only one of them.
 		for _, old := range o.Deprecated {
 			o.parameter(&b, esc, old, ` deprecated="1"`)
 		}
@@ -80,7 +84,7 @@ func (d *Description) XML(manpage bool) string {
 	b.WriteString("</parameters>\n<actions>\n")
 	for _, a := range actions {
 		attr := ""
-		if a == On {
+		if a == On { // This says that the device needs no unfencing when a node starts.
 			attr = ` automatic="0"`
 		}
 		fmt.Fprintf(&b, "\t<action name=\"%s\"%s/>\n", a, attr)
@@ -113,8 +117,7 @@ func (o *Option) parameter(b *strings.Builder, esc *strings.Replacer, name, attr
 	fmt.Fprintf(b, "\t\t<shortdesc lang=\"en\">%s</shortdesc>\n\t</parameter>\n", esc.Replace(o.Summary))
 }
 
-// Columns of the usage text: options start after three blanks, texts at
-// usageText, lines end before usageWidth.
+// In the usage text, the description of an option starts in column usageText, and is wrapped at usageWidth.
 const (
 	usageText  = 34
 	usageWidth = 80
@@ -139,25 +142,29 @@ func (d *Description) Usage() string {
 		if o.Default != "" {
 			text += " (default " + o.Default + ")"
 		}
-		head := "   " + o.getoptText()
-		column := len(head)
-		b.WriteString(head)
-		for i, word := range strings.Fields(text) {
-			switch {
-			case i == 0 && column < usageText:
-				b.WriteString(strings.Repeat(" ", usageText-column))
-				column = usageText
-			case i == 0 || column+1+len(word) > usageWidth:
-				b.WriteString("\n" + strings.Repeat(" ", usageText))
-				column = usageText
-			default:
-				b.WriteByte(' ')
-				column++
-			}
-			b.WriteString(word)
-			column += len(word)
-		}
-		b.WriteByte('\n')
+		writeUsageEntry(&b, "   "+o.getoptText(), text)
 	}
 	return b.String()
+}
+
+// writeUsageEntry writes head, and the wrapped text beside it. If head is too long, the text begins on the next line.
+func writeUsageEntry(b *strings.Builder, head, text string) {
+	column := len(head)
+	b.WriteString(head)
+	for i, word := range strings.Fields(text) {
+		switch {
+		case i == 0 && column < usageText:
+			b.WriteString(strings.Repeat(" ", usageText-column))
+			column = usageText
+		case i == 0 || column+1+len(word) > usageWidth:
+			b.WriteString("\n" + strings.Repeat(" ", usageText))
+			column = usageText
+		default:
+			b.WriteByte(' ')
+			column++
+		}
+		b.WriteString(word)
+		column += len(word)
+	}
+	b.WriteByte('\n')
 }

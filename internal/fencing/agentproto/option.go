@@ -48,8 +48,8 @@ type Option struct {
 	// A Boolean with an Arg takes a value on the command line as well.
 	Arg  string
 	Kind Kind
-	// Bare leaves the value out of the usage text and the metadata, where
-	// the Python agents do.
+	// Bare shows the option as "--name" instead of "--name=[Arg]", although it takes a value. It is for the options
+	// that the Python agents show in that way.
 	Bare bool
 	// Choices are the values of a Select.
 	Choices []string
@@ -64,16 +64,16 @@ type Option struct {
 	Internal bool
 	// Summary is one sentence without a final stop.
 	Summary string
-	// Redirect, if set, gives the name of the option that is really meant
-	// when this one was spelled so on the command line.
+	// Redirect, if set, resolves a spelling that two options share on the command line. It returns the Name of the one
+	// that is meant. For example, the z/VM agents take "-u 44444" as the port, and "-u MAINT" as the user.
 	Redirect func(spelling, value string) string
 }
 
 // TakesValue reports whether the option needs a value on the command line.
 func (o *Option) TakesValue() bool { return o.Kind != Boolean || o.Arg != "" }
 
-// has reports whether key, in any case and with - for _, is one of the
-// option's names on standard input.
+// has reports whether key is one of the option's names on standard input, where its long name is accepted too. The
+// caller has folded key with foldKey.
 func (o *Option) has(key string) bool {
 	if o.Long != "" && foldKey(o.Long) == key {
 		return true
@@ -81,10 +81,10 @@ func (o *Option) has(key string) bool {
 	return o.Name == key || slices.Contains(o.Aliases, key) || slices.Contains(o.Deprecated, key)
 }
 
-// foldKey folds a key: lower case, and "-" equals "_".
+// foldKey returns the normal form of a key: in lower case, and with "_" for "-".
 func foldKey(key string) string { return strings.ReplaceAll(strings.ToLower(key), "-", "_") }
 
-// find returns the option with the folded key.
+// find returns the option with the folded key, or nil.
 func find(options []Option, key string) *Option {
 	for i := range options {
 		if options[i].has(key) {
@@ -134,7 +134,7 @@ func (v *Values) Int(name string) int {
 	return n
 }
 
-// Duration returns the value of an option in Seconds.
+// Duration returns the value of an option in Seconds. Text that is not such a number was refused when it was read.
 func (v *Values) Duration(name string) time.Duration {
 	d, _ := ParseSeconds(v.Text(name))
 	return d
@@ -158,8 +158,7 @@ func ParseBool(s string) (value, ok bool) {
 	return false, false
 }
 
-// maxSeconds bounds every option in seconds: a day. More is a slip of the
-// finger, and a duration must not overflow.
+// maxSeconds limits every option in seconds to a day. A larger value is a typing error, and could overflow a duration.
 const maxSeconds = 86400
 
 // ParseSeconds reads a number of seconds from 0 to 86400, with or without a

@@ -1,3 +1,11 @@
+// This file connects the core, the state machine that decides on fencing, to the World, which is all that surrounds
+// the daemon. Step feeds the core an event, and carries out the actions that it returns.
+//
+// The engine is corosync. The fence domain is the set of nodes that are fenced when they fail, and a victim is a node
+// that has yet to be fenced. An attempt is one run through a victim's fence agents, each of which needs a permit from
+// the core before it switches the node off. A proof tests in advance that fencing would work. World.Ask answers a
+// yes-or-no question with n > 0 for yes.
+
 package fenced
 
 import (
@@ -16,7 +24,8 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 )
 
-// Daemon is the fence daemon of a node. It is for one goroutine.
+// Daemon is the fence daemon of a node. It is not safe for concurrent use: its methods and the callbacks of its World
+// must run one at a time.
 type Daemon struct {
 	world  World
 	adjust func(fencing.Config) fencing.Config
@@ -45,7 +54,8 @@ type Daemon struct {
 	shutdown shutdownState
 	proving  proofState
 	// patience is what fencing and proofs have learned about slow devices.
-	patience    method.Patience
+	patience method.Patience
+	// restriction limits some nodes to one fence method during a drill.
 	restriction restriction
 }
 
@@ -58,14 +68,14 @@ type attempt struct {
 	permit func(granted bool)
 }
 
-// New makes a daemon for Start. adjust changes what the configuration says; nil
-// leaves it.
+// New returns a daemon that has yet to be started. adjust may change the settings that are read from cluster.conf, or
+// is nil.
 func New(w World, adjust func(fencing.Config) fencing.Config) *Daemon {
 	return &Daemon{world: w, adjust: adjust, patience: method.Patience{}}
 }
 
-// Start joins the group of fence daemons, but not yet the fence domain. before is
-// what the last daemon of this node saved, since the engine started.
+// Start joins the group of fence daemons, but not yet the fence domain. before has the members of the domain as the
+// previous daemon of this node saved them. It is empty if there was none since the engine started.
 func (d *Daemon) Start(before []cluster.NodeID) error {
 	e := d.world.Engine()
 	d.self = e.Local()
@@ -117,7 +127,7 @@ func (d *Daemon) engineEvent(ev cluster.Event) {
 		d.logView(v)
 	}
 	switch ev.(type) {
-	case cluster.View, cluster.Message: // It may make a victim.
+	case cluster.View, cluster.Message: // It may make a victim, whose fencing a running fence_check delays.
 		d.pollCheck()
 	}
 	d.Step(fencing.Cluster{Event: ev})
@@ -132,7 +142,7 @@ func (d *Daemon) engineEvent(ev cluster.Event) {
 	}
 }
 
-// logView writes the lines of the original for a change of the group.
+// logView logs a change of the group in the format of RHEL 6's fenced.
 func (d *Daemon) logView(v cluster.View) {
 	changes := func(list []cluster.Change) (out []byte) {
 		for _, c := range list {
@@ -171,11 +181,13 @@ func (d *Daemon) Ack(name string) bool {
 	return false
 }
 
-// Vote takes what a hypervisor or another voter says about a node.
+// Vote takes a report about a node from a hypervisor or another source. Despite its name, that is not a vote of
+// quorum. The core acts on a report of a failure only if the cluster keeps quorum without the node, so such a report
+// is first given the number of votes that the cluster can spare.
 func (d *Daemon) Vote(v fencing.Vote) {
 	d.noteGuest(v)
 	switch v.Verb {
-	case api.VoteWatch, api.VoteMoving, api.VoteArrived:
+	case api.VoteWatch, api.VoteMoving, api.VoteArrived: // These report no failure.
 		d.Step(v)
 		return
 	}
@@ -266,13 +278,15 @@ func (d *Daemon) scheduleTick() {
 		return
 	}
 	d.world.After(max(at.Sub(d.world.Now()), 0), func() {
-		if at.Equal(d.tickAt) {
+		if at.Equal(d.tickAt) { // A timer cannot be canceled, so one that was superseded does nothing.
 			d.tickAt = time.Time{}
 			d.Step(fencing.Tick{})
 		}
 	})
 }
 
+// carryOut performs one action of the core. The world sees all actions but Send and Log, and itself performs those
+// that have no case here.
 func (d *Daemon) carryOut(a fencing.Action) {
 	switch a := a.(type) {
 	case fencing.Send:
@@ -306,7 +320,7 @@ func (d *Daemon) carryOut(a fencing.Action) {
 	}
 }
 
-// beginAttempt begins an attempt. The configuration is looked at again for each.
+// beginAttempt starts the agents of an attempt, with the newest configuration. It does not wait for them.
 func (d *Daemon) beginAttempt(a fencing.Fence) {
 	conf := d.world.Conf()
 	opt := method.Options{
@@ -316,7 +330,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	run, actions, err := method.Attempt(d.world.Now(), conf, a, opt)
 	if err != nil {
 		d.log(slog.LevelError, "%v", err)
-		d.Step(fencing.FenceEnded{Run: a.Run})
+		d.Step(fencing.FenceEnded{Run: a.Run}) // An empty Result is a failure.
 		return
 	}
 	at := &attempt{Fence: a, conf: conf}
@@ -327,7 +341,7 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 			d.endAttempt(at, r, hasResult) // Services need not wait until the node is on again.
 		}
 		if !a.StatusOnly {
-			d.proving.heldUntil = d.world.Now().Add(proofHoldOff)
+			d.proving.heldUntil = d.world.Now().Add(proofHoldOff) // Many devices take one login at a time.
 		}
 		return d.runAgent(at, agent, ended)
 	}
@@ -386,7 +400,8 @@ func (d *Daemon) endAttempt(at *attempt, r fencing.Result, canceled bool) {
 func (d *Daemon) unfence() {
 	run, actions, err := method.New(d.world.Now(), method.ModeUnfence, d.world.Conf(), d.self.Name, method.Options{})
 	if err != nil {
-		d.Step(fencing.Unfenced{}) // It counts as a failure. But method.New has errors only with ModeFence.
+		// This cannot happen, because method.New fails only with ModeFence. The empty event would count as a failure.
+		d.Step(fencing.Unfenced{})
 		return
 	}
 	run.Go(d.world.Now, actions, d.world.Run, func(done method.Done) {

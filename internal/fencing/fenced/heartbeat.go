@@ -1,3 +1,6 @@
+// This file lets fenced notice a silent member before corosync's token timeout. corosync counts the heartbeats that it
+// receives from each node, and fenced polls these counters.
+
 package fenced
 
 import "time"
@@ -5,11 +8,11 @@ import "time"
 const (
 	// HeartbeatPoll is how often the heartbeats of the other members are counted. It is corosyncconf.PingInterval.
 	HeartbeatPoll = 200 * time.Millisecond
-	// SlowHeartbeatPoll takes its place while a voter reports failures, so that a cluster at rest wakes up less
-	// often. Silence is then only the fallback for a lost event. Ours.
+	// SlowHeartbeatPoll takes its place while a hypervisor reports failures, so that a cluster at rest wakes up less
+	// often. Silence is then only the fallback for a lost report. The value is our choice.
 	SlowHeartbeatPoll = time.Second
-	// SilenceRepeat is how often a silence is reported while it lasts. The core drops a report that comes during a
-	// change of the ring. Ours.
+	// SilenceRepeat is how often a silence is reported while it lasts. One report is not enough, because
+	// fencing.Core drops it during a change of the membership. The value is our choice.
 	SilenceRepeat = time.Second
 )
 
@@ -40,7 +43,7 @@ func (s *SilenceDetector) Observe(count uint64) (silentReadings int) {
 		s.gaps = [2]int{s.gaps[1], s.readings}
 		if s.changes < changesToLearn {
 			s.changes++
-			s.gaps[0] = s.readings
+			s.gaps[0] = s.readings // The earlier distances were not whole gaps, so they must not count.
 		}
 		s.count, s.readings = count, 0
 	}

@@ -9,13 +9,16 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 )
 
-// An order is a request to a fence device to switch a node off. An order against a victim needs a permit of the core,
-// which checks once more that the node must be fenced. This file passes the agents' questions to the core, and its
-// answers back.
+// An order is a request to a fence device to switch a node off. An order against a victim (a node that is to be
+// fenced) needs a permit from the core, the state machine in package fencing, which checks once more that the node
+// must be fenced. This file passes the agents' questions to the core, and its answers back.
 
 // runAgent runs an agent of an attempt. One that may send an order needs the core's permit. Our agents for
 // hypervisors get a ticket, and ask when they have reached their device. For all others, the run itself is the order.
-// An early attempt has no permits, because the ring stands still.
+// If the core refuses such a run, it cancels the whole attempt, so ended is never called.
+//
+// An early attempt follows a hypervisor's report that a node has failed, before corosync has noticed. It has no
+// permits, because corosync delivers no messages during that time.
 func (d *Daemon) runAgent(at *attempt, agent method.Start, ended func(method.Ended)) (kill func()) {
 	if !agent.SwitchesOff || at.Early {
 		return d.world.Run(agent, ended)
@@ -24,7 +27,7 @@ func (d *Daemon) runAgent(at *attempt, agent method.Start, ended func(method.End
 		agent.Ticket = d.ticket(at)
 		return d.world.Run(agent, ended)
 	}
-	killAgent := func() {}
+	killAgent := func() {} // There is nothing to kill until the permit has come.
 	d.awaitPermit(at, beforeAgent, func(granted bool) {
 		if granted {
 			killAgent = d.world.Run(agent, ended)
@@ -33,10 +36,11 @@ func (d *Daemon) runAgent(at *attempt, agent method.Start, ended func(method.End
 	return func() { killAgent() }
 }
 
-// ticket names an attempt of this very daemon.
+// ticket names an attempt. It includes this run of the daemon, so that the agent of an earlier run gets no permit.
 func (d *Daemon) ticket(at *attempt) string { return fmt.Sprint(d.Self().Instance, "-", at.Run) }
 
-// AskPermit takes the question of an agent whether it may send an order now. There is one answer.
+// AskPermit takes the question of an agent whether it may send an order now. It calls answer exactly once, now or
+// later. An attempt that has already ended gets no permit.
 func (d *Daemon) AskPermit(ticket string, answer func(granted bool)) {
 	i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return d.ticket(at) == ticket })
 	if i < 0 {
@@ -54,12 +58,12 @@ const (
 
 // awaitPermit asks the core for a permit, and has answer called with the decision.
 func (d *Daemon) awaitPermit(at *attempt, reached bool, answer func(granted bool)) {
-	at.answerPermit(false) // The agent that has asked before has ended.
+	at.answerPermit(false) // If a question is still open, it is from an earlier agent, which has ended.
 	at.permit = answer
 	d.Step(fencing.OrderDue{Run: at.Run, Reached: reached})
 }
 
-// grantPermit carries out a Permit.
+// grantPermit passes the core's decision, which may be to withhold the permit, to the agent that waits for it.
 func (d *Daemon) grantPermit(a fencing.Permit) {
 	if i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return at.Run == a.Run }); i >= 0 {
 		d.attempts[i].answerPermit(!a.Withheld)

@@ -1,3 +1,10 @@
+// This file polls for three facts that the core, the state machine that decides on fencing, cannot learn by itself.
+// Two of them decide which side of a split fences first (a fence race): the weight of this node's services, which
+// rgmanager knows, and the master of the quorum disk, which qdiskd knows. The third is whether the command fence_check
+// is running, which delays a fencing.
+//
+// One round runs at a time. It begins in poll and ends in askDisk. All callbacks run on the daemon's goroutine.
+
 package fenced
 
 import (
@@ -8,13 +15,10 @@ import (
 )
 
 const (
-	// pollEvery is how often rgmanager or qdiskd is asked where it decides a
-	// race, and how often a fence_check is looked for while there are victims:
-	// ours.
+	// pollEvery is the pause between two rounds. Our choice.
 	pollEvery = time.Second
-	// weightWait is how long rgmanager may wait with its answer for another weight
-	// than the one that is known. Our choice: one that hangs is noticed after this and
-	// AskLimit, and at rest a question costs ten times less than one each second.
+	// weightWait is how long rgmanager may hold its answer back while the weight is unchanged (a long poll). Our
+	// choice: an idle node asks rarely, and an rgmanager that hangs is still noticed after this time plus AskLimit.
 	weightWait = 10 * time.Second
 )
 
@@ -25,7 +29,8 @@ type pollState struct {
 	needs fencing.Inputs
 	// active says that a round of questions is under way, or is scheduled.
 	active bool
-	// cancelWeight takes back the question that waits at rgmanager for a new weight. It is nil if none waits.
+	// cancelWeight cancels the long poll for the weight, whose callback then never runs. It is nil if no long poll is
+	// under way.
 	cancelWeight func()
 	// weight is the weight that the core was last told.
 	weight uint32
@@ -44,7 +49,9 @@ func (d *Daemon) updatePolling() {
 	switch {
 	case !f.active:
 		d.poll()
-	case f.cancelWeight != nil: // Something else is to be asked from now on.
+	case f.cancelWeight != nil:
+		// The long poll would delay the new questions, so end this round without it. Any other round ends soon by
+		// itself.
 		f.cancelWeight()
 		f.cancelWeight = nil
 		d.askDisk()
@@ -68,7 +75,7 @@ func (d *Daemon) poll() {
 	}
 	q := Weight{Known: f.weight, Wait: weightWait}
 	if f.needs.Check {
-		q.Wait = 0
+		q.Wait = 0 // A long poll would delay the next look for fence_check.
 	}
 	answered := false // Ask may answer before it returns, and then there is nothing to cancel.
 	cancel := d.world.Ask(q, func(n uint32, err error) {

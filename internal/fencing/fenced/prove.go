@@ -1,3 +1,7 @@
+// This file runs "proofs". A proof asks the fence devices of a healthy node for its status, so that a broken device is
+// found before it is needed. d.core decides which proof is due, and gets the results as events through d.Step, which
+// calls advanceProof afterwards. At most one proof runs at a time, and it gives way to real fencing.
+
 package fenced
 
 import (
@@ -18,11 +22,10 @@ const (
 	proofHoldOff = 10 * time.Second
 )
 
-// Prover is a World in which the daemon proves fencing: it asks the fence devices for the status of healthy nodes, so
-// that a broken device is found before it is needed.
+// Prover is an optional interface of the daemon's World. Without it, the daemon makes no proofs.
 type Prover interface {
-	// AskStatus is Run for an agent that nobody waits for. It does no harm to the
-	// node, nor to the account at the device: it would rather not run the agent.
+	// AskStatus runs an agent for a proof, and calls ended with its result. Nobody waits for a proof, so it skips the
+	// agent if running it could harm the node, or the account at the device.
 	AskStatus(agent method.Start, ended func(method.Ended)) (kill func())
 }
 
@@ -51,7 +54,8 @@ func (d *Daemon) advanceProof() {
 	if !can || d.closed {
 		return
 	}
-	if !d.core.MayProve() || len(d.attempts) > 0 {
+	fencesNow := len(d.attempts) > 0
+	if !d.core.MayProve() || fencesNow {
 		d.stopProof()
 		return
 	}
@@ -62,12 +66,14 @@ func (d *Daemon) advanceProof() {
 	if id == 0 || d.proving.kill != nil {
 		return
 	}
-	switch now := d.world.Now(); {
+	now := d.world.Now()
+	switch {
 	case !now.Before(due):
 		d.beginProof(world, id)
 	case d.proving.timerAt.IsZero() || due.Before(d.proving.timerAt):
 		d.proving.timerAt = due
 		d.world.After(due.Sub(now), func() {
+			// A timer that was replaced by an earlier one still fires, and must do nothing.
 			if due.Equal(d.proving.timerAt) {
 				d.proving.timerAt = time.Time{}
 				d.Step(fencing.Tick{})
@@ -114,18 +120,20 @@ func (d *Daemon) stopProof() {
 	}
 }
 
-// proveByFencing records the result of a real attempt as a proof of the node's fence devices.
+// proveByFencing records the result of a real attempt as a proof of the node's fence devices. It leaves out an attempt
+// that has only asked for the status, or that began before corosync had dropped the node.
 func (d *Daemon) proveByFencing(conf *config.Config, a fencing.Fence, r fencing.Result) {
 	if a.StatusOnly || a.Early {
 		return
 	}
 	_, can := d.world.(Prover)
-	if n := conf.NodeByID(int(a.Node)); can && n != nil {
+	n := conf.NodeByID(int(a.Node))
+	if can && n != nil {
 		d.Step(fencing.Proved{Proof: method.ProofOfFencing(conf, n, r)})
 	}
 }
 
-// noteGuest remembers the guest that a report names.
+// noteGuest remembers the guest that a hypervisor's report about a node names.
 func (d *Daemon) noteGuest(v fencing.Vote) {
 	if v.Guest == "" {
 		return
@@ -136,7 +144,8 @@ func (d *Daemon) noteGuest(v fencing.Vote) {
 	d.proving.named[v.Node] = namedGuest{method.Guest{Device: v.Device, Plug: v.Guest}, d.world.Conf()}
 }
 
-// seenGuests returns the guests of an attempt's node that are known to exist.
+// seenGuests returns the guests of an attempt's node that are known to exist, from a report or from a proof. The
+// agents then need not look them up.
 func (d *Daemon) seenGuests(conf *config.Config, a fencing.Fence) (seen []method.Guest) {
 	named := d.proving.named[a.Node]
 	if named.conf == conf {

@@ -20,6 +20,7 @@ type restriction struct {
 
 // Restrict replaces the restriction. Attempts that are under way go on as they have begun.
 func (d *Daemon) Restrict(r api.FenceRestriction) {
+	// Only nodes that are not restricted yet are logged, so that a renewal does not repeat the line.
 	for _, node := range slices.Sorted(maps.Keys(r.Methods)) {
 		if d.restriction.method(d.world.Now(), d.world.Conf().Node(node)) == 0 {
 			d.log(slog.LevelWarn, "during a drill, %.64s is fenced only by its method %.64s", node, r.Methods[node])

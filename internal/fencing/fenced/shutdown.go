@@ -1,3 +1,14 @@
+// This file shuts the daemon down. A member of the fence domain goes through these steps, each of which calls the next
+// from a callback on the daemon's goroutine:
+//  1. endMember ends at once if this is only a restart.
+//  2. awaitJoin waits until the node is in the domain, because only a member can leave it.
+//  3. handOver has rgmanager move the services away.
+//  4. leaveWhenUnused waits until no DLM lock space or cluster file system relies on fencing.
+//  5. leave asks the core to leave the domain. noticeLeft then ends the daemon, or limitLeave does after a timeout.
+//
+// d.end(asLeave) tells the other nodes of an orderly exit. d.end(asFailure) looks like a crash to them: they wait for
+// the next daemon, and fence the node if none comes. World.Ask answers a yes-or-no question with n > 0 for yes.
+
 package fenced
 
 import (
@@ -12,7 +23,8 @@ import (
 )
 
 const (
-	// leaveLimit is how long rgmanager may be silent during a shutdown, and the least groupLimit. Our choice.
+	// leaveLimit is how long rgmanager may be silent during a shutdown. It is also the minimum of groupLimit. Our
+	// choice.
 	leaveLimit = 30 * time.Second
 	// inUseLimit is how long a stop waits for lock spaces and cluster file systems
 	// to go, which a person may have to do. Our choice.
@@ -30,7 +42,8 @@ type shutdownState struct {
 	begun bool
 	// restart says that the daemon ends only to be started again, and so stays in the domain.
 	restart bool
-	// leaving says that the daemon ends as soon as it has left the domain.
+	// leaving says that the daemon ends as soon as it has left the domain. Daemon.leaving is set for every leave, also
+	// for one after which the daemon keeps running.
 	leaving bool
 	// busy says that services may still run here, so the engine must not report an orderly leave.
 	busy bool
@@ -66,11 +79,13 @@ func (d *Daemon) Terminate() {
 	}
 	d.shutdown.begun = true
 	in := d.core.Info()
+	// A stale daemon was cut off from the domain for good, so it has nothing to leave.
 	hasNotLeft := !in.Stale && slices.Contains(d.savedDomain, d.self.ID)
 	if in.Joined || hasNotLeft {
 		d.endMember()
 		return
 	}
+	// The node is not in the domain. If services may still run here, the exit must not look like an orderly leave.
 	d.askBusy(func() {
 		switch {
 		case !d.shutdown.busy:
@@ -102,12 +117,12 @@ func (d *Daemon) endMember() {
 }
 
 // groupLimit is how long the others may take to hear that this node joins or leaves. A change of the membership takes
-// 2.2 token timeouts.
+// 2.2 token timeouts, which is rounded up to 3.
 func (d *Daemon) groupLimit() time.Duration { return max(leaveLimit, 3*d.world.Conf().Totem.Token) }
 
-// awaitJoin goes on once this node is in the fence domain: only a member can leave it. A node whose daemon was
-// refused is out already. waited is the sum of the pauses between its looks so far, so a pause of this process
-// does not count.
+// awaitJoin goes on once this node is in the fence domain, or after groupLimit. It does not wait if the daemon was
+// refused for its protocol version, because the node is outside the domain then. waited is the sum of the polling
+// intervals so far and not the elapsed time, so that a pause of this process does not count.
 func (d *Daemon) awaitJoin(waited time.Duration) {
 	if d.closed {
 		return
@@ -136,7 +151,7 @@ func (d *Daemon) handOver() {
 		case errors.Is(err, ErrNotRunning):
 			d.leaveWhenUnused()
 			return
-		case !errors.Is(err, ErrNoAnswer):
+		case !errors.Is(err, ErrNoAnswer): // rgmanager has answered, even if with a refusal.
 			d.shutdown.answeredAt = now
 		case now.Sub(d.shutdown.answeredAt) >= leaveLimit:
 			d.log(slog.LevelError, "rgmanager has not answered for %v: "+
@@ -162,7 +177,7 @@ func (d *Daemon) leaveWhenUnused() {
 		if d.shutdown.inUseSince.IsZero() {
 			d.shutdown.inUseSince = now
 		}
-		if err == nil {
+		if err == nil { // Otherwise the error says what is in use.
 			d.askBusy(d.leave)
 			return
 		}
@@ -178,8 +193,8 @@ func (d *Daemon) leaveWhenUnused() {
 	})
 }
 
-// askBusy finds out whether rgmanager has left services running. An rgmanager that starts
-// on another node would not know of them, and takes "left in order" to mean that none runs.
+// askBusy sets d.shutdown.busy if rgmanager has left services running, or may have, and then calls next. An rgmanager
+// that starts on another node would not know of them, and takes "left in order" to mean that none runs.
 func (d *Daemon) askBusy(next func()) {
 	d.world.Ask(Busy{}, func(n uint32, err error) {
 		d.shutdown.busy = n > 0 || err != nil
@@ -197,8 +212,8 @@ func (d *Daemon) leave() {
 	d.limitLeave(0)
 }
 
-// limitLeave ends a daemon whose leave does not come back. The limit begins when the core no longer delays the leave.
-// waited is as in awaitJoin.
+// limitLeave ends a daemon whose leave the domain does not confirm. The core may delay the leave while another node's
+// daemon restarts, and the limit begins only after that. waited is as in awaitJoin.
 func (d *Daemon) limitLeave(waited time.Duration) {
 	switch {
 	case d.closed:

@@ -1,14 +1,14 @@
-// Package fenced is the fence daemon, written once for two worlds: a real host
-// (fenced/fencedhost) and virtual time (internal/sim). What simulations
-// find is therefore true of the daemon that ships.
+// Package fenced is the fence daemon. It reaches its surroundings only through the interface World, so the same code
+// runs on a real host (fenced/fencedhost) and in virtual time (internal/sim). What simulations find is therefore true
+// of the daemon that ships.
 //
 //	d := fenced.New(world, nil)
 //	if err := d.Start(before); err != nil { … }
 //	d.Step(fencing.Join{})
 //
-// The core of internal/fencing decides. The daemon around it owns the order of
-// events and actions, the attempts with their agents, what is asked of the other
-// daemons of the node, and the order of its own end. All else is the World.
+// The decisions are made by the "core", the state machine of internal/fencing, which turns events into actions. The
+// daemon feeds it the events in order, and carries out its actions. It also runs the fence agents, asks the other
+// daemons of the node, and shuts itself down in the right order. The "engine" is corosync.
 package fenced
 
 import (
@@ -22,35 +22,34 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 )
 
-// World is what surrounds a daemon. None of its methods waits. What it calls
-// back comes one at a time, also beside the other methods of the daemon, and no
-// longer once the daemon's process has ended.
+// World is what surrounds a daemon. None of its methods may block. Its callbacks must not run concurrently with each
+// other or with a method of the daemon, and must stop once the daemon's process has ended.
 type World interface {
 	Now() time.Time
-	// After has do called in d.
+	// After calls do when d has passed.
 	After(d time.Duration, do func())
 	// Engine is the cluster engine of this node.
 	Engine() cluster.Engine
 	// Conf is the newest configuration.
 	Conf() *config.Config
-	// Run is a method.Program: it runs a fence agent.
+	// Run starts a fence agent, and calls ended when that has exited.
 	Run(agent method.Start, ended func(method.Ended)) (kill func())
-	// IsBuiltin is a method.IsBuiltin: it reports whether Run would start this program for an agent.
+	// IsBuiltin reports whether an agent is part of this binary, and not a third party's program.
 	IsBuiltin(agent string) bool
-	// Ask asks something on this node. The answer may come before Ask returns.
-	// cancel takes the question back: no answer comes.
+	// Ask puts a question to another daemon or to the system of this node. Each type of Question says what n means.
+	// answer may be called before Ask returns, but is not called after cancel.
 	Ask(q Question, answer func(n uint32, err error)) (cancel func())
-	// Checker is the process of the fence_check that runs on this node, or 0.
+	// Checker returns the process ID of a fence_check that is running on this node, or 0.
 	Checker() int
 	// Save keeps the members of the fence domain for the next daemon of this node,
 	// as long as its engine lives.
 	Save(domain []cluster.NodeID)
 	Log(level slog.Level, text string)
-	// Do hears of every action of the core, except Send and Log, before the daemon
-	// carries it out, and then of Attempted. Kill, Override, StopCheck, MaintenanceDecision, Proofs,
-	// Identities, Refusals, MayLogin and NodeEvent are for the world alone to carry out.
+	// Do gets every action of the core except Send and Log, before the daemon acts on it. It also gets an Attempted at
+	// the end of each attempt to fence. The world must carry out these actions itself, and may ignore the others:
+	// Kill, Override, StopCheck, MaintenanceDecision, Proofs, Identities, Refusals, MayLogin and NodeEvent.
 	Do(a fencing.Action)
-	// Changed says that the daemon's Core or Status may say something new.
+	// Changed is called when the results of the daemon's Core or Status may have changed.
 	Changed()
 	// End ends the process. With silently, the engine reports a failure and not a leave: the
 	// others wait for the next daemon of this node, and then fence it.
@@ -69,13 +68,13 @@ type Attempted struct {
 type Question interface{ question() }
 
 type (
-	// Weight asks rgmanager what the services here are worth. It may answer late,
-	// after Wait at most, while that is still Known.
+	// Weight asks rgmanager what the services on this node are worth, which decides who fences first in a split. It is
+	// a long poll: while the weight still equals Known, rgmanager holds the answer back for up to Wait.
 	Weight struct {
 		Known uint32
 		Wait  time.Duration
 	}
-	// DiskMaster asks qdiskd for the master of the quorum disk.
+	// DiskMaster asks qdiskd for the node ID of the master of the quorum disk.
 	DiskMaster struct{}
 	// DiskNext asks qdiskd whether this node is next in line for the votes of the quorum
 	// disk (quorumdisk.Core.NextInLine): 1 if it is.
@@ -92,17 +91,17 @@ type (
 	InUse struct{}
 	// UsesDLM asks whether this node has a lock space, a cluster file system or a dlm_controld: 1 if it has.
 	UsesDLM struct{}
-	// Busy asks whether rgmanager's list for its next process has any service: not 0
-	// if it does. rgmanager need not be running.
+	// Busy asks whether a service may be running on this node: not 0 if so. The answer comes from the list that
+	// rgmanager saves for its next start, so rgmanager need not be running.
 	Busy struct{}
 	// Idle asks whether rgmanager has ended in order with all services stopped, and has not started since: 1 if so.
 	Idle struct{}
 	// Restarting asks whether this process is ended only to be started again: 1 if
-	// it is. Without an answer it is not, which is the careful side.
+	// it is. Without an answer, the daemon assumes that it is not, which is safer.
 	Restarting struct{}
 )
 
-// AskLimit bounds each question to another daemon, Weight beyond its Wait. Our choice.
+// AskLimit bounds each question to another daemon. For Weight, it is added to Wait. Our choice.
 const AskLimit = 2 * time.Second
 
 func (Weight) question()     {}
@@ -117,7 +116,7 @@ func (Busy) question()       {}
 func (Idle) question()       {}
 func (Restarting) question() {}
 
-// Errors of answers. All others mean that the daemon answered, and refused.
+// These errors say that a question was not answered. Any other means that the daemon has answered with a refusal.
 var (
 	ErrNotRunning = errors.New("the daemon is not running")
 	ErrNoAnswer   = errors.New("the daemon does not answer")

@@ -24,8 +24,9 @@ var (
 // explanation is what an agent's output means for people. This is the only place that decides it, so that all
 // commands, the history and the alerts give the same reason.
 type explanation struct {
-	// reason says why the agent has failed, if it has: the last of the lines with the greatest weight.
-	reason   string
+	// reason says why the agent has failed, if it has: the last of the lines with the highest priority.
+	reason string
+	// priority is that of reason.
 	priority priority
 	// remark is the last thing that the agent has warned of or wanted to be known.
 	remark string
@@ -53,24 +54,26 @@ func (s *explanation) add(line string) {
 	}
 	level := ""
 	if m := logLine().FindStringSubmatch(line); m != nil {
-		level, line = cmp.Or(m[1], m[2]), line[len(m[0]):]
+		level, line = cmp.Or(m[1], m[2]), line[len(m[0]):] // Each of the two forms has its own group.
 	}
 	line = shorten(line)
-	w := lowLevel
+	rank := lowLevel
 	switch {
 	case line == "":
 		return
 	case usageHint().MatchString(line):
-		w = hint
+		rank = hint
 	case level == "ERROR", level == "CRITICAL":
-		w = errorLevel
+		rank = errorLevel
 	case level == "":
-		w = plainText
+		rank = plainText
 	case level != "DEBUG" && !strings.Contains(line, "Success: "):
-		s.remark = line
+		s.remark = line // It is a warning or a notice, and not just the agent's usual result.
 	}
-	if w >= s.priority || line == traceback {
-		s.reason, s.priority = line, w
+	// A traceback displaces even an earlier error. That lowers the priority, so its later lines, which have no level,
+	// displace it in turn, and the last one stays.
+	if rank >= s.priority || line == traceback {
+		s.reason, s.priority = line, rank
 	}
 }
 

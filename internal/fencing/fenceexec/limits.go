@@ -18,8 +18,9 @@ import (
 // standardLimits are the options of the Fence Agent API that bound a wait for the device.
 var standardLimits = []string{"login_timeout", "shell_timeout", "power_timeout"}
 
-// withLongerLimits puts the LimitFactor of a run into the agent's input. Our own agents take the factor. Others get
-// multiples of the standard limits that their metadata declares.
+// withLongerLimits gives a device that was too slow more time, by putting the LimitFactor of a run into the agent's
+// input. Our own agents take the factor. Others get multiples of the standard limits that their metadata declares.
+// These are appended, because an agent takes the last line for an option.
 func (r Runner) withLongerLimits(ctx context.Context, s method.Start) method.Start {
 	if s.LimitFactor <= 1 {
 		return s
@@ -29,7 +30,8 @@ func (r Runner) withLongerLimits(ctx context.Context, s method.Start) method.Sta
 		s.Stdin = fmt.Appendf(s.Stdin, "%s=%d\n", agentproto.LimitFactor, s.LimitFactor)
 		return s
 	}
-	metadata, options := metadataOf(ctx, r.Env, s.Agent, switchesLimit), optionsOf(s)
+	metadata := metadataOf(ctx, r.Env, s.Agent, switchesLimit) // It is "" if the agent does not print it in time.
+	options := optionsOf(s)
 	for _, name := range standardLimits {
 		usual, declared := declaredDefault(metadata, name)
 		limit, valid := agentproto.ParseSeconds(cmp.Or(options.Get(name), usual))

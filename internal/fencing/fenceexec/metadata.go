@@ -45,7 +45,8 @@ type cachedMetadata struct {
 	retryAt time.Time
 }
 
-// cached returns the metadata of a file that has not changed since it was asked.
+// cached returns the metadata of a file that has not changed since it was asked. After a recent failure of the agent,
+// found is true and the text is "", so that the agent is not asked again yet.
 func cached(file string, now time.Time) (text string, found bool) {
 	entry, _ := metadataCache.Load(file)
 	c, found := entry.(cachedMetadata)
@@ -74,7 +75,7 @@ func Switches(ctx context.Context, env platform.Env, agent string, limit time.Du
 func metadataOf(ctx context.Context, env platform.Env, agent string, limit time.Duration) string {
 	file, err := Find(env, agent)
 	text, found := cached(file, env.Clock.Now())
-	if err == nil && !found {
+	if err == nil && !found { // An agent that cannot be found has no metadata.
 		// Fencing must go on without the metadata. If the agent fails to print them, the next proof reports that.
 		text, _ = askMetadata(ctx, env, file, agent, limit)
 	}
@@ -83,7 +84,8 @@ func metadataOf(ctx context.Context, env platform.Env, agent string, limit time.
 
 // declaredDefault returns the default of an option in an agent's metadata, and whether that declares the option.
 func declaredDefault(metadata, option string) (value string, declared bool) {
-	// Not a parser: in a sandbox, the agent's warnings are mixed in.
+	// This is not an XML parser, because in a sandbox the agent's warnings are mixed into the text. option is a fixed
+	// name in the code, so it needs no quoting.
 	element := regexp.MustCompile(`(?s)<parameter\s[^>]*\bname=["']` + option + `["'].*?</parameter>`)
 	text := element.FindString(metadata)
 	if m := regexp.MustCompile(`<content\s[^>]*\bdefault=["']([^"']*)`).FindStringSubmatch(text); m != nil {
@@ -103,9 +105,13 @@ func askMetadata(ctx context.Context, env platform.Env, file, agent string, limi
 		return "", nil
 	}
 	defer f.Close()
-	info, _ := f.Stat()                                  // Without it, the entry in the cache matches no file.
-	text, _ := io.ReadAll(io.LimitReader(f, maxProgram)) // A part can only lack the marks.
-	if !bytes.Contains(text, []byte("<resource-agent")) && !bytes.Contains(text, []byte("\nfrom fencing import ")) {
+	// If Stat fails, info is nil. os.SameFile then reports false, so the entry in the cache is never used.
+	info, _ := f.Stat()
+	// If the read fails halfway, the agent is at worst taken for one without metadata.
+	program, _ := io.ReadAll(io.LimitReader(f, maxProgram))
+	holdsMetadata := bytes.Contains(program, []byte("<resource-agent"))
+	usesLibrary := bytes.Contains(program, []byte("\nfrom fencing import "))
+	if !holdsMetadata && !usesLibrary {
 		return "", nil
 	}
 	out := platform.Head{Limit: maxMetadata}
@@ -116,6 +122,7 @@ func askMetadata(ctx context.Context, env platform.Env, file, agent string, limi
 		return "", fmt.Errorf("ask %s for its metadata: %w", agent, err)
 	}
 	if !res.OK() {
+		// Remember the failure, unless the cache has a valid entry or the caller has only canceled the run.
 		now := env.Clock.Now()
 		if _, found := cached(file, now); !found && ctx.Err() == nil {
 			metadataCache.Store(file, cachedMetadata{file: info, retryAt: now.Add(metadataRetry)})

@@ -25,8 +25,8 @@ const (
 	// killGrace is the time from SIGTERM to SIGKILL of an agent beyond its limit:
 	// ours, enough to log out of a device.
 	killGrace = 2 * time.Second
-	// switchesLimit is how long the run of an agent waits for its metadata. Ours: less than the 5 s that the winner
-	// of a fence race has beyond the token timeout.
+	// switchesLimit is how long a run waits for the agent's metadata, which lists its switches (boolean options). Our
+	// choice: less than the 5 s that the winner of a fence race has beyond the token timeout.
 	switchesLimit = 3 * time.Second
 	// maxLines and maxLine bound what is shown of an agent's output; the rest is
 	// read and thrown away, so that no agent ever waits for a reader.
@@ -43,9 +43,10 @@ type Runner struct {
 	// Passwords and Urgent keep wrong passwords from locking the account at a fence device. Either may withhold a
 	// password that was refused before, so that the agent is not run. With neither, passwords are sent unchecked.
 	//
-	// Passwords is set for a check or a proof. Its logins wait for their turn in the cluster.
+	// Passwords is set for a test of the devices, which can wait. Its logins take turns with those of the other nodes.
 	Passwords *Passwords
-	// Urgent is set for a fencing or a probe. Its logins need no turn, but their refusals are counted.
+	// Urgent is set for a fencing, or for the question whether a suspect node has power. Its logins need no turn, but
+	// their refusals are counted.
 	Urgent *Urgent
 	// CheckAgent, unless it is nil, returns why this machine must not run an agent now.
 	CheckAgent func(agent string) error
@@ -70,9 +71,8 @@ func ResolveSecrets(files platform.FS, s method.Start) (method.Start, error) {
 	return s, nil
 }
 
-// Run runs an agent to its end: argv holds only its name, standard input its
-// arguments, and its output is read to the end whatever it prints. The end of
-// ctx ends it.
+// Run runs an agent and waits for its end. The agent gets its options on standard input, and none on the command line.
+// Its output is always read to the end. The end of ctx kills it.
 func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 	s, err := ResolveSecrets(r.Env.FS, s)
 	if err == nil && r.CheckAgent != nil {
@@ -87,7 +87,7 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 		return r.start(ctx, s)
 	case r.Urgent != nil:
 		return r.Urgent.run(ctx, r, s)
-	case r.Passwords != nil && PasswordID(s) != "":
+	case r.Passwords != nil && PasswordID(s) != "": // PasswordID is "" for our own agents.
 		return r.Passwords.runThirdParty(ctx, r, s)
 	case r.Passwords != nil:
 		return r.Passwords.runOwn(ctx, r, s)
@@ -101,10 +101,10 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 	if err != nil {
 		return notRun(s, fmt.Sprintf("%s: %v", s.Agent, err))
 	}
-	ev := method.Ended{ID: s.ID, Exit: -1}
+	ev := method.Ended{ID: s.ID, Exit: -1} // It stays -1 unless the agent exits by itself.
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
 	environ := r.Env.Environ()
-	if s.Ticket != "" {
+	if s.Ticket != "" { // With a ticket, the agent asks fenced for permission before it switches the node off.
 		environ = append(slices.Clone(environ), agentproto.TicketVariable+"="+s.Ticket)
 	}
 	res, err := r.Env.Runner.Run(ctx,
@@ -117,7 +117,7 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 		ev.Failure, ev.Detail = method.CannotFork, err.Error()
 	case err != nil:
 		ev.Failure, ev.Detail = method.CannotExec, err.Error()
-	case res.TimedOut:
+	case res.TimedOut: // This is also set if the end of ctx has killed the agent.
 		ev.Failure, ev.Detail = method.TimedOut, fmt.Sprintf("killed after %v", phrase.Duration(s.Limit))
 		if out.said.reason != "" {
 			ev.Detail += "; its last output was: " + out.said.reason
@@ -147,18 +147,20 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 	return ev
 }
 
-// input returns what an agent reads: Stdin without the false values that it might take as true.
+// input returns what an agent reads on standard input. It leaves out the switches that are set to false, because a
+// third-party agent may take any value as true.
 func (r Runner) input(ctx context.Context, s method.Start) []byte {
 	lookUp := func() config.FenceSwitches { return Switches(ctx, r.Env, s.Agent, switchesLimit) }
 	return optionsOf(s).WithoutFalseSwitches(lookUp).Input()
 }
 
-// RunAll runs the agents of a run, one after the other, until it is done.
+// RunAll runs the agents of a run, one after the other, until it is done. run and actions come from method.New.
 func (r Runner) RunAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
 	return r.runEach(ctx, run, actions, r.Run)
 }
 
-// AskAll is RunAll for a question about the status that no person has ordered. It runs each agent with AskStatus.
+// AskAll is RunAll for an automatic question about the status. It uses AskStatus, which runs only the agents that are
+// known to understand that action.
 func (r Runner) AskAll(ctx context.Context, run *method.Run, actions []method.Action) method.Done {
 	return r.runEach(ctx, run, actions, r.AskStatus)
 }
@@ -195,7 +197,8 @@ type output struct {
 	lines int
 	// dropped counts the bytes that are not shown.
 	dropped int
-	said    explanation
+	// said has what the lines mean: a reason for a failure, a remark, or a crash.
+	said explanation
 }
 
 func (o *output) Write(p []byte) (int, error) {
@@ -214,6 +217,7 @@ func (o *output) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// flush ends the present line. It removes the secrets, adds the line to said, and logs it unless there were too many.
 func (o *output) flush() {
 	text := string(o.line)
 	var redactor config.Redactor
@@ -223,7 +227,7 @@ func (o *output) flush() {
 		longest = max(longest, len(h))
 	}
 	text = redactor.Text(text)
-	if o.truncated { // A secret may have been cut in two.
+	if o.truncated { // The cut may have left the beginning of a secret, which the redactor would not recognize.
 		text = text[:max(0, len(text)-longest)]
 	}
 	o.line, o.truncated = o.line[:0], false

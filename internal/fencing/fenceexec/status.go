@@ -1,7 +1,8 @@
 //go:build linux
 
-// This file asks fence agents for the status where no person has ordered it, as for a proof. That must harm neither
-// the node nor the account at the device.
+// This file runs fence agents for checks that no administrator has ordered, such as the automatic test that a node can
+// be fenced. Such a check must neither switch the node off nor get the account at the device locked by wrong
+// passwords.
 
 package fenceexec
 
@@ -21,11 +22,12 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 )
 
-// AskStatus is Run for the action status, but only if the agent is known to understand it: one that
-// ignores the action would switch a healthy node off. With monitor alone, it can fail but not prove.
+// AskStatus is Run for the action status, but only if the agent is known to understand it: one that ignores the action
+// would switch a healthy node off. An agent that only declares monitor gets that action instead. Its failure counts,
+// but its success says nothing about the node, and is reported as NotAsked.
 func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	file, err := Find(r.Env, s.Agent)
-	if err != nil || config.FenceAgentNamed(s.Agent).Builtin {
+	if err != nil || config.FenceAgentNamed(s.Agent).Builtin { // Run reports a missing agent. Ours know status.
 		return r.Run(ctx, s)
 	}
 	metadata, err := askMetadata(ctx, r.Env, file, s.Agent, MetadataLimit)
@@ -38,8 +40,9 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 		return r.Run(ctx, s)
 	case slices.Contains(declared, "monitor"):
 		s.Stdin = bytes.Replace(s.Stdin, []byte("\naction=status\n"), []byte("\naction=monitor\n"), 1)
-		if ev := r.Run(ctx, s); ev.Exit != 0 {
-			ev.Exit = 1 // 2 does not mean "off" here
+		ev := r.Run(ctx, s)
+		if ev.Exit != 0 {
+			ev.Exit = 1 // The caller would take an exit status of 2 for the answer "off" of status.
 			return ev
 		}
 		why = " reaches the device, but has no status action that would show whether it knows the node"
@@ -49,15 +52,16 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 
 // declaredActions returns the actions in an agent's metadata.
 func declaredActions(metadata string) (names []string) {
-	// Not a parser: in a sandbox, the agent's warnings are mixed in.
+	// An XML parser would not do, because in a sandbox the agent's warnings are mixed into its output.
 	for _, m := range regexp.MustCompile(`<action\s[^>]*\bname=["']([a-z]+)["']`).FindAllStringSubmatch(metadata, -1) {
 		names = append(names, m[1])
 	}
 	return names
 }
 
-// PasswordID returns the password ID of [fencing.Login] for a third-party agent, or "" if the agent gets no password.
-// The ID goes over the network, so it has only 16 bits of a checksum.
+// PasswordID identifies the address, user and password that a third-party agent gets, so that the cluster can remember
+// their refusal. It returns "" for our own agents, and for one that gets no password. The ID goes over the network, so
+// it has only 16 bits of a checksum, which cannot reveal the password.
 func PasswordID(s method.Start) string {
 	if !SendsPassword(s) || config.FenceAgentNamed(s.Agent).Builtin {
 		return ""
@@ -72,8 +76,10 @@ func PasswordID(s method.Start) string {
 	return fmt.Sprintf("%s/%x", path.Base(s.Agent), sum.Sum(nil)[:2])
 }
 
-// runThirdParty runs a third-party agent that gets a password. A refusal may be a guess, so it holds back only the
-// routine: a person's check always runs.
+// runThirdParty runs a third-party agent that gets a password, and tells fenced whether that was accepted. A routine
+// check first waits for a turn, which is fenced's permission to send the password, and may get none after a refusal.
+// Such an agent does not say clearly that its password was refused, so that is only a guess. A check that an
+// administrator has ordered therefore always runs.
 func (p *Passwords) runThirdParty(ctx context.Context, r Runner, s method.Start) method.Ended {
 	end := api.LoginResult{Password: PasswordID(s)}
 	if p.Routine {

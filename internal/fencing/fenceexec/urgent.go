@@ -1,7 +1,11 @@
 //go:build linux
 
-// This file has the logins of fencings and probes. They cannot wait for a turn, because the ring may stand still, but
-// their refusals still count against the cluster's budget for wrong passwords.
+// A fence device may lock its user out after a few wrong passwords. So the cluster has a "budget" for them: routine
+// logins take turns across all nodes, and a password that was refused is withheld.
+//
+// This file has the urgent logins: those that fence a node, and those of probes, which ask whether a silent node has
+// power. They cannot wait for the other nodes, because the cluster may be delivering no messages. But their refusals
+// still count against the budget. The "urge" of a login says what it is for.
 
 package fenceexec
 
@@ -52,9 +56,9 @@ type login struct {
 
 // identify returns the login of a run. Its Password is "" if the agent will fail before it sends one.
 func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
-	l := login{api.LoginRequest{Password: PasswordID(s), Urge: s.Urge}, fencing.WithheldDetail}
+	l := login{LoginRequest: api.LoginRequest{Password: PasswordID(s), Urge: s.Urge}, withheld: fencing.WithheldDetail}
 	account := u.Drivers.Account(ctx, r.Env, s.Agent, s.Stdin)
-	if account == nil {
+	if account == nil { // No hypervisor driver knows an account for this run.
 		return l
 	}
 	l.Password, l.withheld = account.PasswordID, account.Withheld.Error()
@@ -93,11 +97,11 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 	ev := r.start(ctx, s)
 	verdict := api.VerdictUnknown
 	// If a third-party agent fails to fence, that is not counted as a refused password: it has many other causes.
-	thirdPartyFences := s.Urge == api.UrgeFence && PasswordID(s) != ""
+	thirdPartyFences := s.Urge == api.UrgeFence && PasswordID(s) != "" // PasswordID is "" for our own agents.
 	if !thirdPartyFences || s.Answered(ev) {
 		verdict = r.verdictOf(ctx, s, ev)
 	}
-	ctx = context.WithoutCancel(ctx)
+	ctx = context.WithoutCancel(ctx) // The result must be reported even if the run was canceled.
 	if verdict == api.VerdictRefused && !u.AnyRefused {
 		l = u.identify(ctx, r, s)
 	}

@@ -22,6 +22,9 @@ import (
 // reachLimit bounds the connection that shows whether a device is there. Ours: ARP gives up after 3 s.
 const reachLimit = 4 * time.Second
 
+// guessedPort stands in for a TCP port that is not known. Any port will do to find out whether there is a route.
+const guessedPort = "443"
+
 // datagramPorts are those of SNMP and IPMI, which do not use TCP.
 var datagramPorts = []string{"161", "623"}
 
@@ -36,14 +39,16 @@ func (r Runner) verdictOf(ctx context.Context, s method.Start, ev method.Ended) 
 		return api.VerdictAccepted
 	case api.PasswordRefused(ev.Detail):
 		return api.VerdictRefused
+	// PasswordID is "" for our own agents, and for an agent that sends no password.
 	case PasswordID(s) == "", api.Unreachable(ev.Detail), r.isAway(ctx, s):
 		return api.VerdictUnknown
 	}
 	return api.VerdictRefused
 }
 
-// isAway reports whether the device of a third-party agent cannot be reached. It sends nothing. If it has to guess the
-// port, only a missing address or route counts.
+// isAway reports whether the device of a third-party agent is seen to be unreachable. It opens a TCP connection, and
+// sends nothing. In doubt it returns false, because repeating a refused password could lock the account. So if the
+// port is only a guess, a closed or silent port does not count, but a missing route or a failure of DNS does.
 func (r Runner) isAway(ctx context.Context, s method.Start) bool {
 	port, sure := r.portOf(ctx, s)
 	host, port, err := agentproto.HostPort(optionsOf(s).Get("ip"), port)
@@ -52,16 +57,17 @@ func (r Runner) isAway(ctx context.Context, s method.Start) bool {
 	}
 	limited, cancel := context.WithTimeout(ctx, reachLimit)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(limited, "tcp", host+":"+port)
+	conn, err := new(net.Dialer).DialContext(limited, "tcp", host+":"+port) // An IPv6 host has its brackets.
 	if err == nil {
 		conn.Close()
 		return false
 	}
-	unknown, _ := errors.AsType[*net.DNSError](err)
-	if unknown != nil {
-		return !unknown.IsNotFound // The agent may have a source of names that Go lacks.
+	dnsErr, _ := errors.AsType[*net.DNSError](err)
+	if dnsErr != nil {
+		// A name that is not found proves nothing, because the agent may have a source of names that Go lacks.
+		return !dnsErr.IsNotFound
 	}
-	if ctx.Err() != nil {
+	if ctx.Err() != nil { // The caller has given up, which says nothing about the device.
 		return false
 	}
 	noRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH)
@@ -69,14 +75,16 @@ func (r Runner) isAway(ctx context.Context, s method.Start) bool {
 }
 
 // portOf returns the port of a third-party agent's device. sure says that the agent connects to it with TCP.
+// Otherwise the port is only a guess.
 func (r Runner) portOf(ctx context.Context, s method.Start) (port string, sure bool) {
 	options := optionsOf(s)
+	// usual is the default port in the agent's metadata, or "".
 	usual, _ := declaredDefault(metadataOf(ctx, r.Env, s.Agent, switchesLimit), "ipport")
 	if slices.Contains(datagramPorts, usual) || slices.Contains(datagramPorts, options.Get("ipport")) {
-		return "443", false
+		return guessedPort, false
 	}
 	isSet := func(name string) bool {
-		on, _ := agentproto.ParseBool(options.Get(name))
+		on, _ := agentproto.ParseBool(options.Get(name)) // Anything but a true value counts as off.
 		return on
 	}
 	switch {
@@ -87,5 +95,5 @@ func (r Runner) portOf(ctx context.Context, s method.Start) (port string, sure b
 	case usual == "80" && slices.ContainsFunc([]string{"ssl", "ssl_secure", "ssl_insecure"}, isSet):
 		return "443", true
 	}
-	return cmp.Or(usual, "443"), usual != ""
+	return cmp.Or(usual, guessedPort), usual != ""
 }

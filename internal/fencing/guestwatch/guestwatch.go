@@ -1,5 +1,6 @@
-// Package guestwatch is the contract by which a kind of hypervisor reports the end of a guest before corosync
-// notices, and tries a password with a single login. It switches nothing off: that is the work of a fence agent.
+// Package guestwatch defines what the fence daemon (fenced) needs from each kind of hypervisor: a report that a guest
+// has ended, which comes before corosync notices, and a way to try a password with a single login. Nothing here
+// switches a guest off; that is the work of a fence agent.
 // A [Driver] adds only what needs the hypervisor's own protocol.
 //
 // The drivers are in internal/hypervisor, which says how to add one. The applets hand them to fenced and to the
@@ -58,9 +59,9 @@ func (a *Account) Servers() string { return strings.Join(a.Addresses, ",") }
 // Watcher watches the fence devices of one kind in one configuration. It reports the end of a guest with
 // [Host.Vote]. Any goroutine may call its methods.
 type Watcher interface {
-	// CanProveOff reports whether the devices could still fence a node after it was switched off for the report
-	// of a voter. If they could not, it logs why, and the node must stay on until it is fenced.
-	// It returns true for a node that the devices do not fence.
+	// CanProveOff is asked before a node is switched off because a voter, which is a source of reports, says that it
+	// has failed. It reports whether the devices could still fence the node afterwards. If they could not, it logs
+	// why, and the node must stay on until it is fenced. It returns true for a node that the devices do not fence.
 	CanProveOff(ctx context.Context, node cluster.NodeID, voter string) bool
 	// Devices returns the devices of which the watcher knows something, sorted by name, for the node's report.
 	Devices() []selfcheck.Device
@@ -74,13 +75,16 @@ type Host interface {
 	Infof(format string, args ...any)
 	// Warnf writes a warning to fenced's log.
 	Warnf(format string, args ...any)
-	// Vote passes a report about a node on. It is no vote of quorum, and proves nothing: fenced asks the agent.
+	// Vote reports to fenced that a guest has ended. It has nothing to do with the votes of quorum. It proves nothing
+	// either, so fenced still asks the fence agent.
 	Vote(v fencing.Vote)
-	// ProveAgain says that a device was lost or is back, so that its proofs may no longer be true.
+	// ProveAgain says that a device was lost or is back, so the results of the tests that it can fence its nodes
+	// (its proofs) may be outdated.
 	ProveAgain()
 	// AwaitSecrets waits until this node has the other members' passwords, or until ctx ends.
 	AwaitSecrets(ctx context.Context)
-	// Login waits until the cluster's budget lets a password go out, and then calls login, which makes one request.
+	// Login waits until the cluster's limit on logins lets a password go out, and then calls login, which makes one
+	// request. urge says how urgent the login is, and so which limits apply.
 	// It returns false without calling login if the password was refused before. The error is that of ctx.
 	Login(ctx context.Context, passwordID string, urge api.LoginUrge, login func() api.LoginVerdict) (bool, error)
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Identify returns the reply of the driver that a fence device belongs to.
+// Identify asks the hypervisors behind a fence device which of their guests this machine is. Each driver returns the
+// zero Reply for a device of another kind. The result is zero too if no driver can tell.
 func (s Set) Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (machineid.Reply, error) {
 	for _, d := range s {
 		reply, err := d.Identify(ctx, env, device)
@@ -19,21 +20,23 @@ func (s Set) Identify(ctx context.Context, env platform.Env, device config.Fence
 	return machineid.Reply{}, nil
 }
 
-// CheckMachine is [machineid.Check] with the replies of the hypervisors that need no password. The verdict is valid
-// also with an error, which is why one of them has not replied.
+// CheckMachine says whether this machine is the given node of conf. It is like [machineid.Check], but also asks the
+// hypervisors that need no password. An error says why one of them has not replied. The verdict is valid even then,
+// and rests on the replies so far.
 func (s Set) CheckMachine(
 	ctx context.Context, env platform.Env, conf *config.Config, node string,
 ) (machineid.Verdict, error) {
 	facts := machineid.Load(env.FS)
-	for _, t := range facts.Judge(conf, node).Ask {
-		if t.Options.SendsPassword(t.Options.Get("agent")) {
+	// Ask lists the fence devices whose reply would improve a first verdict.
+	for _, target := range facts.Judge(conf, node).Ask {
+		if target.Options.SendsPassword(target.Options.Get("agent")) {
 			continue
 		}
-		reply, err := s.Identify(ctx, env, t.Options)
+		reply, err := s.Identify(ctx, env, target.Options)
 		if err != nil {
 			return facts.Judge(conf, node), err
 		}
-		facts.Note(t, reply)
+		facts.Note(target, reply)
 	}
 	return facts.Judge(conf, node), nil
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// ReachServers is [Driver.Reach] for the servers of one device. limit bounds the name service. A server whose
-// certificate is not trusted counts as reached, because [Driver.Inspect] reports that.
+// ReachServers implements [Driver.Reach] for the servers of one fence device. It returns nil if any of them takes a
+// connection, and otherwise the first error. limit bounds the lookup of each name. A server whose certificate is not
+// trusted counts as reached, because [Driver.Inspect] reports that.
 func ReachServers(ctx context.Context, env platform.Env, servers []*transport.Dialer, limit time.Duration) error {
-	faults := make([]error, len(servers))
-	parallel.Run(len(servers), func(i int) error {
+	faults := parallel.Run(len(servers), func(i int) error {
 		servers[i].LookUp(ctx, agentproto.AddressBook(env, limit, nil))
 		ctx, cancel := context.WithTimeout(ctx, InspectLimit)
 		defer cancel()
-		v, err := servers[i].Inspect(ctx)
-		if v.Server == nil {
-			faults[i] = err
+		verdict, err := servers[i].Inspect(ctx)
+		if verdict.Server != nil {
+			return nil // The server has shown a certificate, so it was reached.
 		}
-		return nil
+		return err
 	})
 	if slices.Contains(faults, nil) {
 		return nil
@@ -33,18 +33,19 @@ func ReachServers(ctx context.Context, env platform.Env, servers []*transport.Di
 	return cmp.Or(faults...)
 }
 
-// Reach tries the paths to the fence devices of some nodes, side by side. It returns the errors by the devices' names.
+// Reach connects to the fence devices of some nodes, all at the same time. It returns the errors of those that cannot
+// be reached, by the devices' names.
 func (s Set) Reach(ctx context.Context, env platform.Env, conf *config.Config, nodes []config.Node) map[string]error {
 	uses := usesOf(conf, nodes)
-	faults := make([]error, len(uses))
-	parallel.Run(len(uses), func(i int) error {
+	faults := parallel.Run(len(uses), func(i int) (fault error) {
+		// Every driver is asked. One that does not know the device's agent returns nil.
 		for _, d := range s {
 			err := d.Reach(ctx, env, uses[i].device.Agent, uses[i].input)
-			if faults[i] == nil {
-				faults[i] = err
+			if fault == nil {
+				fault = err
 			}
 		}
-		return nil
+		return fault
 	})
 	byName := map[string]error{}
 	for i, err := range faults {

@@ -16,7 +16,8 @@ import (
 // method: its port contradicts what the node has said about its machine, or one of its devices has "called the node
 // off", that is, has answered "off" while the node was running.
 
-// targetOf identifies the machine that a device controls. A secret counts with 16 bits, as in fencing.Fingerprint.
+// targetOf identifies the machine that a device controls, by a hash of the options that address it. A secret
+// contributes only 16 bits, so that the hash does not help much in guessing it.
 func targetOf(conf *config.Config, d config.Device) api.TargetID {
 	sum := sha256.New()
 	for _, a := range conf.FenceOptions(d).Addressing() {
@@ -29,23 +30,25 @@ func targetOf(conf *config.Config, d config.Device) api.TargetID {
 	return api.TargetID(fmt.Sprintf("%x", sum.Sum(nil)[:8]))
 }
 
-// refusal returns the step that fails a method which does not control the node, or nil. number counts from 0.
+// refusal returns nil if a method may be run. If the method is known not to control the node, it returns the one step
+// that takes the method's place and fails. number is the index of the method, and devices are its devices.
 func (r *Run) refusal(number int, devices []config.Device) []step {
-	known := r.opt.Identity
-	whole := r.conf.CompareMethod(r.victim, config.Method{Devices: devices}, known.Machine, r.victim)
+	machine := r.opt.Identity.Machine
+	// The verdict on a method is that on one of its devices. The loop finds that device, so that the step can name it.
+	verdict := r.conf.CompareMethod(r.victim, config.Method{Devices: devices}, machine, r.victim)
 	for i, d := range devices {
-		o := step{method: number, device: i, dev: d, code: api.CodeConfigDevice}
+		failing := step{method: number, device: i, dev: d, code: api.CodeConfigDevice}
 		switch {
-		case whole.Match == config.MatchDiffers && r.conf.CompareDevice(r.victim, d, known.Machine, r.victim) == whole:
-			o.detail = fmt.Sprintf(`%s; run "%s"`, whole.Fault, whole.Remedy)
-		case !r.opt.Running && r.hasCalledOff(d):
-			o.detail = fmt.Sprintf("fence device %s reported %s as off while it was running, "+
+		case verdict.Match == config.MatchDiffers && r.conf.CompareDevice(r.victim, d, machine, r.victim) == verdict:
+			failing.detail = fmt.Sprintf(`%s; run "%s"`, verdict.Fault, verdict.Remedy)
+		case !r.opt.Running && r.hasCalledOff(d): // A test of a running node still asks, as "on" clears the device.
+			failing.detail = fmt.Sprintf("fence device %s reported %s as off while it was running, "+
 				`so it cannot be trusted; correct it with "haobox fence set %[1]s --node %[2]s=PORT"`,
 				d.Name, r.victim)
 		default:
 			continue
 		}
-		return []step{o}
+		return []step{failing}
 	}
 	return nil
 }
@@ -56,14 +59,16 @@ func (r *Run) hasCalledOff(d config.Device) bool {
 	return targets != nil && slices.Contains(targets, targetOf(r.conf, d))
 }
 
-// calledOffAndOn returns the targets that the entries of ModeStatus discredit, and those that they clear, given that
-// the node is running.
+// calledOffAndOn evaluates the answers of a status check of a node that is running. off has the targets that were
+// wrongly reported as off, and so can no longer be trusted. on has those that can be trusted again. Devices that are
+// alternatives are judged together: they are wrong only if all of them have said "off".
 func calledOffAndOn(conf *config.Config, n *config.Node, entries []fencing.DeviceResult) (off, on []api.TargetID) {
 	for _, e := range entries {
 		hasStatus := e.Code == api.CodeStatusOn || e.Code == api.CodeStatusOff
 		if e.Method >= len(n.Methods) || !hasStatus {
 			continue
 		}
+		// A method that repeats the name of an earlier one has run the devices of that one, as in RHEL 6.
 		devices := methodNamed(n.Methods, n.Methods[e.Method].Name).Devices
 		d := devices[e.Device]
 		agent := conf.FenceAgent(d)
@@ -73,14 +78,9 @@ func calledOffAndOn(conf *config.Config, n *config.Node, entries []fencing.Devic
 		}
 		allOff, someOn := true, false
 		for i, other := range devices {
-			said := func(code api.FenceCode) bool {
-				return slices.ContainsFunc(entries, func(o fencing.DeviceResult) bool {
-					return o.Method == e.Method && o.Device == i && o.Code == code
-				})
-			}
 			if i == e.Device || areAlternatives(conf, d, other) {
-				allOff = allOff && said(api.CodeStatusOff)
-				someOn = someOn || said(api.CodeStatusOn)
+				allOff = allOff && answeredWith(entries, e.Method, i, api.CodeStatusOff)
+				someOn = someOn || answeredWith(entries, e.Method, i, api.CodeStatusOn)
 			}
 		}
 		if allOff {
@@ -92,8 +92,16 @@ func calledOffAndOn(conf *config.Config, n *config.Node, entries []fencing.Devic
 	return off, on
 }
 
+// answeredWith reports whether the device with these indexes has answered with code.
+func answeredWith(entries []fencing.DeviceResult, method, device int, code api.FenceCode) bool {
+	return slices.ContainsFunc(entries, func(e fencing.DeviceResult) bool {
+		return e.Method == method && e.Device == device && e.Code == code
+	})
+}
+
 // areAlternatives reports whether two devices of a method stand for hosts of which only one runs the guest at a time.
-// A number is an outlet, and a node needs each of those switched off.
+// That is so if their agent is for a hypervisor, or if their plugs name the same guest. A plug that is only a number
+// is a power outlet instead, and each outlet of a node must be switched off.
 func areAlternatives(conf *config.Config, a, b config.Device) bool {
 	if conf.Agent(a) != conf.Agent(b) {
 		return false

@@ -1,6 +1,6 @@
 // Package method is the core of one attempt to fence a node: it turns the node
 // of a cluster.conf(5) into runs of fence agents, one after the other, and their
-// exit statuses into a result (fenced(8); the manual 5.5).
+// exit statuses into a result; see fenced(8).
 //
 //	run, actions, err := method.Fence(now, conf, "CNODE1", method.Options{Local: "CNODE2"})
 //	for {
@@ -62,7 +62,7 @@ const (
 	// method.
 	MaxMethods = 8
 	MaxDevices = 8
-	// MaxEntries are kept of an attempt.
+	// MaxEntries is how many results of single devices (entries) are kept of an attempt.
 	MaxEntries = 32
 )
 
@@ -104,11 +104,12 @@ type Options struct {
 	// It also switches the node off by no method that follows such a cutting method: the regular fencing would succeed
 	// with the cutting method and stop there, so nobody would switch the node on again.
 	Early bool
-	// Probe is for a status that decides something about a node that may be healthy. The run uses no method that
-	// only cuts the node off, and each Start has Probe.
+	// Probe is for ModeStatus, if the answer decides something about a node that may be healthy. The run uses no
+	// method that only cuts the node off, and sets Start.Probe.
 	Probe bool
-	// IsBuiltin is for Early and Probe. Unless cluster.conf opts in, a method with a third-party agent then switches
-	// nothing off, and its "off" is no proof. Its other answers still count.
+	// IsBuiltin tells our own agents from third-party ones, which Early and Probe runs distrust unless cluster.conf
+	// opts in. A method with a distrusted agent switches nothing off, and its "off" is no proof. Its other answers
+	// still count.
 	IsBuiltin IsBuiltin
 	// TrustAll lets an Early run use third-party agents, for a caller that takes its result as no proof.
 	TrustAll bool
@@ -117,16 +118,16 @@ type Options struct {
 	// SkipWaitOn asks our own agents not to wait for the logon after a reboot. If they have to hold the logon back,
 	// they end when the node is off, and the run switches it on in a step of its own.
 	SkipWaitOn bool
-	// OpenOffUntil is how long an order of another node may still switch the node off. Our own agents do not switch
-	// it on before.
+	// OpenOffUntil is the time until which an "off" that another node has sent to the device may still take effect.
+	// Our own agents do not switch the node on before then, because that "off" could hit its next boot.
 	OpenOffUntil time.Time
 	// Seen are the node's guests that are known to exist, so that no agent has to look them up.
 	Seen []Guest
-	// Running says of ModeStatus that the node is known to run: the run is a test of its devices.
+	// Running is for ModeStatus. It says that the node is known to be running, so the run is a test of its devices.
 	Running bool
-	// Brief says that such a test has lately worked, so that it only asks for the status, with one request.
+	// Brief goes with Running. It says that such a test has lately worked, so one request for the status is enough.
 	Brief bool
-	// Identity is what the node has said about itself. A method that contradicts it fails without being run.
+	// Identity says which machine the node is. A method that names another machine fails without being run.
 	Identity fencing.Identity
 	// Patience gives slow devices longer limits. It may be nil.
 	Patience Patience
@@ -165,9 +166,10 @@ type Start struct {
 	Probe bool
 	// SwitchesOff says that the agent is run to fence the node.
 	SwitchesOff bool
-	// Ticket, unless it is "", makes the agent ask fenced before each order. Only fenced sets it.
+	// Ticket, unless it is "", makes the agent ask fenced for permission before it switches the node off, because the
+	// node may have rejoined meanwhile. fenced adds it; a Run never sets it.
 	Ticket string
-	// Urge says why a fence daemon runs the agent: api.UrgeProbe, api.UrgeReport or api.UrgeFence.
+	// Urge says how urgent the agent's login at the device is. That decides whether it waits for other logins.
 	Urge api.LoginUrge
 }
 
@@ -189,7 +191,7 @@ type Done struct {
 	// Undefined says that there was nothing to run: no such node, or it has no
 	// method or unfence device.
 	Undefined bool
-	// Off says of ModeStatus that all devices of one method are off, and none is on.
+	// Off is for ModeStatus. It says that all devices of one method have answered "off", and no device "on".
 	Off bool
 	// Overflow is how many entries are not in the result: only MaxEntries are.
 	Overflow int
@@ -198,7 +200,7 @@ type Done struct {
 func (Start) action() {}
 func (Done) action()  {}
 
-// Failure is why an agent has no exit status.
+// Failure says whether an agent has exited by itself, and otherwise why it has no exit status.
 type Failure uint8
 
 // Failures of agents. Those after ExitedItself have no exit status.
@@ -235,22 +237,23 @@ type step struct {
 	action string
 	// expect says what an exit status means.
 	expect expectation
-	// code is why it cannot be run, and detail may say more.
+	// code is 0 for a step that can be run. Otherwise it says why not, and detail may say more.
 	code   api.FenceCode
 	detail string
 }
 
+// expectation says how the result of a step is judged.
 type expectation uint8
 
 const (
-	mustSucceed  expectation = iota
-	mustBeOff                // The step verifies the one before it, at the same device.
-	maySucceed               // The step switches on after all are off, and may fail.
-	reportStatus             // The step only asks, in ModeStatus.
+	mustSucceed  expectation = iota // The method fails unless the agent succeeds.
+	mustBeOff                       // The step verifies the one before it, at the same device.
+	maySucceed                      // The step switches on after all are off, and may fail.
+	reportStatus                    // The step only asks, in ModeStatus.
 )
 
-// Run is one attempt. It is a core: it has no clock and starts nothing. Not safe
-// for concurrent use.
+// Run is one attempt. It is a state machine that has no clock and starts nothing: the caller carries out its actions.
+// It is not safe for concurrent use.
 type Run struct {
 	conf   *config.Config
 	opt    Options
@@ -302,8 +305,8 @@ func FindNode(conf *config.Config, name string) *config.Node {
 	return nil
 }
 
-// New begins a run at a time. victim is the node's name, or what FindNode makes of
-// it. The error is ErrSelf.
+// New begins a run, and returns its first action. victim is any name that FindNode accepts; for an unknown one, the
+// run ends with Done.Undefined. The only error is ErrSelf.
 func New(now time.Time, mode Mode, conf *config.Config, victim string, opt Options) (*Run, []Action, error) {
 	if opt.AgentLimit <= 0 {
 		opt.AgentLimit = DefaultAgentLimit
@@ -362,7 +365,8 @@ func (r *Run) ArgsOf(e fencing.DeviceResult) (texts []string) {
 	return texts
 }
 
-// plan makes the list of what to run.
+// plan fills r.methods with the steps to run. n is nil for an unknown node. A fault of the configuration becomes a
+// step with a code, so that it appears in the result like any other failure.
 func (r *Run) plan(n *config.Node) {
 	fault := func(m int, code api.FenceCode) []step { return []step{{method: m, code: code}} }
 	switch {
@@ -393,6 +397,7 @@ func (r *Run) plan(n *config.Node) {
 		// As in RHEL 6, a method that repeats the name of an earlier one runs the devices of that one.
 		devices := methodNamed(methods, methods[m].Name).Devices
 		devices = devices[:min(len(devices), MaxDevices)]
+		// refusal is not nil if the method is known not to control this node. It is then the step that fails it.
 		switch refusal := r.refusal(m, devices); {
 		case r.mayBeHealthy() && slices.ContainsFunc(devices, r.cutsOff):
 			// Such a method is left out, because it does not control the node's power.
@@ -412,7 +417,9 @@ func (r *Run) plan(n *config.Node) {
 		default:
 			steps := r.powerSteps(m, devices)
 			if !r.opt.SwitchOn && slices.ContainsFunc(steps, r.distrusts) {
-				return // This method has an untrusted agent, and later ones may run only after it has failed.
+				// An Early run must not use this third-party agent. It must not use the later methods either,
+				// because their turn comes only after this one has failed.
+				return
 			}
 			if len(steps) > 0 { // with SwitchOn, a method may have nothing to do
 				r.methods = append(r.methods, steps)
@@ -476,13 +483,15 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 		if OnlyAsks(r.action(d)) {
 			st.code = api.CodeConfigArgs
 		}
+		// A reboot is split into "off" and "on" if something must happen in between: the other devices switch off, the
+		// status is verified, or an Early run ends.
 		verify := r.conf.FenceOptions(d).Verify()
 		splitsReboot := offDevices > 1 || verify || r.opt.Early
 		switch {
 		case r.reboots(d) && splitsReboot:
 			st.action = "off"
 			on = append(on, step{method: m, device: i, dev: d, action: "on", expect: maySucceed, code: st.code})
-		case verify && r.action(d) == "":
+		case verify && r.action(d) == "": // The default of this agent is to cut off, so no "on" follows.
 			st.action = "off"
 		}
 		off = append(off, st)
@@ -502,8 +511,8 @@ func (r *Run) powerSteps(m int, devices []config.Device) []step {
 	return append(off, on...)
 }
 
-// cutsOff reports whether a device fences a node without taking its power. fence_kdump
-// keeps its place in a run that switches off: it protects the dump.
+// cutsOff reports whether a device fences a node without taking its power. In a run that switches the node off,
+// fence_kdump does not count as such a device. It must still run there, so that a dump is not cut short.
 func (r *Run) cutsOff(d config.Device) bool {
 	agent := r.conf.FenceAgent(d)
 	switchesOff := r.mode == ModeFence && !r.opt.SwitchOn
@@ -522,6 +531,7 @@ func (r *Run) asksHost(d config.Device) bool {
 // Off returns the result as soon as it is certain: the node is off, and the run
 // only has to switch it on again.
 func (r *Run) Off() (result fencing.Result, certain bool) {
+	// The maySucceed steps come last in a method, so all its devices have confirmed "off" by then.
 	if r.finished || r.methods[r.current][r.next].expect != maySucceed {
 		return fencing.Result{}, false
 	}
@@ -725,8 +735,8 @@ func (r *Run) countStatus(st step, code api.FenceCode) {
 	}
 }
 
-// failMethod ends a method. The proof that a member is off needs every device: one that has not answered might have
-// said "on".
+// failMethod ends the method under way, and goes on with the next. An Early run for the status fails as a whole
+// instead. Its node is still a member, so the proof needs every device: a silent one might have said "on".
 func (r *Run) failMethod(now time.Time) []Action {
 	if r.mode == ModeStatus && r.opt.Early {
 		return r.finish(false)
@@ -749,7 +759,7 @@ func (r *Run) proceed(now time.Time) []Action {
 			continue
 		}
 		st := steps[r.next]
-		if st.expect != mustBeOff {
+		if st.expect != mustBeOff { // A verification shares its entry, and so its start, with the step before it.
 			r.stepStartedAt = now
 		}
 		if st.code != 0 {
@@ -789,7 +799,8 @@ func (r *Run) startAgent(now time.Time, st step) Start {
 	return s
 }
 
-// urge returns how much the logins of the run are wanted. A run that only saves time can do without.
+// urge returns how urgent the logins of the run are. A Probe or Early run only saves time, so it ranks below the
+// fencing that services wait for.
 func (r *Run) urge() api.LoginUrge {
 	switch {
 	case r.opt.Probe:

@@ -6,28 +6,30 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Slow is not dead: a device that has missed a limit gets longer ones the next time. With fixed limits, an overloaded
-// hypervisor could never fence.
+// A fence device that has missed a time limit may only be slow, so it gets longer limits the next time. With fixed
+// limits, an overloaded hypervisor could never fence.
 
 const (
-	// maxFactor is the highest factor of the limits. Ours: z/VM then gets 40 s for an answer, and a whole run of
+	// maxFactor is the highest factor of the limits. Our choice: z/VM then gets 40 s for an answer, and a whole run of
 	// fence_zvmip still fits into DefaultAgentLimit.
 	maxFactor = 8
-	// maxUnclearFactor takes its place if the device may be gone, as when no connection comes about. The methods
-	// behind such a device should not have to wait for long.
+	// maxUnclearFactor takes its place if the device may be gone, as when no connection can be made. The node's later
+	// fence methods should not have to wait long for such a device.
 	maxUnclearFactor = 2
 	// slowRun is the shortest run that can have missed a limit. Source: shell_timeout of fence-agents.
 	slowRun = 3 * time.Second
 )
 
 // Patience holds the factor by which the limits of each fence device are multiplied. The key is the device's name, and
-// a device without an entry has the configured limits.
+// a device without an entry has the configured limits. It is not safe for concurrent use, and Watch needs a map that
+// is not nil.
 type Patience map[string]int
 
 // learn adjusts the factor of a device after its agent has run for the time took. A missed limit doubles the factor.
 // A quick end or a refused connection resets it. Any other slow failure doubles it only up to maxUnclearFactor.
 func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	doubled := 2 * max(s.LimitFactor, 1)
+	// Either the agent was killed at its limit, or its message says that one of its own limits has run out.
 	missedLimit := ev.Failure == TimedOut || api.TooSlow(ev.Detail)
 	switch worked := s.Answered(ev); {
 	case ev.Failure != ExitedItself && ev.Failure != TimedOut:
@@ -43,7 +45,8 @@ func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	}
 }
 
-// Watch returns a program that lets p learn from each agent of program.
+// Watch wraps program, so that p learns from the duration and the result of each agent. An agent that the caller has
+// killed says nothing about its device.
 func (p Patience) Watch(now func() time.Time, program Program) Program {
 	return func(s Start, ended func(Ended)) (kill func()) {
 		began, killed := now(), false

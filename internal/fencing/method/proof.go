@@ -11,7 +11,12 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 )
 
-// wrongMachine returns the fault of a device that says "off" of a node that runs. z/VM says so of a misspelt name too.
+// This file turns the results of fence agents into a "proof", which records whether each fence device of a node works.
+// An "entry" is the result of one device. It identifies the method and the device by their indexes in the node's
+// configuration. A run with ModeStatus only asks the devices for the power status, and one with ModeFence fences.
+
+// wrongMachine describes a device that reports a running node as off. z/VM also says "off" of a guest that does not
+// exist, so there the likely cause is a misspelt name.
 func wrongMachine(conf *config.Config, d config.Device) string {
 	const off = "the device reports the node as off, but it is running: "
 	if plug := GuestOf(conf, d).Plug; plug != "" && conf.FenceAgent(d).UnknownIsOff {
@@ -21,12 +26,13 @@ func wrongMachine(conf *config.Config, d config.Device) string {
 	return off + "its port names another machine, or the node is not unfenced"
 }
 
-// ProofOfStatus is what the entries of ModeStatus prove, with one answer for each.
-// runs says that the node is known to run.
+// ProofOfStatus is what the entries of ModeStatus prove, with one answer for each. runs says that the node is known to
+// run, so that the status "off" is a failure of the device.
 func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.DeviceResult, runs bool) api.Proof {
 	p := proofOf(conf, n, entries, func(e fencing.DeviceResult, a *api.DeviceAnswer) {
 		switch {
 		case e.Code == api.CodeStatusOff && runs:
+			// Only a device that exists has a status, so the index is in range.
 			a.Detail = wrongMachine(conf, methodNamed(n.Methods, a.Method).Devices[e.Device])
 		case e.Code == api.CodeStatusOn, e.Code == api.CodeStatusOff:
 			a.Outcome, a.Detail = api.OutcomeWorks, e.Code.String()
@@ -43,8 +49,11 @@ func ProofOfStatus(conf *config.Config, n *config.Node, entries []fencing.Device
 // ProofOfFencing is what the result of ModeFence proves.
 func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.Proof {
 	p := proofOf(conf, n, r.Entries, func(e fencing.DeviceResult, a *api.DeviceAnswer) {
+		// A fencing ends with the method that succeeds. All its devices count as working, even if one has failed to
+		// switch the node on again.
+		ofSuccessfulMethod := r.OK && e.Method == r.Entries[len(r.Entries)-1].Method
 		switch {
-		case e.Code == api.CodeSuccess, r.OK && e.Method == r.Entries[len(r.Entries)-1].Method: // "on" may fail
+		case e.Code == api.CodeSuccess, ofSuccessfulMethod:
 			a.Outcome = api.OutcomeWorks
 		case api.CausePrivileges.In(e.Detail):
 			a.Outcome = api.OutcomeDenied
@@ -59,14 +68,15 @@ func EmptyProof(conf *config.Config, n *config.Node) api.Proof {
 	return api.Proof{Node: cluster.NodeID(n.ID), Sum: fencing.Fingerprint(conf, n)}
 }
 
-// proofOf makes a failure of each entry, and lets setOutcome change it.
+// proofOf returns a proof with an answer for each entry. An answer begins as a failure, and setOutcome may change it.
 func proofOf(conf *config.Config, n *config.Node, entries []fencing.DeviceResult,
 	setOutcome func(fencing.DeviceResult, *api.DeviceAnswer)) api.Proof {
 	p := EmptyProof(conf, n)
 	for _, e := range entries {
-		if e.Method >= len(n.Methods) {
+		if e.Method >= len(n.Methods) { // The entry is about no configured method, as for a node that has none.
 			continue
 		}
+		// Of several methods with the same name, fenced always runs the first.
 		m := methodNamed(n.Methods, n.Methods[e.Method].Name)
 		a := api.DeviceAnswer{Method: m.Name, Outcome: api.OutcomeFailed}
 		a.Detail = cmp.Or(AgentMessage(e.Detail), e.Code.String())

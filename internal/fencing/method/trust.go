@@ -8,19 +8,23 @@ import (
 )
 
 // A third-party agent may say "off" of a guest that is suspended or runs on another host. So its answer shortens no
-// wait, unless the administrator opts in.
+// wait, unless the administrator opts in by setting fence_events="1" explicitly.
+//
+// This matters for the two kinds of Run that concern a node that may be healthy. An Early run switches off a node that
+// corosync still counts as a member. A Probe asks whether a silent node has power. A step is one run of an agent. The
+// exported functions only plan a Run, and look at its steps without running them.
 
 // IsBuiltin reports whether this program is what runs for an agent of cluster.conf. If it is nil, the name decides.
 type IsBuiltin func(agent string) bool
 
 // distrusts reports whether a step must not decide anything about a node that may be healthy.
-func (r *Run) distrusts(o step) bool {
+func (r *Run) distrusts(s step) bool {
 	optedIn := r.opt.TrustAll || r.conf.FenceDaemon.TrustAllAgents
 	if !r.mayBeHealthy() || optedIn {
 		return false
 	}
-	fd := r.conf.FenceDevice(o.dev.Name)
-	if fd == nil {
+	fd := r.conf.FenceDevice(s.dev.Name)
+	if fd == nil { // Such a step runs no agent, and fails anyway.
 		return false
 	}
 	agent := config.FenceAgentNamed(fd.Agent)
@@ -30,12 +34,15 @@ func (r *Run) distrusts(o step) bool {
 	if !agent.Builtin {
 		return true
 	}
+	// A third-party program may be installed under the name of one of our agents.
 	return r.opt.IsBuiltin != nil && !r.opt.IsBuiltin(fd.Agent)
 }
 
 // provesOff reports whether the node counts as off if all steps of a method say so.
 func (r *Run) provesOff(steps []step) bool {
-	return steps[0].code == 0 && !slices.ContainsFunc(steps, r.distrusts)
+	// A method has at least one step. If it cannot be used at all, its first step has an error code.
+	usable := steps[0].code == 0
+	return usable && !slices.ContainsFunc(steps, r.distrusts)
 }
 
 // HasPowerStatus reports whether a node has a method that is trusted to tell whether it has power.
@@ -75,7 +82,8 @@ func OptInHints(conf *config.Config, isBuiltin IsBuiltin) (hints []string) {
 	return slices.Compact(hints)
 }
 
-// CanHoldOff reports whether a node has methods that switch it off with Early and TrustAll, and on with SwitchOn.
+// CanHoldOff reports whether a node can be switched off, left off, and switched on again later, as a drill needs it.
+// Third-party agents count too.
 func CanHoldOff(conf *config.Config, n *config.Node) bool {
 	works := func(opt Options) bool {
 		r := &Run{conf: conf, opt: opt}

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// errNodeOff ends the stream of AwaitOff.
+// errNodeOff is no failure. AwaitOff uses it to end the stream of node states when the node is off.
 var errNodeOff = errors.New("off")
 
 // AwaitOff waits until fenced says that a node is off, or that it was off since the wait began and is back already.
@@ -23,10 +23,12 @@ var errNodeOff = errors.New("off")
 func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	// LastOffRing is the number of the corosync membership in which the node was last known to be off. If it grows
+	// beyond its first value, the node has been fenced during the wait, even if the stream has not shown it as off.
 	first := true
 	var offBefore uint64
 	err := followNodes(ctx, env, func(n api.FenceNode) error {
-		if n.ID != node || n.Ring == 0 {
+		if n.ID != node || n.Ring == 0 { // With ring 0, fenced does not know the state of the nodes yet.
 			return nil
 		}
 		if first {

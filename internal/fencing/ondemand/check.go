@@ -3,7 +3,8 @@
 // This file tests fencing without fencing anybody: it asks each fence device of a node for that node's status. The
 // answers for one node are called a "proof", whether the devices have worked or not. fenced shares the proofs with all
 // members. A proof also lists the machines that a device has reported as off (CalledOff) or as on (CalledOn) while the
-// node was known to run. A device that calls a running node off controls the wrong machine.
+// node was known to run. A device that calls a running node off controls the wrong machine. A victim is a node that
+// fenced has to fence. A method is one way to fence a node, with one or more devices.
 
 package ondemand
 
@@ -47,7 +48,7 @@ type CheckOptions struct {
 	// NoRecord says that the configuration may not be the running one. The results are then kept from fenced, and the
 	// agents run without the test that this machine is the node which the configuration describes.
 	NoRecord bool
-	// Running are nodes that are known to run although they are no members. Their devices must not say "off".
+	// Running are nodes that are known to run although they are not members. Their devices must not say "off".
 	Running []string
 }
 
@@ -58,7 +59,7 @@ type Checker struct {
 	conf      *config.Config
 	opt       CheckOptions
 	passwords fenceexec.Passwords
-	recordErr error // It is why fenced has not taken a proof.
+	recordErr error // the first error with which fenced did not take a proof
 }
 
 // NewChecker returns a Checker for the nodes of conf.
@@ -83,13 +84,13 @@ func (c *Checker) checkNodes(ctx context.Context, nodes []config.Node) (results 
 	}
 	ctx, cancel := context.WithTimeout(ctx, CheckLimit)
 	var watching sync.WaitGroup
-	defer watching.Wait()
+	defer watching.Wait() // It runs after cancel, which ends the goroutine.
 	defer cancel()
 	watching.Go(func() {
 		if c.opt.Insist {
 			return // A fencing may be waiting for this very check.
 		}
-		// Without fenced, nobody fences from this node.
+		// The error is ignored: if fenced cannot be reached, there is no fencing on this node to give way to.
 		_ = followNodes(ctx, c.env, func(n api.FenceNode) error {
 			if n.State == api.NodeVictim {
 				cancel()
@@ -108,6 +109,8 @@ func (c *Checker) checkNodes(ctx context.Context, nodes []config.Node) (results 
 
 // CheckNode checks each method of a node, and calls report with its result. The error is that of ctx.
 func (c *Checker) CheckNode(ctx context.Context, n *config.Node, report func(MethodResult)) error {
+	// Some devices, such as fence_kdump, cannot be asked for a status. A method that has only those is skipped, unless
+	// the node has no other kind. A method without any device is not skipped, so that it is reported as failed.
 	hasStatus := func(m config.Method) bool {
 		return len(m.Devices) == 0 ||
 			slices.ContainsFunc(m.Devices, func(d config.Device) bool { return method.HasStatus(c.conf, d) })
@@ -139,7 +142,7 @@ func (c *Checker) checkMethod(ctx context.Context, n *config.Node, number int) (
 	wasRunning := c.isKnownToRun(ctx, n)
 	identity := LoadIdentities(c.env.FS, c.conf.Name).Of(n.Name)
 	// The identity names the machine in which the node last ran as a member, and a method for another machine fails.
-	// A node that is not a member (those in Running are none) may have moved to another guest since, so the machine is
+	// A node that is not a member (such as one in Running) may have moved to another guest since, so the machine is
 	// not compared. The node makes that comparison itself when it joins.
 	if !wasRunning || slices.Contains(c.opt.Running, n.Name) {
 		identity.Machine = config.Machine{}
@@ -183,9 +186,9 @@ func (c *Checker) isKnownToRun(ctx context.Context, n *config.Node) bool {
 	if slices.Contains(c.opt.Running, n.Name) {
 		return true
 	}
-	in, err := fencedClient(c.env).FenceDomain(ctx)
+	domain, err := fencedClient(c.env).FenceDomain(ctx)
 	return err == nil &&
-		slices.ContainsFunc(in.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })
+		slices.ContainsFunc(domain.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })
 }
 
 // record gives fenced the proof for a node.

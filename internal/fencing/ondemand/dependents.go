@@ -15,7 +15,8 @@ import (
 // dlmPID is locked while dlm_controld runs.
 const dlmPID = "/run/dlm_controld/dlm_controld.pid"
 
-// DLMProcess returns the process ID of dlm_controld, or 0 if it is not running.
+// DLMProcess returns the process ID of dlm_controld, the daemon of the kernel's distributed lock manager. It returns 0
+// if that is not running, and also if the lock of its PID file cannot be examined.
 func DLMProcess(files platform.FS) int {
 	pid, _ := proc.LockHolder(files.Path(dlmPID))
 	return pid
@@ -30,15 +31,17 @@ func Dependents(files platform.FS) (found []string, err error) {
 		return nil, err
 	}
 	for line := range strings.Lines(string(mounts)) {
-		f := strings.Fields(line) // device, folder, type, options: fstab(5)
-		if len(f) < 4 {
+		fields := strings.Fields(line)
+		if len(fields) < 4 {
 			continue
 		}
-		isGFS := f[2] == "gfs" || f[2] == "gfs2"
-		if !isGFS || strings.Contains(f[3], "lockproto=lock_nolock") {
+		device, folder, fsType, options := fields[0], fields[1], fields[2], fields[3] // See fstab(5).
+		isGFS := fsType == "gfs" || fsType == "gfs2"
+		// With lock_nolock, only this node uses the file system, so it needs no fencing.
+		if !isGFS || strings.Contains(options, "lockproto=lock_nolock") {
 			continue
 		}
-		found = append(found, fmt.Sprintf("%s file system mounted from %s on %s", f[2], f[0], f[1]))
+		found = append(found, fmt.Sprintf("%s file system mounted from %s on %s", fsType, device, folder))
 	}
 	spaces, err := files.ReadDir("/sys/kernel/dlm")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -20,7 +20,8 @@ type SavedIdentities struct {
 }
 
 // LoadIdentities returns what the nodes of a cluster have last said about themselves, or nil if that is unknown.
-// The file of another machine does not count: this disk is then a copy, and so may those of the other nodes be.
+// A file that another machine has written does not count. This node was then cloned, and the other nodes may be clones
+// too, so the file may name the wrong machines.
 func LoadIdentities(files platform.FS, cluster string) fencing.Identities {
 	var saved SavedIdentities
 	text, err := files.ReadFile(IdentityFile)

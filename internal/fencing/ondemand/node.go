@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file fences or unfences a node, or asks for its power status, at the request of a person. The fence agents run
+// in this process, and not in the daemon fenced, which is only told the result. The "engine" is corosync.
+
 package ondemand
 
 import (
@@ -21,7 +24,7 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// The engine is tried connectTries times, with connectPause in between: fence_node(8).
+// As fence_node(8) says, the engine is tried connectTries times, with connectPause in between.
 const (
 	connectTries = 3
 	connectPause = time.Second
@@ -38,11 +41,12 @@ type NodeRequest struct {
 	Mode method.Mode
 	// Method is the only one to ask for the status, counted from 1. 0 means all.
 	Method int
-	// SkipFenced keeps the result of a fencing from fenced, which then fences the node again.
+	// SkipFenced says not to tell the daemon fenced about a fencing. fenced then fences the node a second time.
 	SkipFenced bool
 	// HoldOff leaves the node off, and SwitchOn only switches it on again. Both need method.CanHoldOff.
 	HoldOff, SwitchOn bool
-	// Drivers try each password once before the agents ask for the status, and name the one that a fencing sends.
+	// Drivers know the hypervisors. They keep a wrong password from locking an account: for a status request, they try
+	// each password once before an agent sends it. For a fencing, they only identify the password.
 	Drivers guestwatch.Set
 }
 
@@ -98,13 +102,15 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		return NodeResult{}, err
 	}
 	if req.Node == "" {
-		// The name comes from corosync's node ID.
+		// local was looked up by corosync's node ID. If conf gives that ID to another machine, the agents would hit
+		// the wrong one.
 		err = localnode.CheckIdentity(ctx, env, conf, corosync.Config{Limit: CallLimit})
 		if err != nil {
 			return NodeResult{}, err
 		}
 		req.Node = local
 	}
+	// Run no agent if this machine is not the node that it claims to be, such as a clone of its disk.
 	own := machineid.Check(env.FS, conf, local)
 	if own.Err() != nil {
 		return NodeResult{}, own.Err()
@@ -115,6 +121,7 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		Local: local, Method: req.Method, Early: req.HoldOff || req.SwitchOn, SwitchOn: req.SwitchOn, TrustAll: true,
 	}
 	if n := method.FindNode(conf, req.Node); n != nil {
+		// The identity is what the node has last said about the machine that it runs on.
 		opt.Identity = LoadIdentities(env.FS, conf.Name).Of(n.Name)
 	}
 	run, actions, err := method.New(env.Clock.Now(), req.Mode, conf, req.Node, opt)
@@ -140,14 +147,16 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 		ring = ringOf(ctx, env, cluster.NodeID(victim.ID))
 	}
 	r := NodeResult{Done: agents.RunAll(ctx, run, actions), Node: req.Node, Run: run}
-	if r.Result.OK && ring != 0 {
+	if r.Result.OK && ring != 0 { // A ring implies tellFenced, so victim is not nil.
 		r.TellErr = api.NewClient(env.FS).
 			ReportFenced(ctx, api.ExternalFence{Node: cluster.NodeID(victim.ID), Ring: ring})
 	}
 	if tellFenced && ctx.Err() == nil {
+		// The fencing has also shown whether the node's devices work. fenced keeps such results as "proofs".
 		proof := api.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
 		_ = fencedClient(env).SubmitProof(ctx, proof) // Without fenced, nobody keeps proofs.
 	}
+	// Undefined means that there was no agent to run. That is worth a line only if a fencing was wanted.
 	worthLogging := !r.Undefined || req.Mode == method.ModeFence
 	if worthLogging && !req.SwitchOn {
 		// A success has the level of an error too, so that no setting of the log hides a fencing.

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/method"
 )
 
-// CallLimit bounds each question to fenced or to the cluster engine. Ours.
+// CallLimit bounds each question to fenced or to the cluster engine. Our choice.
 const CallLimit = 10 * time.Second
 
 // ErrGaveWay means that a check has ended because a node is to be fenced.
@@ -26,11 +26,12 @@ type MethodResult struct {
 	Node string
 	// Method counts the node's methods from 1.
 	Method int
-	// Skipped says that the method was not asked, because it has no status and another method has one.
+	// Skipped says that the method was not asked, because its devices cannot report a status (as with fence_kdump),
+	// and those of another method can.
 	Skipped bool
-	// Failed says that the method would not fence the node.
+	// Failed says that the check has not shown the method to work. That includes a device that cannot be asked.
 	Failed bool
-	// Refused says that a device has failed, and is not merely one that cannot be asked.
+	// Refused is the stronger case of Failed: a device has really failed, and is not merely one that cannot be asked.
 	Refused bool
 	// Faults are the devices that did not work.
 	Faults []DeviceFault

@@ -21,15 +21,18 @@ import (
 func StopUnfinished(ctx context.Context) bool {
 	ask, cancel := context.WithTimeout(ctx, daemon.JobLimit)
 	defer cancel()
-	if stopping, _ := systemd.Stopping(ask, daemon.FencedUnit, "corosync.service"); !stopping && !stopped(ask) {
+	// A job for fenced's unit also counts as a stop if corosync has a job too, because fenced depends on corosync.
+	stopping, _ := systemd.Stopping(ask, daemon.FencedUnit, "corosync.service")
+	if !stopping && !stopped(ask) {
 		return false
 	}
+	// corosync has the list of the domain's members. If that cannot be read, the result is false here, too.
 	member, _ := engine.InDomain(ctx, corosync.Config{Limit: fenced.AskLimit})
 	return member
 }
 
-// stopped reports whether the unit is inactive, and not about to start. A unit that has failed was not stopped.
+// stopped reports whether fenced's unit is inactive, and not about to start. A unit that has failed was not stopped.
 func stopped(ctx context.Context) bool {
-	units, err := systemd.Manager{}.Describe(ctx, daemon.FencedUnit)
+	units, err := systemd.Manager{}.Describe(ctx, daemon.FencedUnit) // It returns one entry for each name.
 	return err == nil && units[0].Active == "inactive" && !units[0].Job
 }

@@ -16,9 +16,11 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// Ask asks another daemon, or this machine.
+// Ask implements fenced.World. It puts a question to another daemon or to this machine, and does not block. Ask,
+// answer and cancel all run in the daemon's event loop, so the flag canceled needs no lock.
 func (h *daemonHost) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
-	if _, is := q.(fenced.Restarting); is {
+	if _, ok := q.(fenced.Restarting); ok {
+		// This call works in the background by itself. fenced never cancels this question.
 		h.d.Restarting(daemon.FencedUnit, func(restart bool) { answer(bit(restart), nil) })
 		return func() {}
 	}
@@ -36,7 +38,8 @@ func (h *daemonHost) Ask(q fenced.Question, answer func(uint32, error)) (cancel 
 	return func() { canceled = true; end() }
 }
 
-// ask answers a question of the daemon. It waits for the answer, so it must not run in the loop.
+// ask answers a question of the daemon. It waits for the answer, so it must not run in the loop. Each type
+// of question says what the number means; yes and no are 1 and 0.
 func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error) {
 	client := api.NewClient(h.d.Env.FS).WithLimit(fenced.AskLimit)
 	switch q := q.(type) {
@@ -60,7 +63,7 @@ func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error)
 		return bit(daemon.AnyServiceSaved(h.d.Env.FS)), nil
 	case fenced.Idle:
 		return bit(daemon.IsIdle(h.d.Env.FS)), nil
-	case fenced.InUse:
+	case fenced.InUse: // The answer is the error.
 		return 0, h.opts.findUncontrolled(h.d.Env.FS)
 	case fenced.UsesDLM:
 		return bit(h.opts.findUncontrolled(h.d.Env.FS) != nil || ondemand.DLMProcess(h.d.Env.FS) != 0), nil
@@ -68,10 +71,11 @@ func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error)
 		ids, err := localnode.StackOf(h.d.Env).Linked(ctx, fenced.AskLimit)
 		return bit(slices.Contains(ids, q.Node)), err
 	}
-	return 0, nil
+	return 0, nil // Only Restarting is left, which Ask handles itself.
 }
 
-// askError translates the error of a call to another daemon into those of package fenced.
+// askError translates the error of a call to another daemon into those of package fenced. A refusal is an answer of
+// that daemon, and is returned as it is.
 func askError(err error) error {
 	var refused *unixhttp.Error
 	switch {

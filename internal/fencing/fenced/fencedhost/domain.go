@@ -8,7 +8,11 @@ import (
 	"github.com/haobox/haobox/internal/fencing/fenced"
 )
 
-// Save has corosync keep who is in the fence domain. It does not wait, and replaces a domain that is not saved yet.
+// Save stores the members of the fence domain in corosync, where the next fence daemon of this node finds them. It
+// replaces a list that is still waiting to be stored.
+//
+// It never blocks: the channel has room for one list, and the daemon's event loop is the only sender. The channel is
+// closed when the daemon ends, and Save is not called after that.
 func (h *daemonHost) Save(domain []cluster.NodeID) {
 	select {
 	case <-h.domainToSave:

@@ -20,13 +20,17 @@ import (
 )
 
 // eventFinder makes the events of fenced out of what the engine and the core say, and publishes each of them once.
-// It also decides which node is the reporter of an event, so that a cluster sends one alert:
+// The engine (corosync) says who the members are, and the core is the part of fenced that decides. All nodes publish
+// what they see, but only the "reporter" of an event sends an alert for it, so that a cluster sends just one:
 //
 //   - A lost node and lost quorum are reported by the lowest remaining node that runs fenced.
 //   - A node reports its own admission and leave, and the fencing that it did.
 //   - The master of the fence domain reports the rest.
 //
-// It belongs to the daemon's loop. Nothing goes back to the core.
+// The fence domain is the set of nodes that fence each other. Its master is the node that does the fencing, a victim
+// is a node that must be fenced, and an operation is an entry in the domain's history of fencing.
+//
+// Only the daemon's loop may use an eventFinder. It never influences the core.
 type eventFinder struct {
 	self    cluster.NodeID
 	conf    func() *config.Config
@@ -51,7 +55,8 @@ type eventFinder struct {
 	sawDomain bool
 	// joined is true while this node is in the domain.
 	joined bool
-	// admitted is true while this node counts as a full member. A restarted fenced begins with true.
+	// admitted is true once the other members have completed this node's join, until its departure is reported. A
+	// restarted fenced begins with true, so that it does not report the admission again.
 	admitted         bool
 	maintenanceUntil time.Time
 	// published holds the operations of the domain that were published.
@@ -64,8 +69,9 @@ type eventFinder struct {
 
 func (f *eventFinder) name(id cluster.NodeID) string { return api.NodeName(f.conf(), id) }
 
-// engineEvent looks at an event of the engine, and passes it to the core with deliver. If the core reports the loss
-// of a node meanwhile, the history and the alert share that event.
+// engineEvent looks at an event of the engine, and passes it to the core with deliver. During deliver, the core may
+// call nodeEvent with the loss of a node, and that event then carries the alert. Each loss that is still unreported
+// afterwards gets an EventUnreachable instead.
 func (f *eventFinder) engineEvent(ev cluster.Event, deliver func(cluster.Event)) {
 	switch ev := ev.(type) {
 	case cluster.Membership:
@@ -88,6 +94,7 @@ func (f *eventFinder) isLowest(remains func(cluster.Member) bool) bool {
 	return i >= 0 && f.group[i].Node == f.self
 }
 
+// viewChanged notes the failed members that this node has to report. A view lists the members of fenced's group.
 func (f *eventFinder) viewChanged(v cluster.View) {
 	// A node that was paused finds all others gone for a moment. They were not lost.
 	paused := v.Transitional && len(v.Members) == 1
@@ -124,9 +131,10 @@ func (f *eventFinder) quorumChanged(quorate bool) {
 }
 
 // nodeEvent publishes what the core has seen happen to a node.
-func (f *eventFinder) nodeEvent(w fencing.NodeEvent) {
+func (f *eventFinder) nodeEvent(seen fencing.NodeEvent) {
 	e := api.Event{
-		Time: f.now().UTC(), Kind: w.Kind, ID: w.ID, Node: w.Name, By: w.By, Detail: w.Detail, Instance: w.Instance,
+		Time: f.now().UTC(), Kind: seen.Kind, ID: seen.ID, Node: seen.Name, By: seen.By, Detail: seen.Detail,
+		Instance: seen.Instance,
 	}
 	isOwnLeave := e.Kind == api.EventLeft && e.Node == f.name(f.self)
 	switch {
@@ -166,7 +174,7 @@ func (f *eventFinder) attempted(a fenced.Attempted) {
 
 // domainChanged takes the state of the domain and its operations after each change.
 func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
-	if !domain.Current {
+	if !domain.Current { // This node does not know the present state of the domain, so it sends no alert.
 		f.publishOps(ops, nil)
 		return
 	}
@@ -181,7 +189,7 @@ func (f *eventFinder) domainChanged(domain api.FenceDomain, ops []api.FenceOp) {
 	// nodeEvent clears admitted when it reports this node's leave. If the node is outside without such an event, its
 	// departure is reported here, so that each one gets one alert.
 	wasFullMember := f.joined && f.admitted
-	isOutside := !domain.Joined && !domain.Stale
+	isOutside := !domain.Joined && !domain.Stale // A stale node was cut off, and cannot join until it is restarted.
 	if wasFullMember && isOutside {
 		f.admitted = false
 		f.publish(api.Event{Time: f.now(), Kind: api.EventDropped, Node: f.name(f.self), Reporter: true})
@@ -216,7 +224,7 @@ func (f *eventFinder) publishOps(ops, toReport []api.FenceOp) {
 func (f *eventFinder) takeNewOps(domain api.FenceDomain, ops []api.FenceOp) (toReport []api.FenceOp) {
 	before := f.newest
 	f.newest = map[cluster.NodeID]api.FenceOp{}
-	for _, op := range slices.Backward(ops) {
+	for _, op := range slices.Backward(ops) { // The newest operation is the last.
 		_, superseded := f.newest[op.Node]
 		if superseded {
 			continue
@@ -231,7 +239,9 @@ func (f *eventFinder) takeNewOps(domain api.FenceDomain, ops []api.FenceOp) (toR
 		if !op.OK {
 			f.failing = append(f.failing, op.Node)
 		}
-		if cmp.Or(op.Master, domain.Master) == f.self && op.How != api.HowMember {
+		reporter := cmp.Or(op.Master, domain.Master) // A fencing from outside, as by fence_node, names no master.
+		cameBackUnfenced := op.How == api.HowMember
+		if reporter == f.self && !cameBackUnfenced {
 			toReport = append(toReport, op)
 		}
 	}
@@ -275,7 +285,8 @@ func (h *daemonHost) startEvents(restarted bool) {
 	h.d.OnReload(h.configured)
 }
 
-// configured publishes that a configuration has come into force. The disk is read outside the loop.
+// configured publishes that a configuration has come into force. A short-lived goroutine reads its author from the
+// disk, so that a slow disk does not hold up the loop. Publish is safe for concurrent use.
 func (h *daemonHost) configured(conf *config.Config) {
 	now := h.Now().UTC()
 	go func() {
@@ -287,8 +298,8 @@ func (h *daemonHost) configured(conf *config.Config) {
 	}()
 }
 
-// refresh looks for new alerts in the running configuration, at each cluster.Beat. Fencing does not depend on it:
-// each attempt looks for itself.
+// refresh checks for a newer configuration every cluster.Beat, so that changed alerts take effect. Fencing does not
+// depend on this timer, because each attempt checks for itself.
 func (h *daemonHost) refresh() {
 	h.After(cluster.UntilBeat(h.Now()), func() {
 		h.d.Refresh()

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file notices a silent node sooner than corosync does. knet, corosync's transport, sends heartbeats on each link
+// and counts the answers. A watcher polls those counters, and tells fenced's core about a member whose count stands
+// still. A voter is another source of such reports, such as a hypervisor that announces the end of a guest.
+
 package fencedhost
 
 import (
@@ -18,8 +22,8 @@ import (
 	"github.com/haobox/haobox/platform/corosync"
 )
 
-// readingCost bounds the work of a large cluster: each counter that is read adds this to the time between two polls,
-// once the sum exceeds fenced.HeartbeatPoll. Ours.
+// readingCost bounds the work in a large cluster: the time between two polls is at least this much for each counter
+// that is read. Our choice.
 const readingCost = 25 * time.Millisecond
 
 // heartbeatPlan says whose heartbeats are counted, and how often.
@@ -29,10 +33,11 @@ type heartbeatPlan struct {
 	every time.Duration
 }
 
-// updateHeartbeats follows a change of the domain, of the voters or of the configuration.
+// updateHeartbeats gives the watcher a new plan after a change of the fence domain, of the voters or of the
+// configuration. It runs in the daemon's loop.
 func (h *daemonHost) updateHeartbeats(domain api.FenceDomain) {
 	if h.heartbeats == nil {
-		return
+		return // The daemon is still starting, or its engine has no heartbeats.
 	}
 	conf := h.d.Conf()
 	plan := heartbeatPlan{links: len(corosyncconf.Ports(conf)), every: fenced.SlowHeartbeatPoll}
@@ -40,6 +45,7 @@ func (h *daemonHost) updateHeartbeats(domain api.FenceDomain) {
 		isSelf := func(id cluster.NodeID) bool { return id == h.engine.Local().ID }
 		plan.peers = slices.DeleteFunc(slices.Clone(domain.Members), isSelf)
 	}
+	// With a voter, silence is only the fallback for a lost report, so the slow rate is enough.
 	if len(plan.peers) > 0 && !h.Core().HasVoter() {
 		plan.every = fenced.HeartbeatPoll
 	}
@@ -70,7 +76,7 @@ type heartbeatWatcher struct {
 	// scheduled says that the timer for the next poll is set.
 	scheduled bool
 	peers     map[cluster.NodeID]*watchedPeer
-	// visible is what the core was last told by fencing.Heartbeats.
+	// visible says that the counters of at least one peer could be read. The core is told of each change.
 	visible bool
 }
 
@@ -109,7 +115,8 @@ func (w *heartbeatWatcher) poll() {
 			p = &watchedPeer{}
 		}
 		w.peers[id] = p
-		w.report(id, p, time.Duration(p.Observe(count))*plan.every)
+		silentPolls := p.Observe(count) // It is 0 unless a heartbeat is overdue.
+		w.report(id, p, time.Duration(silentPolls)*plan.every)
 	}
 	visible := len(w.peers) > 0
 	if visible != w.visible {
@@ -118,7 +125,8 @@ func (w *heartbeatWatcher) poll() {
 	}
 }
 
-// count returns the heartbeats that a node has answered on all links. known is false if corosync tells of none.
+// count returns the heartbeats that a node has answered on all links. A link whose counter cannot be read adds
+// nothing. known is false if no counter can be read, as with a transport other than knet.
 func (w *heartbeatWatcher) count(id cluster.NodeID, links int) (sum uint64, known bool) {
 	for link := range links {
 		n, err := w.links.Heartbeats(w.h.ctx, id, link)

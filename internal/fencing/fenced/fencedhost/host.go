@@ -5,6 +5,9 @@
 //
 // The daemon ends when it has left the fence domain or the engine is gone. It ends the agents that still run,
 // leaves the group and closes the engine. Another node takes over their victims.
+//
+// The engine is corosync, or the embedded one. The fence domain consists of the nodes that are fenced when they fail.
+// "The loop" is the one goroutine in which the daemon handles all events.
 package fencedhost
 
 import (
@@ -72,7 +75,8 @@ type daemonHost struct {
 	// publishedNodes are the nodes as the subscribers know them.
 	publishedNodes []api.FenceNode
 
-	// domainToSave holds the newest domain that corosync does not have yet. End closes it.
+	// domainToSave holds the newest members of the fence domain until saveDomains stores them in corosync, where the
+	// next fenced finds them after a restart. End closes it.
 	domainToSave chan []cluster.NodeID
 	// domainSaved is closed when saveDomains has ended.
 	domainSaved chan struct{}
@@ -101,7 +105,7 @@ type daemonHost struct {
 	// the first change.
 	obstacles atomic.Pointer[[]api.Problem]
 
-	// turns are the logins that wait for their turn, by ID.
+	// turns are the logins at fence devices that wait for the core's permission, by ID.
 	turns map[int]chan<- fencing.MayLogin
 	// lastLogin is the newest of those IDs. Any goroutine may take the next one.
 	lastLogin atomic.Int64
@@ -119,6 +123,8 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	}
 	d.Infof("fenced %s started", o.Version)
 	history := d.OpenHistory()
+	// uncontrolled is an error if the kernel has DLM lock spaces or GFS file systems, which rely on fencing. A node
+	// that still has them from an earlier membership must be fenced, and must not join as if it were clean.
 	uncontrolled := o.findUncontrolled(d.Env.FS)
 	var err error
 	if h.engine, err = d.OpenEngine(ctx, engineLimit); err != nil {
@@ -134,18 +140,19 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 			h.engine.Close()
 		}
 	})
-	before, err := localnode.StackOf(d.Env).LoadDomain(ctx, fenced.AskLimit)
+	previousDomain, err := localnode.StackOf(d.Env).LoadDomain(ctx, fenced.AskLimit)
 	if err != nil {
 		d.Warnf("the state of the previous fenced is lost: %v", err)
 	}
 	// If the previous fenced was in the domain, the others know of the lock spaces and
 	// file systems here: corosync has not ended in between.
-	if uncontrolled != nil && !slices.Contains(before, h.engine.Local().ID) {
+	wasInDomain := slices.Contains(previousDomain, h.engine.Local().ID)
+	if uncontrolled != nil && !wasInDomain {
 		d.Errorf("%v", uncontrolled)
 		return uncontrolled
 	}
-	h.startEvents(slices.Contains(before, h.engine.Local().ID))
-	h.refresh()
+	h.startEvents(wasInDomain)
+	h.refresh() // It sets a timer that keeps looking for a newer configuration.
 	history.Share(h.engine)
 	d.KeepDrills(h.engine)
 	h.openRestartPoll()
@@ -154,7 +161,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		due: make(chan struct{}, 1),
 	}
 	h.Daemon = fenced.New(h, o.apply)
-	if err := h.Start(before); err != nil {
+	if err := h.Start(previousDomain); err != nil {
 		return err
 	}
 	h.loadDecision()
@@ -181,7 +188,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	h.serve()
 	go h.vetoShutdowns()
 	d.Started()
-	if o.AfterStop {
+	if o.AfterStop { // This run only completes a stop: it leaves the fence domain for a fenced that has not.
 		h.Terminate()
 	} else if o.Join {
 		h.Step(fencing.Join{})
@@ -245,15 +252,15 @@ func (h *daemonHost) Run(agent method.Start, ended func(method.Ended)) (kill fun
 // IsBuiltin reports whether an agent is this program. Any goroutine may call it.
 func (h *daemonHost) IsBuiltin(agent string) bool { return fenceexec.IsBuiltin(h.agentEnv, agent) }
 
-// End ends the process when the domain is saved. The exit status is 0 whatever
-// ended the daemon: fenced(8).
+// End ends the process when the fence domain and the last decision about maintenance mode are saved. The daemon calls
+// it only once. As in fenced(8), the exit status is 0 whatever ended the daemon.
 func (h *daemonHost) End(silently bool) {
 	h.endsSilently = silently
 	h.setOverride(false)
 	close(h.domainToSave)
-	saved := h.decisionWrites.last
+	lastWrite := h.decisionWrites.last
 	go func() {
-		_ = h.awaitSaved(saved, saveLimit) // The log has the error.
+		_ = h.awaitSaved(lastWrite, saveLimit) // The log has the error.
 		<-h.domainSaved
 		h.d.Stop(nil)
 	}()
@@ -289,21 +296,21 @@ func (h *daemonHost) Do(a fencing.Action) {
 		}
 	case fenced.Attempted:
 		h.finder.attempted(a)
-		if !a.StatusOnly && !a.Early {
+		if !a.StatusOnly && !a.Early { // Only the regular fencing of a victim is signalled.
 			h.signalBus(a)
 		}
 	}
 }
 
-// Changed tells systemd, the event stream and the readers of streams.
+// Changed is called when the state of the core has changed. It tells systemd, the event stream and the subscribers.
 func (h *daemonHost) Changed() {
 	h.publish()
-	in := h.Core().Info()
-	h.updateHeartbeats(in)
+	info := h.Core().Info()
+	h.updateHeartbeats(info)
 	h.pollRestarts()
-	h.finder.domainChanged(in, h.Core().History())
-	knowsDomain := in.Current && !in.Stale
-	awaitsJoin := h.opts.Join && !in.Joined
+	h.finder.domainChanged(info, h.Core().History())
+	knowsDomain := info.Current && !info.Stale
+	awaitsJoin := h.opts.Join && !info.Joined
 	ready := knowsDomain && !awaitsJoin
 	unfencing := h.Core().Unfencing()
 	h.obstacles.Store(new(slices.Concat(statuspage.Unfencing(h.engine.Local().Name, unfencing),
@@ -315,8 +322,8 @@ func (h *daemonHost) Changed() {
 		h.d.Status("waiting for the other nodes, which run an incompatible release: " + cluster.UpdateAdvice)
 	case unfencing != "":
 		h.d.Status("waiting to be unfenced: " + unfencing)
-	case ready && in.Joined:
-		h.d.Ready(fmt.Sprintf("in the fence domain, %d members, %d victims", len(in.Members), len(in.Victims)))
+	case ready && info.Joined:
+		h.d.Ready(fmt.Sprintf("in the fence domain, %d members, %d victims", len(info.Members), len(info.Victims)))
 	case ready:
 		h.d.Ready("not in the fence domain")
 	}
@@ -325,11 +332,11 @@ func (h *daemonHost) Changed() {
 // joinProblems returns what keeps nodes out of the fence domain, and the problems of certificates. Any goroutine may
 // call it.
 func (h *daemonHost) joinProblems() []api.Problem {
-	return slices.Concat(*cmp.Or(h.obstacles.Load(), new([]api.Problem)), h.identity.problems(),
-		h.certificateProblems())
+	obstacles := cmp.Or(h.obstacles.Load(), new([]api.Problem)) // It is empty before the first change.
+	return slices.Concat(*obstacles, h.identity.problems(), h.certificateProblems())
 }
 
-// signalBus sends the D-Bus signal of fenced(8), for failures too.
+// signalBus sends the D-Bus signal of fenced(8). It has the node's name, its id, and 0 for success or 1 for failure.
 func (h *daemonHost) signalBus(a fenced.Attempted) {
 	if h.opts.NoDBus {
 		return

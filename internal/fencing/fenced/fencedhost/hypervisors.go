@@ -14,14 +14,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// watchHypervisors watches the fence devices of a configuration, in place of those of the one before.
+// watchHypervisors starts a watcher for each hypervisor driver, which follows the fence devices in conf. It stops the
+// watchers of the previous configuration.
 func (h *daemonHost) watchHypervisors(conf *config.Config) {
 	if h.stopWatchers != nil {
 		h.stopWatchers()
 	}
 	ctx, cancel := context.WithCancel(h.ctx)
 	h.stopWatchers = cancel
-	// Without a network there is no token to wait for, so events gain nothing.
+	// A hypervisor's events tell of a failed node before corosync's token times out. An engine without a network has
+	// no such timeout, so events gain nothing there.
 	subscribe := conf.FenceDaemon.Events && localnode.StackOf(h.d.Env).HasNetwork()
 	var all []guestwatch.Watcher
 	for _, d := range h.opts.Drivers {
@@ -31,6 +33,7 @@ func (h *daemonHost) watchHypervisors(conf *config.Config) {
 }
 
 // watchedDevices returns what the watchers and watchPaths know of the fence devices, for the node's report.
+// h.hypervisors is not nil, because the daemon calls watchHypervisors before it sets up that report.
 func (h *daemonHost) watchedDevices() (all []selfcheck.Device) {
 	for _, w := range *h.hypervisors.Load() {
 		all = append(all, w.Devices()...)
@@ -47,12 +50,17 @@ func (w watcherHost) Infof(format string, args ...any) { w.h.d.Infof(format, arg
 
 func (w watcherHost) Warnf(format string, args ...any) { w.h.d.Warnf(format, args...) }
 
+// Vote passes on a hypervisor's report about a node. It has nothing to do with the votes of quorum.
 func (w watcherHost) Vote(v fencing.Vote) { w.h.d.Loop.Post(func() { w.h.voteAfterSuccessors(v) }) }
 
+// ProveAgain has the fence devices tested again, because one was lost or is back.
 func (w watcherHost) ProveAgain() { w.h.d.Loop.Post(func() { w.h.Step(fencing.ProveAgain{}) }) }
 
 func (w watcherHost) AwaitSecrets(ctx context.Context) { w.h.awaitSecrets(ctx) }
 
+// Login waits until the cluster lets this node send a password, calls login, and reports its verdict to the cluster.
+// The nodes take turns, so that a wrong password does not lock the account. The result says whether login was called:
+// it is not if the password was refused before, or if ctx has ended.
 func (w watcherHost) Login(
 	ctx context.Context, passwordID string, urge api.LoginUrge, login func() api.LoginVerdict,
 ) (bool, error) {

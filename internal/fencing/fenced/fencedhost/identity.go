@@ -21,14 +21,16 @@ const (
 	// identifyEvery is how often fenced looks at what the machine is, so that it records a live relocation. Our
 	// choice: each read of /proc/sysinfo asks the hypervisor.
 	identifyEvery = 10 * time.Second
-	// identifyLimit bounds a question to a hypervisor, with the wait for the turn to log in. Ours: two turns.
+	// identifyLimit bounds a question to a hypervisor, including the wait for this node's turn to log in. The nodes
+	// take turns, so that a wrong password is not tried by all of them. Our choice: two turns.
 	identifyLimit = 2 * fencing.TurnLimit
-	// identifyRetryMax is the longest pause after a hypervisor has not replied. Ours: as for a proof.
+	// identifyRetryMax is the longest pause after a hypervisor has not replied. Our choice.
 	identifyRetryMax = 10 * time.Minute
-	// firstJoinWait is how long the join waits for replies if the node has no record. Ours: a boot may take one
-	// second more.
+	// firstJoinWait is how long the join waits for replies if the node has no record. Our choice: it delays a boot by
+	// less than a second.
 	firstJoinWait = 700 * time.Millisecond
-	// movedJoinWait is that time if the node has booted at a new location. Ours: 8 members that take 0.5 s each.
+	// movedJoinWait is that time if the node has booted at a new location. Our choice: enough to ask 8 z/VM systems
+	// that take 0.5 s each.
 	movedJoinWait = 5 * time.Second
 )
 
@@ -52,13 +54,14 @@ type identityWatch struct {
 	unsaved bool
 }
 
-// watchIdentity tells the core what this machine is, now and after each change. The core does not join while this is
-// the wrong machine. At a location that is not recorded, it also waits a short time for the hypervisors' replies.
+// watchIdentity tells the core, which is fenced's state machine, what this machine is, now and after each change. The
+// core does not join while this is the wrong machine. At a location that is not recorded, it also waits a short time
+// for the hypervisors' replies.
 func (h *daemonHost) watchIdentity() {
 	w := h.identity
 	first := w.check()
 	w.verdict.Store(&first)
-	// waiting ends when no question is left, or with the timer below. Only the loop uses it.
+	// waiting ends when no question is left, or with the timer below. Only the daemon's event loop uses it.
 	waiting := !first.Recorded && canAsk(first)
 	tellCore := func() {
 		v := w.verdict.Load()
@@ -82,6 +85,7 @@ func (h *daemonHost) watchIdentity() {
 			tellCore()
 		})
 	}
+	// Other nodes report it if they run on the wrong machine. The core has to know that too.
 	h.d.OnWrongMachine(func(node string, is config.Machine) { h.Step(fencing.StaysOut{Node: node, Machine: is}) })
 	go w.run(h.ctx, func() { h.d.Loop.Post(tellCore) })
 }
@@ -106,7 +110,9 @@ func (w *identityWatch) check() machineid.Verdict {
 // checkAgent returns why this machine must not run a fence agent, or nil.
 func (w *identityWatch) checkAgent(agent string) error {
 	v := w.check()
-	if v.Pending || !sameVerdict(v, *cmp.Or(w.verdict.Load(), &v)) {
+	published := w.verdict.Load() // It is nil if an agent runs before watchIdentity.
+	differs := published != nil && !sameVerdict(v, *published)
+	if v.Pending || differs {
 		w.request()
 	}
 	return v.CheckAgent(agent)
@@ -116,7 +122,7 @@ func sameVerdict(a, b machineid.Verdict) bool {
 	return a.Comparison == b.Comparison && a.Machine == b.Machine && canAsk(a) == canAsk(b)
 }
 
-// request orders a check, and does not wait.
+// request makes run check the machine at once. It does not wait.
 func (w *identityWatch) request() {
 	select {
 	case w.due <- struct{}{}:
@@ -124,14 +130,15 @@ func (w *identityWatch) request() {
 	}
 }
 
-// problems returns those of this node's report.
+// problems returns the problem to report if this is the wrong machine. watchIdentity must have been called before.
 func (w *identityWatch) problems() []api.Problem {
 	_, node := w.node()
 	v := w.verdict.Load()
 	return statuspage.WrongMachine(node, v.Fault, v.Remedy)
 }
 
-// run checks the machine again and again until ctx ends. It calls changed after each new verdict.
+// run checks the machine again and again until ctx ends. It calls changed after each new verdict. While questions to
+// the hypervisors stay open, it asks them at growing intervals, unless the verdict is Pending.
 func (w *identityWatch) run(ctx context.Context, changed func()) {
 	env := w.host.Env()
 	var askAt time.Time
@@ -169,7 +176,7 @@ func (w *identityWatch) update(facts machineid.Facts, changed func()) machineid.
 		changed()
 	}
 	if v.Fault != old.Fault || v.Pending != old.Pending {
-		w.host.ProveAgain()
+		w.host.ProveAgain() // Earlier tests of the fence devices from this node may no longer be true.
 	}
 	return v
 }
@@ -180,7 +187,9 @@ func (w *identityWatch) askAll(ctx context.Context, v machineid.Verdict, changed
 		reply, err := w.ask(ctx, t.Options)
 		facts := machineid.Load(w.host.Env().FS)
 		if err != nil || machineid.LocationOf(facts.Machine) != machineid.LocationOf(v.Machine) {
-			continue // The proofs of fencing say what is wrong with a device.
+			// A reply says nothing if the guest has moved meanwhile. An error is not logged, because the regular tests
+			// of the fence devices report it.
+			continue
 		}
 		facts.Note(t, reply)
 		if !canAsk(w.update(facts, changed)) {
@@ -196,7 +205,7 @@ func (w *identityWatch) ask(ctx context.Context, device config.FenceOptions) (re
 	env := w.host.Env()
 	w.host.AwaitSecrets(ctx)
 	account := w.drivers.Account(ctx, env, device.Get("agent"), device.Input())
-	if account == nil {
+	if account == nil { // There is no account that wrong passwords could lock.
 		return w.drivers.Identify(ctx, env, device)
 	}
 	fault = account.Withheld // It stays if Login does not call the function, because the password was refused before.

@@ -34,35 +34,41 @@ func (all attempts) count(events []api.Event) {
 // serveMetrics answers GET /v1/metrics.
 func (h *daemonHost) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	var page *unixhttp.Metrics
-	if h.d.Loop.Do(r.Context(), func() { page = metrics(h.Core().Info(), h.attempts) }) == nil {
-		page.Reply(w)
+	err := h.d.Loop.Do(r.Context(), func() { page = metrics(h.Core().Info(), h.attempts) })
+	if err != nil {
+		return // The client has gone, or the daemon is ending.
 	}
+	page.Reply(w)
 }
 
-func metrics(in api.FenceDomain, tried attempts) *unixhttp.Metrics {
+// metrics returns fenced's page for Prometheus. Each Sample belongs to the last Family before it.
+func metrics(domain api.FenceDomain, tried attempts) *unixhttp.Metrics {
 	p := new(unixhttp.Metrics)
-	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").Sample(in.Established)
-	p.Family("haobox_fence_members", "Members of the fence domain.").Sample(len(in.Members))
+	p.Family("haobox_fence_joined", "Whether this node is a full member of the fence domain.").
+		Sample(domain.Established)
+	p.Family("haobox_fence_members", "Members of the fence domain.").Sample(len(domain.Members))
 	p.Family("haobox_fence_disarmed", "Whether fencing is switched off for maintenance.").
-		Sample(!in.MaintenanceUntil.IsZero())
+		Sample(!domain.MaintenanceUntil.IsZero())
 	p.Family("haobox_fence_victim", "Whether a node is waiting to be fenced.")
-	for _, n := range in.Nodes {
+	for _, n := range domain.Nodes {
 		p.Sample(n.Victim, "node", n.Name)
 	}
 	p.Family("haobox_fence_last_timestamp_seconds", "When a node was last fenced.")
-	for _, n := range in.Nodes {
-		if n.LastHow != api.HowNone && n.LastHow != api.HowMember {
+	for _, n := range domain.Nodes {
+		// HowMember means that the node came back as a clean member, and so needed no fencing.
+		wasFenced := n.LastHow != api.HowNone && n.LastHow != api.HowMember
+		if wasFenced {
 			p.Sample(n.LastTime.Unix(), "node", n.Name)
 		}
 	}
 	// Counters start at 0, or increase() would miss the first attempt.
 	p.Family("haobox_fence_attempts_total", "Attempts by this node to fence a node.")
-	for _, n := range in.Nodes {
+	for _, n := range domain.Nodes {
 		p.Sample(tried[n.ID].succeeded, "node", n.Name, "result", "success")
 		p.Sample(tried[n.ID].failed, "node", n.Name, "result", "failure")
 	}
 	p.Family("haobox_fence_agent_seconds_total", "Time that fence agents took in these attempts.")
-	for _, n := range in.Nodes {
+	for _, n := range domain.Nodes {
 		p.Sample(tried[n.ID].spent.Seconds(), "node", n.Name)
 	}
 	return p

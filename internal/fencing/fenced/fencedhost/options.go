@@ -43,7 +43,7 @@ type Options struct {
 // apply returns the configuration with the options in place of its values.
 func (o *Options) apply(c fencing.Config) fencing.Config {
 	c.CleanStart = c.CleanStart || o.CleanStart
-	c.SkipUndefined = o.SkipUndefined // skip_undefined of the file is not read
+	c.SkipUndefined = o.SkipUndefined // Only the command line counts. skip_undefined in cluster.conf has no effect.
 	if o.PostJoinDelay != nil {
 		c.PostJoinDelay = *o.PostJoinDelay
 	}
@@ -63,21 +63,21 @@ func (o *Options) overridePath(c *config.Config) string {
 	return c.FenceDaemon.OverridePath
 }
 
-// findUncontrolled looks for what still relies on fencing: a lock space or a file
-// system of a cluster that this daemon knows nothing of. A node with such must
-// be fenced and must not look clean.
-func (o *Options) findUncontrolled(fs platform.FS) error {
+// findUncontrolled returns an error if the kernel still has a DLM lock space or a mounted GFS file system at the start
+// of the daemon. They are left from an earlier membership, and rely on fencing. Such a node must be fenced, and must
+// not join as if it had just booted.
+func (o *Options) findUncontrolled(files platform.FS) error {
 	dirs := o.Dirs
 	if !o.NoDefaultDirs {
 		dirs = []string{"/sys/kernel/dlm", "/sys/fs/gfs2", "/sys/fs/gfs"}
 	}
 	for _, dir := range dirs {
-		list, err := fs.ReadDir(dir)
+		list, err := files.ReadDir(dir)
 		if err != nil {
 			continue // Without the folder there is nothing of that kind.
 		}
 		for _, e := range list {
-			if strings.HasPrefix(dir, "/sys/fs/gfs") && nolock(fs, path.Join(dir, e.Name())) {
+			if strings.HasPrefix(dir, "/sys/fs/gfs") && nolock(files, path.Join(dir, e.Name())) {
 				continue
 			}
 			return fmt.Errorf("found uncontrolled entry %s/%s", dir, e.Name())
@@ -87,7 +87,7 @@ func (o *Options) findUncontrolled(fs platform.FS) error {
 }
 
 // nolock reports whether a mounted file system is used by one node alone.
-func nolock(fs platform.FS, dir string) bool {
-	b, err := fs.ReadFile(path.Join(dir, "lock_module", "proto_name"))
+func nolock(files platform.FS, dir string) bool {
+	b, err := files.ReadFile(path.Join(dir, "lock_module", "proto_name"))
 	return err == nil && strings.TrimSpace(string(b)) == "lock_nolock"
 }

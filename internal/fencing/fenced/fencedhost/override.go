@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file reads the named pipe by which an administrator overrides a fencing. The command fence_ack_manual writes
+// the name of a node to it, to confirm that the node is off.
+
 package fencedhost
 
 import (
@@ -10,10 +13,12 @@ import (
 	"github.com/haobox/haobox/platform/reserve"
 )
 
-// overridePause is the least time between two reads of the pipe. Ours: it protects against a writer that floods it.
+// overridePause is the least time between two reads of the pipe. Our choice: it protects against a writer that floods
+// it.
 const overridePause = 100 * time.Millisecond
 
-// setOverride opens and closes the pipe of fence_ack_manual.
+// setOverride opens or closes the pipe, and does nothing if that is done already. It must be called in the daemon's
+// event loop. A failure is only logged, because fencing works without the pipe.
 func (h *daemonHost) setOverride(open bool) {
 	if !open {
 		if h.overridePipe != nil {
@@ -31,26 +36,33 @@ func (h *daemonHost) setOverride(open bool) {
 	}
 	_ = h.d.Env.FS.MkdirAll(path.Dir(file), 0o755) // If this fails, MakeFIFO reports the missing folder.
 	var pipe *proc.FIFO
-	err := reserve.Use(h.d.Env.FS, func() (err error) { pipe, err = proc.MakeFIFO(h.d.Env.FS.Path(file)); return err })
+	// If /run is full, reserve.Use frees some space that was set aside, and tries again.
+	err := reserve.Use(h.d.Env.FS, func() (err error) {
+		pipe, err = proc.MakeFIFO(h.d.Env.FS.Path(file))
+		return err
+	})
 	if err != nil {
 		h.d.Errorf("no manual override: %v", err)
 		return
 	}
 	h.overridePipe = pipe
-	go func() {
-		for {
-			words, err := pipe.Next()
-			if err != nil {
-				return
-			}
-			h.d.Loop.Post(func() {
-				for _, w := range words {
-					h.Ack(w)
-				}
-			})
-			if h.d.Env.Clock.Sleep(h.ctx, overridePause) != nil {
-				return
-			}
+	go h.readOverrides(pipe)
+}
+
+// readOverrides passes the node names from the pipe to the event loop, until the pipe is closed or the daemon ends.
+func (h *daemonHost) readOverrides(pipe *proc.FIFO) {
+	for {
+		names, err := pipe.Next()
+		if err != nil {
+			return // setOverride has closed the pipe.
 		}
-	}()
+		h.d.Loop.Post(func() {
+			for _, name := range names {
+				h.Ack(name) // It logs and ignores a name that is not waiting to be fenced.
+			}
+		})
+		if h.d.Env.Clock.Sleep(h.ctx, overridePause) != nil {
+			return
+		}
+	}
 }

@@ -1,7 +1,7 @@
 //go:build linux
 
-// This file tries this node's path to the fence devices of the other members, without a login. Only one node proves
-// each device, but any node may have to fence.
+// This file tries this node's network path to the fence devices of the other members, without a login. A "proof" is
+// the full test of a device, with a login. Only one node proves each device, but any node may have to fence.
 
 package fencedhost
 
@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing"
 )
 
-// These times are ours.
+// These times are our choice.
 const (
 	// reachEvery is the pause between two tries of the paths. reachAgain takes its place while one fails.
 	reachEvery = time.Minute
@@ -41,7 +41,8 @@ func (w *pathWatch) devices() []selfcheck.Device {
 	return nil
 }
 
-// update keeps the result of a try between two times, and reports whether a path has begun to fail or is back.
+// update takes the result of one try, which lasted from began to ended. faults has the devices that were not reached.
+// It reports whether a path has begun to fail or is back.
 func (w *pathWatch) update(began, ended time.Time, faults map[string]error) (changed bool) {
 	since := map[string]time.Time{}
 	var lost []selfcheck.Device
@@ -51,11 +52,11 @@ func (w *pathWatch) update(began, ended time.Time, faults map[string]error) (cha
 			first, changed = began, true
 		}
 		since[name] = first
-		if known && ended.Sub(first) >= reachGrace {
+		if known && ended.Sub(first) >= reachGrace { // One failed try is never enough, however long it took.
 			lost = append(lost, selfcheck.Device{Name: name, Unreachable: true, PathFault: faults[name].Error()})
 		}
 	}
-	changed = changed || len(since) != len(w.failingSince)
+	changed = changed || len(since) != len(w.failingSince) // Without a new fault, another count means a path is back.
 	w.failingSince = since
 	w.lost.Store(&lost)
 	return changed
@@ -67,9 +68,10 @@ func (h *daemonHost) watchPaths() {
 		var members []cluster.NodeID
 		err := h.inLoop(h.ctx, func() { members = h.Core().Info().Members })
 		if err != nil {
-			continue
+			continue // The daemon is shutting down, so the next Sleep ends the loop.
 		}
 		conf, began := h.d.Conf(), h.Now()
+		// If cluster.conf switches the proofs off, no node is left. The empty try then clears the earlier faults.
 		others := slices.DeleteFunc(slices.Clone(conf.Nodes), func(n config.Node) bool {
 			id := cluster.NodeID(n.ID)
 			isOtherMember := id != h.engine.Local().ID && slices.Contains(members, id)

@@ -11,8 +11,11 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// permit answers an agent of this daemon as soon as it is decided whether it may send its order.
+// permit serves a fence agent that this daemon has started, and that asks whether it may still switch its node off.
+// in.Ticket identifies the attempt. It waits for the decision: an empty success grants the permit, and 409 refuses it.
 func (h *daemonHost) permit(ctx context.Context, in *api.PermitRequest) (any, error) {
+	// AskPermit calls back exactly once, now or later. The buffer keeps that from blocking the daemon's event loop
+	// after this request has gone.
 	answer := make(chan bool, 1)
 	if err := h.inLoop(ctx, func() { h.AskPermit(in.Ticket, func(granted bool) { answer <- granted }) }); err != nil {
 		return nil, err

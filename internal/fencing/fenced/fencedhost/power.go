@@ -2,6 +2,9 @@
 
 // This file asks the fence devices whether a missing node has power. The answer only goes into the advice of "haobox
 // status", and decides nothing in the daemon.
+//
+// A request comes from a client. A question is one run of the node's fence agents, which may take much longer than a
+// request should wait. So the requests share the questions, and may get the answer to an earlier one.
 
 package fencedhost
 
@@ -22,7 +25,8 @@ import (
 
 // These times are ours.
 const (
-	// powerPatience is how long after its start requests wait for a question. It then goes on in the background.
+	// powerPatience is how long requests wait for a question, counted from its start. After that, the question goes on
+	// in the background.
 	powerPatience = 1500 * time.Millisecond
 	// powerLimit bounds a question.
 	powerLimit = fencing.TurnLimit
@@ -39,7 +43,9 @@ type powerCache struct {
 	nodes map[string]powerEntry
 }
 
+// powerEntry is what is known of one node. Its zero value means that it was never asked about.
 type powerEntry struct {
+	// answer is api.PowerUnknown if the last question has failed.
 	answer              api.Power
 	askedAt, answeredAt time.Time
 	// done is closed when the running question ends. It is nil if there is none.
@@ -55,12 +61,12 @@ func (e powerEntry) due(now time.Time) bool {
 	return e.done == nil && now.Sub(e.answeredAt) >= pause
 }
 
-// result is the answer to a request that waits no longer. While a question is running, askedAt is its start, and
-// answer and answeredAt are still those of the question before. That answer stands in unless it was powerMemory old at
-// that start, or there is none. A failure stands in however old it is. After a question has ended, askedAt is before
-// answeredAt, so its answer is returned.
+// result returns the last answer, for a request that waits no longer. It returns api.PowerPending instead if a
+// question is running, and the answer before it is too old or does not exist. A failure never becomes too old.
 func (e powerEntry) result() api.Power {
-	if e.askedAt.Sub(e.answeredAt) >= powerMemory && e.answer != api.PowerUnknown {
+	// askedAt is later than answeredAt only while a question is running. Without any answer, answeredAt is zero.
+	tooOld := e.askedAt.Sub(e.answeredAt) >= powerMemory
+	if tooOld && e.answer != api.PowerUnknown {
 		return api.PowerPending
 	}
 	return e.answer
@@ -96,7 +102,8 @@ func (c *powerCache) get(clock platform.Clock, node string, ask func(node string
 	return c.nodes[node].result()
 }
 
-// servePower refuses a member of the fence domain, because every user may ask.
+// servePower answers whether a missing node has power. Every user may ask, so it refuses to run the fence agents for a
+// node that is a member of the fence domain.
 func (h *daemonHost) servePower(r *http.Request) (any, error) {
 	name := r.URL.Query().Get("node")
 	var nodes []api.FenceNode
@@ -114,7 +121,7 @@ func (h *daemonHost) servePower(r *http.Request) (any, error) {
 func (h *daemonHost) askPower(node string) api.Power {
 	ctx, cancel := platform.WithLimit(h.ctx, powerLimit)
 	defer cancel()
-	h.awaitSecrets(ctx)
+	h.awaitSecrets(ctx) // A node that was down must not send an old password.
 	conf := h.d.Conf()
 	options := method.Options{Identity: ondemand.LoadIdentities(h.d.Env.FS, conf.Name).Of(node)}
 	if local := conf.NodeByID(int(h.engine.Local().ID)); local != nil {
@@ -124,7 +131,8 @@ func (h *daemonHost) askPower(node string) api.Power {
 	if err != nil {
 		return api.PowerUnknown
 	}
-	switch done := h.routineAgents().AskAll(ctx, run, actions); {
+	done := h.routineAgents().AskAll(ctx, run, actions)
+	switch {
 	case !done.Result.OK:
 		return api.PowerUnknown
 	case done.Off:

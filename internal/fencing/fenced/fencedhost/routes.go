@@ -16,7 +16,10 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// serve answers requests on the control socket.
+// This file has the API on fenced's control socket. The handlers run in their own goroutines. The "core" is fenced's
+// state machine, which only the daemon's event loop may read or give an event (Step), so they go through inLoop.
+
+// serve registers the handlers.
 func (h *daemonHost) serve() {
 	h.d.HandleFunc("GET /v1/nodes", h.reply(func() any { return h.Core().Nodes() }))
 	h.d.HandleFunc("GET /v1/domain", h.reply(func() any { return h.Core().Info() }))
@@ -41,7 +44,7 @@ func (h *daemonHost) serve() {
 	h.d.HandleFunc("POST /v1/requested", api.TakeRequester(unixhttp.Take(h.noteRequest)))
 }
 
-// noteRequest publishes who has asked for something. The core does not see it.
+// noteRequest publishes who has asked for an action on a node. That is only a record, and the core does not see it.
 func (h *daemonHost) noteRequest(ctx context.Context, in *api.RequestNote) (any, error) {
 	if h.d.Conf().Node(in.Node) == nil {
 		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not in cluster.conf", in.Node))
@@ -49,6 +52,7 @@ func (h *daemonHost) noteRequest(ctx context.Context, in *api.RequestNote) (any,
 	return nil, h.inLoop(ctx, func() { h.finder.requested(api.RequesterOf(ctx), *in) })
 }
 
+// restrict limits this fenced to one fence method for some nodes, as a site drill needs.
 func (h *daemonHost) restrict(ctx context.Context, in *api.FenceRestriction) (any, error) {
 	return nil, h.inLoop(ctx, func() { h.Restrict(*in) })
 }
@@ -64,12 +68,15 @@ func (h *daemonHost) inLoop(ctx context.Context, f func()) error {
 // reply answers with what f returns in the loop.
 func (h *daemonHost) reply(f func() any) http.HandlerFunc {
 	return unixhttp.Answer(func(r *http.Request) (any, error) {
+		// After an error, f may still run and write v. Returning its address does not read it, and Answer reads it
+		// only without an error.
 		var v any
 		return &v, h.inLoop(r.Context(), func() { v = f() })
 	})
 }
 
-// leave does not fail when fenced is ending: this very request may have ended it.
+// leave takes this node out of the fence domain, unless it is running services. If fenced is ending, the answer is an
+// empty success, because this very request may have ended it.
 func (h *daemonHost) leave(w http.ResponseWriter, r *http.Request) {
 	if h.runsServices(r.Context()) {
 		unixhttp.Fail(w, http.StatusConflict, errors.New("rgmanager is running services on this node"))
@@ -80,6 +87,7 @@ func (h *daemonHost) leave(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// external tells the core that a node was fenced by somebody other than fenced.
 func (h *daemonHost) external(ctx context.Context, in *api.ExternalFence) (any, error) {
 	return nil, h.inLoop(ctx, func() { h.Step(fencing.ExternalFence{Node: in.Node, Ring: in.Ring}) })
 }
@@ -112,6 +120,7 @@ func (h *daemonHost) setMaintenance(ctx context.Context, in *api.Maintenance) (a
 	return api.Answer{Unsaved: unsaved}, unixhttp.Refuse(http.StatusConflict, refused)
 }
 
+// ack takes an administrator's confirmation that a node which is waiting to be fenced is off.
 func (h *daemonHost) ack(ctx context.Context, in *api.Ack) (any, error) {
 	known := false
 	if err := h.inLoop(ctx, func() { known = h.Ack(in.Name) }); err != nil || known {
@@ -134,7 +143,7 @@ func (h *daemonHost) serveHistory(w http.ResponseWriter, r *http.Request) {
 	var all []api.FenceOp
 	// Do fails only if the client is gone or fenced is ending. The answer then has no body.
 	if h.d.Loop.Do(r.Context(), func() { all = h.Core().History() }) == nil {
-		unixhttp.Reply(w, append([]api.FenceOp{}, all...))
+		unixhttp.Reply(w, append([]api.FenceOp{}, all...)) // An empty history must be [] in JSON, not null.
 	}
 }
 

@@ -41,10 +41,11 @@ const (
 	// firstSyncLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes
 	// milliseconds.
 	firstSyncLimit = 5 * time.Second
-	// The pause after an exchange that has failed doubles from shareFirst up to shareMax. Ours.
-	shareFirst = time.Second
-	shareMax   = 2 * time.Minute
-	// stagedGrace is how long a staged key counts without an operation. Ours: the record of that may come late.
+	// The pause after an exchange that has failed doubles from firstSharePause up to maxSharePause. Ours.
+	firstSharePause = time.Second
+	maxSharePause   = 2 * time.Minute
+	// stagedGrace is how long expireStagedKey leaves a new staged key alone. Ours: this node may learn only a little
+	// later of the operation that changes the key.
 	stagedGrace = 30 * time.Second
 )
 
@@ -65,7 +66,7 @@ type secretSync struct {
 	edits []selfcheck.Edit
 	// values has a hash of each value that this daemon has last seen. It is nil at first.
 	values map[secrets.ID][sha256.Size]byte
-	// logged is the time of this node's last line in the history that is also in the log.
+	// logged is the time of the last entry that logSecretHistory has copied from the record's history to the log.
 	logged time.Time
 }
 
@@ -81,7 +82,7 @@ func (s *secretSync) request() {
 	}
 }
 
-// observe orders an exchange when a fenced has come, from a start or from the other side of a split.
+// observe follows the quorum, and orders an exchange when a fenced joins, after its start or after a split.
 func (s *secretSync) observe(ev cluster.Event) {
 	if q, is := ev.(cluster.Quorum); is {
 		s.quorate.Store(q.Quorate)
@@ -135,13 +136,14 @@ func (h *daemonHost) shareSecrets() {
 }
 
 // shareUntilDone repeats shareOnce until that succeeds, or the daemon ends. A new request cuts the pause short.
+// exchanged is called after each exchange, even one that has failed.
 func (h *daemonHost) shareUntilDone(exchanged func()) {
-	for pause := shareFirst; h.ctx.Err() == nil; pause = min(2*pause, shareMax) {
+	for pause := firstSharePause; h.ctx.Err() == nil; pause = min(2*pause, maxSharePause) {
 		err := h.shareOnce(exchanged)
 		if err == nil {
 			return
 		}
-		if pause < shareMax && 2*pause >= shareMax { // It warns once, before the pause reaches its maximum.
+		if pause < maxSharePause && 2*pause >= maxSharePause { // It warns once, before the pause reaches its maximum.
 			h.d.Warnf(`the nodes may have different secrets, which "haobox security secret list" shows: %v`, err)
 		}
 		again, stop := h.d.Env.Clock.After(pause)
@@ -165,9 +167,9 @@ func (h *daemonHost) awaitDue(again <-chan time.Time) bool {
 func (h *daemonHost) shareOnce(exchanged func()) error {
 	store, conf := h.keystore(), h.Conf()
 	store.KeyConfirmed = h.secrets.quorate.Load()
-	releaseErr := store.ReleaseKey(h.ctx, conf)
-	repairErr := store.Repair(h.ctx) // The other files are repaired even if the key was not released.
-	seen := h.secretsDigest()        // What changes from here on leads to another exchange.
+	releaseErr := store.ReleaseKey(h.ctx, conf) // This drops corosync's key from the record if a person manages it.
+	repairErr := store.Repair(h.ctx)            // The other files are repaired even if the key was not released.
+	seen := h.secretsDigest()                   // What changes from here on leads to another exchange.
 	survey, err := h.exchangeIfNeeded(store, conf)
 	h.noticeSecrets()
 	exchanged()
@@ -253,7 +255,8 @@ func (h *daemonHost) checkSecrets() []api.Problem {
 		restored = append(restored, selfcheck.Restored{File: c.Of, Copy: c.Path(), Undone: c.Undone})
 	}
 	var generated []selfcheck.Edit
-	// The second result is the text that haobox has generated.
+	// corosync.conf is not in the record, but an edit of it is reported in the same way. The second result is no
+	// error, but the text that haobox has generated.
 	if edited, _ := localnode.CorosyncEdit(h.d.Env); edited != nil {
 		generated = []selfcheck.Edit{{ID: secrets.ID{Kind: secrets.File, Name: corosyncconf.Path}}}
 	}
@@ -294,8 +297,8 @@ func (h *daemonHost) logSecretHistory(record secrets.Record) {
 	}
 }
 
-// noticeSecrets logs changes and repairs. After a change, it has the fence devices tried again, because their proofs
-// were of the old value.
+// noticeSecrets logs changes and repairs. After a change, it has the fence devices tested again, because the earlier
+// tests were made with the old value.
 func (h *daemonHost) noticeSecrets() {
 	s, conf := h.secrets, h.d.Conf()
 	s.mu.Lock()

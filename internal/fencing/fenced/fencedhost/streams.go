@@ -14,17 +14,19 @@ import (
 // that is slower is disconnected, and begins again.
 const maxQueue = 4096
 
-// subscriber is a reader of the stream of nodes, or of the history. The loop closes its
-// queue when the reader is too slow.
+// subscriber is a client of the control socket that reads a stream of changes.
 type subscriber struct {
-	history  bool
-	knownOps []api.FenceOp // The reader has these operations already.
-	queue    chan any
+	// history chooses the stream of fencing operations (api.FenceOp) instead of that of the nodes (api.FenceNode).
+	history bool
+	// knownOps are the operations that a reader of the history has got already. Only the daemon's loop uses it.
+	knownOps []api.FenceOp
+	// queue leads from the loop to the goroutine of the request. The loop closes it when the reader is too slow.
+	queue chan any
 }
 
-// enqueue queues an object, in the loop.
+// enqueue queues an object without waiting, or drops the subscriber if its queue is full. It runs in the loop.
 func (h *daemonHost) enqueue(sub *subscriber, v any) {
-	if !h.subscribers[sub] {
+	if !h.subscribers[sub] { // An earlier call may have dropped it, and closed its queue.
 		return
 	}
 	select {
@@ -35,7 +37,8 @@ func (h *daemonHost) enqueue(sub *subscriber, v any) {
 	}
 }
 
-// publish tells the readers of streams what changed.
+// publish sends the subscribers each node or operation that is new, or differs from the last call. It runs in the
+// loop.
 func (h *daemonHost) publish() {
 	nodes := h.Core().Nodes()
 	for _, n := range nodes {
@@ -63,7 +66,8 @@ func (h *daemonHost) publish() {
 	}
 }
 
-// stream writes the present state and then each change, until the reader goes.
+// stream writes the present state and then each change, until the reader goes. It runs in the goroutine of the
+// request. It subscribes and queues the present state in one turn of the loop, so that no change is missed.
 func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, sub *subscriber) {
 	sub.queue = make(chan any, maxQueue)
 	err := h.d.Loop.Do(r.Context(), func() {

@@ -17,21 +17,26 @@ const successorHeadStart = 100 * time.Millisecond
 
 // voteAfterSuccessors hands a hypervisor's report to the daemon. Each node checks an "off" at the fence device, and
 // z/VM's management API (SMAPI) may answer one request at a time. So the successors go first: the nodes that were
-// appointed to start the failed node's services. The other nodes wait successorHeadStart. It must run in the loop.
+// appointed to start the failed node's services. The other nodes wait successorHeadStart. It must run in the
+// daemon's event loop.
 func (h *daemonHost) voteAfterSuccessors(v fencing.Vote) {
 	conf := h.d.Conf()
 	self := conf.NodeByID(int(h.engine.Local().ID))
+	// With only two nodes, the survivor is the only one that asks the device.
 	othersCheckToo := v.Verb == api.VoteOff && len(conf.Nodes) > 2
 	if !othersCheckToo || self == nil {
 		h.Vote(v)
 		return
 	}
+	// Only rgmanager knows the successors, and the event loop must not wait for its answer. Without an answer, this
+	// node may be a successor, so it acts at once.
+	vote := func() { h.Vote(v) }
 	go func() {
 		st, err := api.NewClient(h.d.Env.FS).WithLimit(successorHeadStart).Status(h.ctx)
 		if err == nil && hasOnlyOtherSuccessors(st.Services, v.Node, self.Name) {
-			h.d.Loop.Post(func() { h.d.Loop.After(successorHeadStart, func() { h.Vote(v) }) })
+			h.d.Loop.Post(func() { h.d.Loop.After(successorHeadStart, vote) })
 		} else {
-			h.d.Loop.Post(func() { h.Vote(v) })
+			h.d.Loop.Post(vote)
 		}
 	}()
 }
