@@ -1,6 +1,7 @@
 // Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with its fence
-// agents and its driver. For z/VM, zvm/core.go switches a guest off and zvm/watcher.go hears of its end. For KVM,
-// these are libvirt/power.go and libvirt/watcher.go. hmc switches partitions of IBM Z off, and hears of nothing.
+// agents and its driver. For z/VM, zvm/core.go switches a guest off, and zvm/watcher.go gets the event when a guest
+// ends. For KVM, these are libvirt/power.go and libvirt/watcher.go. hmc switches partitions of IBM Z off, and gets no
+// events.
 //
 // # Adding a kind
 //
@@ -9,10 +10,11 @@
 //   - A fence agent, built on package fencing/agentproto. It exits with 0 for "off" and "reboot" only if the
 //     hypervisor confirms that the guest is off. It accepts the options verify_plug and skip_wait_on. Like every
 //     command, it has a row in applets/table.go.
-//   - A row in the table of config/fenceagent.go, with what the lower layers must know of the agent. "Can lose" and
-//     the checks of cluster.conf follow from it.
+//   - A row in the table of config/fenceagent.go, with what the lower layers must know of the agent. The line
+//     "Can lose" of haobox status and the checks of cluster.conf follow from it.
 //   - A [driver.Driver], listed in [All]. It reports the end of a guest, tries a password, finds the guest that a
-//     machine is, and gives init its flags, doctor its checks and luci its form. A drill needs only the agent.
+//     machine is, and supplies the flags of "haobox init", the checks of "haobox doctor" and the form of the web
+//     console luci. A drill needs only the agent.
 //
 // No other file names the agent; TestDeps_AgentNames sees to that. A simulator belongs in internal/sim.
 package hypervisor

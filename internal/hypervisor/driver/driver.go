@@ -26,12 +26,13 @@ type Driver interface {
 
 // Agent describes a fence agent of this binary.
 type Agent struct {
-	// Name is that of its row in the table of package config.
+	// Name is the name of the agent, as package config lists it.
 	Name    string
 	Options []agentproto.Option
-	// Title is its name in luci, which always offers an agent that has one.
+	// Title is its name in luci, the web console. An agent with a title is always offered there.
 	Title string
-	// DeviceForm and InstanceForm are the main fields of luci's forms. The other options follow them.
+	// DeviceForm and InstanceForm are the main fields of luci's forms for a fence device, and for its use by one node.
+	// The other options follow them.
 	DeviceForm, InstanceForm []Field
 	// Setup is nil if "haobox init" takes the agent only with --fence.
 	Setup *Setup
@@ -45,7 +46,7 @@ type KeyReplacement struct {
 	Devices []config.FenceOptions
 	// Progress gets a line for each step.
 	Progress func(string)
-	// Share returns nil when all nodes have the new private key.
+	// Share sends the new private key to all nodes, and returns nil once they all have it.
 	Share func(key []byte) error
 }
 
@@ -82,11 +83,11 @@ type Request struct {
 	Options config.FenceOptions
 	// Progress gets a line for each step.
 	Progress func(format string, args ...any)
-	// Trust returns nil if the person knows the credential as that of the host.
+	// Trust returns nil if the person confirms that the credential belongs to the host.
 	Trust func(Credential) error
 }
 
-// Credential is a certificate or a key by which a host wants to be known.
+// Credential is a certificate or a key with which a host identifies itself.
 type Credential struct {
 	Host string
 	// Kind is "certificate" or "host key".
@@ -113,7 +114,7 @@ type Access struct {
 	Files map[string][]byte
 }
 
-// CheckLimit bounds a check. Ours: a hypervisor that takes longer is too slow for a cluster either.
+// CheckLimit bounds a check. Our choice: a hypervisor that takes longer is too slow for a cluster anyway.
 const CheckLimit = 15 * time.Second
 
 // Check is a row of "haobox doctor".

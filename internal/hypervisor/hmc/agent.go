@@ -26,6 +26,9 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
+// A plug is the fence agents' word for the machine to switch. Here it is CPC/PARTITION: the name of a mainframe (CPC),
+// and that of a logical partition on it.
+
 // unlimited takes the place of a limit of 0, which means no limit in the Python agent. Our choice.
 const unlimited = time.Hour
 
@@ -55,7 +58,7 @@ func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comma
 		}
 		status, err := r.execute(ctx)
 		if err != nil {
-			what := strings.TrimSuffix(action+" of "+v.Text("plug"), " of ")
+			what := strings.TrimSuffix(action+" of "+v.Text("plug"), " of ") // Some actions have no plug.
 			log.Fail(faultOf(err).String(), what+": "+err.Error())
 			return agentproto.ExitFailed
 		}
@@ -65,15 +68,16 @@ func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comma
 
 // request is what a run was asked for.
 type request struct {
-	env      platform.Env
-	log      *agentproto.Log
-	values   *agentproto.Values
-	action   string
+	env    platform.Env
+	log    *agentproto.Log
+	values *agentproto.Values
+	action string
+	// readOnly is set for fence_ibmz_host, which never switches a partition.
 	readOnly bool
 	// warn is told what is unusual about a connection. It may be nil.
 	warn func(text string)
 
-	// ledger is set for a power action.
+	// ledger records the requests to switch a partition off that may still be executed. Only power actions set it.
 	ledger *agentproto.Ledger
 
 	consoles       []console
@@ -92,7 +96,7 @@ func usagef(format string, args ...any) error {
 	return &agentproto.UsageError{Text: fmt.Sprintf(format, args...)}
 }
 
-// check looks at all options before anything is done. The first words of the texts are the Python agent's.
+// check looks at all options before anything is done. Its error messages begin like those of the Python agent.
 func (r *request) check(ctx context.Context) (err error) {
 	r.user = r.values.Text("username")
 	if r.user == "" {
@@ -180,21 +184,23 @@ func (r *request) execute(ctx context.Context) (int, error) {
 	var text string
 	var status int
 	var err error
-	const isOff, alreadyDone, notAlreadyDone = false, true, false // These are arguments of agentproto.Result.
+	// agentproto.Result takes the action, whether the partition is on, and whether there was nothing to do. It uses
+	// the second argument only for status, and the third only for on and off.
+	const unused, alreadyDone = false, true
 	switch {
 	case r.action == agentproto.Status:
 		var on *partition
 		on, err = r.firstOn(ctx)
-		text, status = agentproto.Result(r.action, on != nil, notAlreadyDone)
+		text, status = agentproto.Result(r.action, on != nil, unused)
 	case r.readOnly && r.action == agentproto.On:
 		text = "Success: Nothing to do"
 	case r.readOnly:
 		err = r.proveOff(ctx)
-		text, status = agentproto.Result(agentproto.Off, isOff, alreadyDone)
+		text, status = agentproto.Result(agentproto.Off, unused, alreadyDone)
 	default:
 		var already bool
 		already, err = r.power(ctx)
-		text, status = agentproto.Result(r.action, isOff, already)
+		text, status = agentproto.Result(r.action, unused, already)
 	}
 	if err != nil {
 		return 0, err
@@ -202,7 +208,7 @@ func (r *request) execute(ctx context.Context) (int, error) {
 	if r.action != agentproto.Status {
 		r.log.Success(text, "partition", r.values.Text("plug"))
 	}
-	_, _ = io.WriteString(r.env.Stdout, text+"\n") // The result does not depend on a reader.
+	_, _ = io.WriteString(r.env.Stdout, text+"\n") // The exit status must not depend on this write.
 	return status, nil
 }
 
@@ -228,7 +234,7 @@ func (r *request) firstOn(ctx context.Context) (on *partition, err error) {
 func (r *request) proveOff(ctx context.Context) error {
 	on, err := r.firstOn(ctx)
 	switch {
-	case on == nil:
+	case on == nil: // Either all partitions are off and err is nil, or the question has failed.
 		return err
 	case on.state() == halted:
 		return failf(agentproto.GenericError, "%s, which is not off: it can resume, and so can its I/O; "+
@@ -272,7 +278,7 @@ func failf(fault agentproto.Fault, format string, args ...any) error {
 	return failure{fault, fmt.Errorf(format, args...)}
 }
 
-// faultOf returns the fault of the first failure in err.
+// faultOf returns the fault of the first failure in err, or the zero Fault if it has none.
 func faultOf(err error) agentproto.Fault {
 	f, _ := errors.AsType[failure](err)
 	return f.fault

@@ -17,10 +17,14 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// Driver is the [guestwatch.Driver] of the HMC. It tries passwords, and receives no events.
+// Driver is the [guestwatch.Driver] of the HMC, the Hardware Management Console that switches the partitions of a
+// mainframe off and on. It lets fenced test the addresses and the password of a fence device without running its
+// agent. It receives no events. In its methods, options is the standard input of the agent.
 type Driver struct{}
 
-// requestOf returns the request of a run of fence_ibmz or fence_ibmz_host, unchecked. It is nil for other agents.
+// requestOf returns the request of a run of fence_ibmz (Power) or fence_ibmz_host (Host). It is nil for other agents,
+// and for options that cannot be parsed. The request is not complete yet: checkAddresses fills in its consoles, and
+// check also its user and password.
 func requestOf(env platform.Env, agent string, options []byte) *request {
 	name := path.Base(agent)
 	if name != Power && name != Host {
@@ -30,11 +34,11 @@ func requestOf(env platform.Env, agent string, options []byte) *request {
 	if err != nil {
 		return nil
 	}
-	v.Default("connect_retries", "0") // The agent that follows tries again.
+	v.Default("connect_retries", "0") // Retries are left to the real run of the agent.
 	return &request{env: env, log: &agentproto.Log{}, values: v, action: agentproto.Monitor}
 }
 
-// Inspect implements [guestwatch.Driver].
+// Inspect connects to each HMC without logging on, and returns the certificates that the agent depends on.
 func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []guestwatch.Certificate {
 	r := requestOf(env, agent, options)
 	if r == nil || r.checkAddresses() != nil {
@@ -47,7 +51,7 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 	return all
 }
 
-// Reach implements [guestwatch.Driver].
+// Reach returns an error if none of the HMCs accepts a connection.
 func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options []byte) error {
 	r := requestOf(env, agent, options)
 	if r == nil || r.checkAddresses() != nil {
@@ -80,7 +84,8 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 	return account
 }
 
-// tryPassword logs on at the first HMC that answers.
+// tryPassword logs on at the first HMC that answers. As guestwatch.Account.Try requires, only a refusal is an error.
+// Any other failure says nothing about the password.
 func (r *request) tryPassword(ctx context.Context) (api.LoginVerdict, error) {
 	err := r.ask(ctx, func(*session) error { return nil })
 	switch {
@@ -97,8 +102,10 @@ func (Driver) Watch(context.Context, guestwatch.Host, *config.Config, bool) gues
 	return idle{}
 }
 
+// idle is a watcher that knows nothing about the devices.
 type idle struct{}
 
+// CanProveOff returns true, which means that this watcher has no objection to switching a node off early.
 func (idle) CanProveOff(context.Context, cluster.NodeID, string) bool { return true }
 
 func (idle) Devices() []selfcheck.Device { return nil }

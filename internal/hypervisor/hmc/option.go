@@ -26,10 +26,11 @@ func Options(agent string) []agentproto.Option {
 		switch o := &out[i]; o.Name {
 		case "operation_timeout", "load_on_activate", "power_timeout", "power_wait", "stonith_status_sleep",
 			"retry_on", "skip_wait_on", "login_timeout", "shell_timeout", "disable_timeout":
-			o.Ignored, o.Internal = true, true
+			o.Ignored, o.Internal = true, true // Internal keeps an option out of the metadata.
 		case "plug":
 			o.Summary = "Partition that the node's z/VM system runs in, as CPC/PARTITION; case matters"
-		// Our choice. fenced calls this agent again and again, between the other methods of the node.
+		// These defaults are lower than those of fence_ibmz, because fenced calls this agent again and again, between
+		// the other methods of the node. The values are our choice.
 		case "connect_timeout":
 			o.Default = "5"
 		case "read_timeout":
@@ -101,7 +102,8 @@ var options = slices.Concat([]agentproto.Option{
 	{Name: "shell_timeout", Long: "shell-timeout", Arg: "seconds", Kind: agentproto.Seconds, Default: "3",
 		Ignored: true,
 		Summary: "Accepted and ignored: see read_timeout"},
-	// fenced sends it to all our agents. These two always fail for a partition that they cannot find.
+	// fenced sends verify_plug to all our agents. The HMC agents can ignore it, because they always fail for a
+	// partition that they cannot find.
 	{Name: "verify_plug", Internal: true, Ignored: true},
 	{Name: "separator", Long: "separator", Short: "C", Arg: "char", Default: ",",
 		Summary: "Separator in the output of list and list-status"},

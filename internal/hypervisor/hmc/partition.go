@@ -1,6 +1,7 @@
-// This file finds a partition on the HMC, and decides what its status proves. A CPC is one IBM Z machine. The HMC may
-// keep showing the last known status of a partition after it has lost contact with the CPC, so a status counts only
-// while the CPC is reachable.
+// This file finds a partition on the HMC, the Hardware Management Console, and decides what its status proves. A CPC
+// is one IBM Z machine. It runs in classic mode or in DPM mode, whose APIs have different names and statuses. The HMC
+// may keep showing the last known status of a partition after it has lost contact with the CPC, so a status counts
+// only while the CPC is reachable.
 
 package hmc
 
@@ -16,7 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 )
 
-// plug names a partition.
+// plug names a partition. Fence agents call the thing that they switch a "plug".
 type plug struct{ cpc, partition string }
 
 func (p plug) String() string { return p.cpc + "/" + p.partition }
@@ -61,7 +62,7 @@ const (
 	changing       // It is on its way to off or to running.
 )
 
-// String returns the word of list-status.
+// String returns the word that the agent's action list-status prints. A partition that is halted or changing is "on".
 func (s state) String() string {
 	switch s {
 	case unknown:
@@ -72,7 +73,8 @@ func (s state) String() string {
 	return "on"
 }
 
-// state returns what the status means for fencing. Only one value in each mode means off.
+// state returns what the status means for fencing. Only one value in each mode means off. A status that is not
+// listed is unknown.
 func (p partition) state() state {
 	states := map[string]state{"not-activated": off, "operating": running, "exceptions": running,
 		"not-operating": halted}
@@ -128,9 +130,10 @@ func partitionsOf(cpc object) string {
 
 // named returns the one object of a kind that has a name. The HMC takes the filter for a regular expression.
 func (s *session) named(ctx context.Context, parent, kind, name string) (object, error) {
+	// QueryEscape writes a space as "+". "%20" is understood everywhere.
 	filter := strings.ReplaceAll(url.QueryEscape(regexp.QuoteMeta(name)), "+", "%20")
 	all, err := s.objects(ctx, parent, kind, "?name="+filter)
-	if err != nil && codeOf(err).status != http.StatusNotFound {
+	if err != nil && codeOf(err).status != http.StatusNotFound { // "Not found" is reported below, as no match.
 		return object{}, err
 	}
 	all = slices.DeleteFunc(all, func(o object) bool { return o.Name != name })
@@ -141,7 +144,7 @@ func (s *session) named(ctx context.Context, parent, kind, name string) (object,
 	return all[0], nil
 }
 
-// objects returns a list of the HMC.
+// objects lists the objects of a kind below parent. The answer has only the field that is named after kind.
 func (s *session) objects(ctx context.Context, parent, kind, query string) ([]object, error) {
 	var answer struct {
 		CPCs       []object `json:"cpcs"`

@@ -88,6 +88,8 @@ func (s *session) switchOn(ctx context.Context, name plug) (changed bool, err er
 		if err != nil || p.state() == running {
 			return changed, err
 		}
+		// AwaitOn waits until the ledger has no open "off". With deferOn it does not wait, and leaves the start to the
+		// caller of the agent.
 		deferOn := s.action == agentproto.Reboot && s.values.Bool(agentproto.DeferOn)
 		err = s.ledger.AwaitOn(ctx, s.env.Clock, s.log, p.plug().String(), deferOn)
 		if err != nil {
@@ -97,34 +99,33 @@ func (s *session) switchOn(ctx context.Context, name plug) (changed bool, err er
 		if errors.Is(err, errLate) {
 			err = failure{agentproto.WaitingOn, err}
 		}
-		if err == nil || left == 0 {
-			return changed, err
-		}
-		if isFinal(err) {
+		if err == nil || left == 0 || isFinal(err) {
 			return changed, err
 		}
 		s.log.Debug(err.Error())
 	}
 }
 
-// start makes one attempt to get a partition running.
+// start makes one attempt to get a partition running. With DPM, that is one operation. In classic mode, a partition
+// that is off is first activated, which leaves it halted unless its profile loads the operating system
+// (load_on_activate). A halted partition is then loaded.
 func (s *session) start(ctx context.Context, p partition) (err error) {
-	last := operation{name: "load", from: []state{halted}, to: []state{running},
+	boot := operation{name: "load", from: []state{halted}, to: []state{running},
 		detach: s.action == agentproto.Reboot && s.values.Bool("skip_wait_on")}
 	switch {
 	case p.cpc.DPM && p.state() == halted:
 		return fmt.Errorf("%s, and only a stopped partition can be started; use the reboot action", p)
 	case p.cpc.DPM:
-		last.name, last.from = "start", []state{off}
+		boot.name, boot.from = "start", []state{off}
 	case p.state() == off && s.values.Bool("load_on_activate"):
-		last.name, last.from = "activate", []state{off}
+		boot.name, boot.from = "activate", []state{off}
 	case p.state() == off:
 		p, err = s.change(ctx, p, operation{name: "activate", from: []state{off}, to: []state{halted, running}})
 		if err != nil {
 			return err
 		}
 	}
-	_, err = s.change(ctx, p, last)
+	_, err = s.change(ctx, p, boot)
 	return err
 }
 
@@ -158,12 +159,12 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 		failed    error     // It says why the last attempt has failed.
 		pollUntil time.Time // Until then, the status may still show that the last attempt has worked.
 	)
-	end := clock.Now().Add(limit)
+	deadline := clock.Now().Add(limit)
 	for pause := s.pauses(); !slices.Contains(op.to, p.state()); {
 		due := !accepted && !clock.Now().Before(pollUntil)
 		hopeless := failed != nil && !mayRepeat(failed)
 		switch {
-		case !clock.Now().Before(end):
+		case !clock.Now().Before(deadline):
 			return p, op.lateError(p, limit, failed)
 		case due && hopeless:
 			return p, failed
@@ -174,7 +175,7 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 				if fault := agentproto.AwaitPermit(ctx, s.env); fault != nil {
 					return p, fault
 				}
-				end = end.Add(clock.Now().Sub(asked))
+				deadline = deadline.Add(clock.Now().Sub(asked))
 			}
 			began := clock.Now()
 			failed = s.operate(ctx, p, op)
@@ -188,7 +189,7 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 			pollUntil = clock.Now().Add(lagLimit)
 			switch {
 			case accepted: // The job had its own limit, so its time does not count toward this one.
-				end, pause = end.Add(clock.Now().Sub(began)), s.pauses()
+				deadline, pause = deadline.Add(clock.Now().Sub(began)), s.pauses()
 			case codeOf(failed) == codeBusy:
 				pollUntil = clock.Now() // A busy HMC has done nothing, so there is no result to wait for.
 			}
@@ -243,13 +244,13 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 	// An "off" that gets no answer may still be executed, and could hit the partition's next boot. So it stays open in
 	// the ledger, which delays the next "on". An "off" that was accepted needs no such entry, because the HMC refuses
 	// other operations until its job ends.
-	end := func(staysOpen bool) {}
+	endRequest := func(staysOpen bool) {}
 	if slices.Contains(op.to, off) {
-		end = s.ledger.Begin(agentproto.Off, p.plug().String(), s.limit("read_timeout"))
+		endRequest = s.ledger.Begin(agentproto.Off, p.plug().String(), s.limit("read_timeout"))
 	}
 	err := s.call(ctx, "POST", p.URI+"/operations/"+op.name, body, &answer)
 	staysOpen := errors.Is(err, errNoAnswer)
-	end(staysOpen)
+	endRequest(staysOpen)
 	followsJob := !op.detach && s.values.Duration("operation_timeout") > 0
 	if err == nil && followsJob {
 		err = s.awaitJob(ctx, answer.Job)
@@ -285,7 +286,7 @@ func (s *session) awaitJob(ctx context.Context, uri string) error {
 			continue
 		}
 		s.remove(ctx, uri)
-		if job.Status == "complete" && job.Code/100 == 2 {
+		if job.Status == "complete" && job.Code/100 == 2 { // The code is an HTTP status.
 			return nil
 		}
 		return fmt.Errorf("the job is %s: %w", job.Status,

@@ -88,8 +88,9 @@ type session struct {
 // ask runs do in a session. If that fails, it tries the next HMC, which may still reach the machine. It stops at a
 // refused password: the HMCs may share their users, and disable a user after several wrong passwords.
 //
-// do must be safe to repeat, because it may have failed halfway at another HMC. Only an HMC that took no connection is
-// tried again. There is at least one round and one HMC, because the options were checked.
+// do must be safe to repeat, because it may have failed halfway at another HMC. In later rounds, an HMC is tried again
+// only if it could not be connected to. The options were checked, so there is at least one HMC, and connect_retries
+// and read_retries are not negative.
 func (r *request) ask(ctx context.Context, do func(*session) error) error {
 	errs := make([]error, len(r.consoles))
 	for round := range r.values.Int("connect_retries") + 1 {
@@ -137,7 +138,8 @@ func isPermanent(err error) bool {
 
 // askAt runs do in a session at one HMC.
 func (r *request) askAt(ctx context.Context, c console, do func(*session) error) error {
-	c.dialer = new(*c.dialer) // A dial of an earlier session may still read it.
+	// LookUp stores the addresses in the dialer. A dial of an earlier session may still read that, so it is copied.
+	c.dialer = new(*c.dialer)
 	c.dialer.LookUp(ctx, agentproto.AddressBook(r.env, agentproto.LookupLimit(r.values), r.warn))
 	s := &session{request: r, console: c}
 	// A Transport by itself follows no redirect and uses no proxy, so the password goes only to this address.
@@ -151,6 +153,7 @@ func (r *request) askAt(ctx context.Context, c console, do func(*session) error)
 	return do(s)
 }
 
+// dial connects to the session's HMC. Here and below, the first argument of failf classifies the error for the agent.
 func (s *session) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.limit("connect_timeout"))
 	defer cancel()
@@ -185,7 +188,8 @@ func (s *session) logOn(ctx context.Context) error {
 	return nil
 }
 
-// remove deletes a session or a job, also if ctx has ended. The HMC would remove them by itself after some hours.
+// remove deletes a session or a job, even if ctx has ended. A job is how the HMC tracks an operation that takes time.
+// The HMC would remove both by itself after some hours.
 func (s *session) remove(ctx context.Context, path string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupLimit)
 	defer cancel()

@@ -1,4 +1,4 @@
-// This file settles how the nodes log in with ssh, for "haobox init".
+// This file decides for "haobox init" how the nodes log in to the libvirt hosts with ssh.
 
 package libvirt
 
@@ -33,7 +33,8 @@ import (
 const keyComment = "haobox-fence"
 
 // prepareAccess gives the cluster a key of its own and the keys of the hosts, so that a node that joins needs nothing
-// in ~/.ssh. Files that a URI names stay as they are: each node needs its own.
+// in ~/.ssh. Files that a URI names stay as they are: each node needs its own. The result has the options of the
+// fence device, and the contents of the files that the nodes need, by path.
 func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a driver.Access, err error) {
 	// Without these two options, h.keyFile and h.knownHosts are set only if the URI itself names a file.
 	hosts, err := hostsOfDevice(r.Options.With("identity_file", "").With("known_hosts", ""))
@@ -97,6 +98,7 @@ func (h Host) logIn(ctx context.Context, client *ssh.ClientConfig, script string
 	return nil
 }
 
+// runOver does the work of logIn on a connection, which the caller closes.
 func (h Host) runOver(tcp net.Conn, client *ssh.ClientConfig, script string) error {
 	conn, channels, requests, err := ssh.NewClientConn(tcp, h.address, client)
 	if err != nil || script == "" {
@@ -112,8 +114,9 @@ func (h Host) runOver(tcp net.Conn, client *ssh.ClientConfig, script string) err
 // confirmHostKey returns the host's key, if this machine knows it already or the person confirms it.
 func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Request) (ssh.PublicKey, error) {
 	h.knownHosts = cmp.Or(h.knownHosts, r.Options.Get("known_hosts"))
-	// unknownErr means that no key of the host is known. That is an error if the person has named a file with host
-	// keys. Otherwise the person is asked to confirm the key.
+	// hostKeys returns a check of the known keys, and their algorithms. Hosts are looked up by name, so the TCP
+	// address is left empty. unknownErr means that no key of the host is known. That is an error if the person has
+	// named a file with host keys. Otherwise the person is asked to confirm the key.
 	checkKey, algorithms, unknownErr := h.hostKeys(env.FS, "/root/.ssh", &net.TCPAddr{})
 	if unknownErr != nil && h.knownHosts != "" {
 		return nil, fmt.Errorf("connect to %s: %w", h.URI, unknownErr)
@@ -144,7 +147,7 @@ func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Req
 			`if the host has a new key, remove the old one with "ssh-keygen -R %s"`,
 			h.URI, ssh.FingerprintSHA256(key), knownhosts.Normalize(h.address))
 	}
-	if certificate, is := key.(*ssh.Certificate); is {
+	if certificate, ok := key.(*ssh.Certificate); ok { // A line of known_hosts takes the plain key.
 		return certificate.Key, nil
 	}
 	return key, nil
@@ -152,9 +155,9 @@ func (h Host) confirmHostKey(ctx context.Context, env platform.Env, r driver.Req
 
 // acceptedKey returns the private key in a file, if the host accepts it. The default is the cluster's own key.
 func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, hostKey ssh.PublicKey) ([]byte, error) {
-	otherwise := ""
+	furtherAdvice := ""
 	if file == "" {
-		file, otherwise = config.FenceKeyFile, ", or give a key that it accepts as identity_file=FILE"
+		file, furtherAdvice = config.FenceKeyFile, ", or give a key that it accepts as identity_file=FILE"
 		if err := makeKey(env.FS, file); err != nil {
 			return nil, fmt.Errorf("create the cluster's SSH key: %w", err)
 		}
@@ -169,7 +172,7 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 			file)
 	}
 	algorithms := []string{hostKey.Type()}
-	if hostKey.Type() == ssh.KeyAlgoRSA {
+	if hostKey.Type() == ssh.KeyAlgoRSA { // As an algorithm, that name would mean signatures with SHA-1.
 		algorithms = []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
 	}
 	user := cmp.Or(h.user, "root")
@@ -183,7 +186,7 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 		}
 		words = append(words, user+"@"+name)
 		return nil, fmt.Errorf("%s does not accept the key %s yet: run %q and then this command again%s",
-			name, file, strings.Join(words, " "), otherwise)
+			name, file, strings.Join(words, " "), furtherAdvice)
 	}
 	return text, err
 }

@@ -50,7 +50,8 @@ func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comma
 		r := request{env: env, log: log, values: v, action: action}
 		status, err := r.execute(ctx, hosts)
 		if err != nil {
-			what := strings.TrimSuffix(action+" of "+v.Text("plug"), " of ")
+			what := strings.TrimSuffix(action+" of "+v.Text("plug"), " of ") // Some actions have no plug.
+			// An error that is not a failure gives the zero value, whose fault is agentproto.GenericError.
 			f, _ := errors.AsType[failure](err)
 			log.Fail(f.fault.String(), what+": "+err.Error())
 			return agentproto.ExitFailed
@@ -59,7 +60,7 @@ func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comma
 	})
 }
 
-// request is what a run was asked for.
+// request is what a run was asked for. Its option "plug" is the name or the UUID of the guest.
 type request struct {
 	env    platform.Env
 	log    *agentproto.Log
@@ -97,7 +98,10 @@ func (r request) execute(ctx context.Context, hosts []Host) (int, error) {
 	return status, nil
 }
 
+// guest returns the guest that plug names, on the hosts of conns.
 func (r request) guest(conns []*Conn, plug string) *guest {
+	// fenced sets the option verify_plug when it relies on the answer. A guest that no host knows, perhaps because of
+	// a wrong name, must not count as off then.
 	g := &guest{
 		plug: plug, clock: r.env.Clock, log: r.log,
 		missingAsOff: r.values.Bool("missing_as_off") && r.values.Text("verify_plug") == "",
@@ -109,7 +113,8 @@ func (r request) guest(conns []*Conn, plug string) *guest {
 	return g
 }
 
-// act does status, on, off or reboot. on is the answer of status.
+// act carries out status, on, off or reboot. on is the answer to status, and is false for the other actions. changed
+// says that the last step has found the guest in another state than the one that was asked for.
 func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error) {
 	if r.action == agentproto.Status {
 		on, err = g.isOn(ctx)
@@ -122,6 +127,8 @@ func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error
 		}
 	}
 	reboot := r.action == agentproto.Reboot
+	// An earlier request to destroy the guest may still be executed, so the start waits until the ledger has none
+	// open. With the option DeferOn, a reboot fails here instead of waiting, and fenced switches the guest on later.
 	err = g.ledger.AwaitOn(ctx, g.clock, r.log, g.plug, reboot && r.values.Bool(agentproto.DeferOn))
 	if err == nil {
 		onCtx, cancel := within(ctx, limit(r.values, "power_timeout"))
@@ -129,7 +136,7 @@ func (r request) act(ctx context.Context, g *guest) (on, changed bool, err error
 		wait := !reboot || !r.values.Bool("skip_wait_on")
 		changed, err = g.switchOn(onCtx, wait)
 	}
-	if err != nil && reboot { // It was off, so the reboot has fenced.
+	if err != nil && reboot { // The guest was off, so the fencing has succeeded even if it does not come back.
 		r.log.NotSwitchedOn(err)
 		err = nil
 	}
@@ -147,7 +154,7 @@ func (r request) list(ctx context.Context, conns []*Conn) (int, error) {
 	if err != nil || r.action == agentproto.Monitor {
 		return agentproto.ExitOK, err
 	}
-	names := map[string]string{}
+	names := map[string]string{} // by UUID, because several hosts may know the same guest
 	for _, d := range slices.Concat(lists...) {
 		names[formatUUID(d.UUID)] = d.Name
 	}

@@ -1,7 +1,7 @@
 package libvirt
 
-// The client library has dialers too. Theirs have no limit for the handshake, and never close the connection
-// of ssh.
+// This file connects to libvirt's daemon. The dialers of the client library are not used, because they have no time
+// limit for the handshake, and never close an SSH connection.
 
 import (
 	"context"
@@ -18,22 +18,26 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// lookUp finds the addresses of the host. It comes before the limit of the login begins.
+// lookUp finds the addresses of the host. It is separate from dial, so that a slow name server does not use up the
+// time for the login. The result is nil if there is no name to look up; Target.Dial accepts that.
 func (h Host) lookUp(ctx context.Context, env platform.Env) *transport.Target {
 	if h.transport == "unix" {
 		return nil
 	}
 	name, _, _ := net.SplitHostPort(h.address) // parseURI has joined it.
-	return agentproto.AddressBook(env, h.lookupLimit, nil).LookUp(ctx, name, 0, h.transport != "tcp")
+	const anyFamily = 0
+	hostProvesIdentity := h.transport != "tcp" // SSH and TLS would notice an address that is out of date.
+	return agentproto.AddressBook(env, h.lookupLimit, nil).LookUp(ctx, name, anyFamily, hostProvesIdentity)
 }
 
 // dial returns a stream to the daemon. ctx bounds only the dialing. target is the result of lookUp.
 func (h Host) dial(ctx context.Context, env platform.Env, target *transport.Target) (conn net.Conn, err error) {
 	if h.transport == "unix" {
+		// A demo is confined to one IP network, and must not reach a real hypervisor through a local socket.
 		if err := transport.CheckReach(""); err != nil {
 			return nil, err
 		}
-		for _, socket := range h.sockets() {
+		for _, socket := range h.sockets() { // parseURI ensures that there is at least one.
 			conn, err = new(net.Dialer).DialContext(ctx, "unix", socket)
 			if err == nil {
 				break
@@ -42,6 +46,7 @@ func (h Host) dial(ctx context.Context, env platform.Env, target *transport.Targ
 		return conn, err
 	}
 	return target.Dial(ctx, "tcp", h.address, func(tcp net.Conn) (conn net.Conn, err error) {
+		// If ctx ends during the handshake, closing the connection interrupts it.
 		defer context.AfterFunc(ctx, func() { tcp.Close() })()
 		switch h.transport {
 		case "ssh":
@@ -60,24 +65,29 @@ func (h Host) dial(ctx context.Context, env platform.Env, target *transport.Targ
 
 // tlsConfig reads the certificates that virsh uses. Source: libvirt.org/kbase/tlscerts.html.
 func (h Host) tlsConfig(fs platform.FS) (*tls.Config, error) {
-	var pem [3][]byte
-	for i, name := range []string{
-		"/etc/pki/CA/cacert.pem", "/etc/pki/libvirt/clientcert.pem", "/etc/pki/libvirt/private/clientkey.pem",
-	} {
+	read := func(name string) ([]byte, error) {
 		if h.pkiPath != "" {
 			name = path.Join(h.pkiPath, path.Base(name))
 		}
-		text, err := fs.ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		pem[i] = text
+		return fs.ReadFile(name)
+	}
+	caPEM, err := read("/etc/pki/CA/cacert.pem")
+	if err != nil {
+		return nil, err
+	}
+	certPEM, err := read("/etc/pki/libvirt/clientcert.pem")
+	if err != nil {
+		return nil, err
+	}
+	keyPEM, err := read("/etc/pki/libvirt/private/clientkey.pem")
+	if err != nil {
+		return nil, err
 	}
 	authorities := x509.NewCertPool()
-	if !authorities.AppendCertsFromPEM(pem[0]) {
+	if !authorities.AppendCertsFromPEM(caPEM) {
 		return nil, errors.New("cacert.pem has no certificate")
 	}
-	own, err := tls.X509KeyPair(pem[1], pem[2])
+	own, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("read clientcert.pem and clientkey.pem: %w", err)
 	}

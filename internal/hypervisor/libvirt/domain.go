@@ -29,11 +29,14 @@ type domain struct {
 	} `xml:"devices>interface>mac"`
 
 	// uri is that of the host.
-	uri                                  string
-	active, persistent, autostart, saved bool
+	uri string
+	// active says that the guest is running or paused, and persistent that its definition outlasts that.
+	active, persistent bool
+	// autostart says that the host starts the guest at boot, and saved that a start would resume a saved image.
+	autostart, saved bool
 }
 
-// isNamed reports whether the plug of a fence device means this guest.
+// isNamed reports whether plug, the option by which a fence device names a guest, is this guest's name or UUID.
 func (d domain) isNamed(plug string) bool {
 	return plug == d.Name || config.Machine{UUID: d.UUID}.HasUUID(plug)
 }
@@ -55,11 +58,13 @@ func listDomains(ctx context.Context, env platform.Env, device config.FenceOptio
 
 // domains returns the guests of one host.
 func (c *Conn) domains(ctx context.Context) (all []domain, err error) {
+	// list returns the guests that match flags, or all for 0. After the first error, which it leaves in err, it does
+	// nothing.
 	list := func(flags rpc.ConnectListAllDomainsFlags) (found []rpc.Domain) {
 		if err == nil {
 			found, err = Ask(ctx, c, func(l *rpc.Libvirt) ([]rpc.Domain, error) {
-				found, _, err := l.ConnectListAllDomains(needResults, flags)
-				return found, err
+				guests, _, listErr := l.ConnectListAllDomains(needResults, flags)
+				return guests, listErr
 			})
 		}
 		return found
@@ -89,7 +94,7 @@ func (c *Conn) domains(ctx context.Context) (all []domain, err error) {
 	return all, nil
 }
 
-// marks are what a machine can be recognised by among the guests. Each may be missing.
+// marks identify a machine among the guests of a host: its UUID and its MAC addresses. Each may be missing.
 type marks struct {
 	uuid string
 	macs []string

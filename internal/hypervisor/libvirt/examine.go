@@ -1,4 +1,5 @@
-// This file has what "haobox doctor" checks of libvirt.
+// This file has what "haobox doctor" checks of libvirt. A domain is libvirt's definition of a guest on one host, so a
+// guest that is defined on several hosts has several. The plug is the option of a fence device that names the guest.
 
 package libvirt
 
@@ -22,7 +23,7 @@ func examine(ctx context.Context, env platform.Env, n driver.Node) (all driver.F
 	if n.Conf == nil {
 		return nil, nil
 	}
-	for _, d := range n.Conf.Node(n.Name).Devices() {
+	for _, d := range n.Conf.Node(n.Name).Devices() { // There are none if the node is not in cluster.conf.
 		if n.Conf.FenceAgent(d).Hypervisor != config.Libvirt {
 			continue
 		}
@@ -47,7 +48,8 @@ func hasPanicDriver(files platform.FS) bool {
 	})
 }
 
-// checkGuest checks the guest that plug names, for the machine that has the marks own.
+// checkGuest checks the guest that plug names. own has the UUID and the MAC addresses of this machine, by which it is
+// recognized among the domains.
 func checkGuest(domains []domain, own marks, plug string, panicDriver bool) (f driver.Findings) {
 	const correct = "correct the port of this node's fence device in cluster.conf"
 	actual := own.find(domains)
@@ -84,6 +86,7 @@ func checkPanicReport(d domain, panicDriver bool) (f driver.Findings) {
 	case len(d.Panic) == 0:
 		f.Add(severity.Warning, "guest "+d.Name+" has no panic device"+slow,
 			d.virsh("edit")+", and add <panic/> to <devices>"+restart)
+	// Only these models need the driver pvpanic in the guest.
 	case !panicDriver && slices.Contains([]string{"", "isa", "pvpanic"}, d.Panic[0].Model):
 		f.Add(severity.Warning, "this kernel has not loaded the driver pvpanic"+slow,
 			"modprobe -a pvpanic-mmio pvpanic-pci; some distributions have them in a package of extra modules")
@@ -99,25 +102,25 @@ func checkPanicReport(d domain, panicDriver bool) (f driver.Findings) {
 // checkStarts checks whether an active guest starts again when it should, and only then. definitions are the guest as
 // each host knows it.
 func checkStarts(d domain, definitions []domain) (f driver.Findings) {
-	var starters []string
-	for _, c := range definitions {
-		if c.autostart {
-			starters = append(starters, c.uri)
+	var starters []string // These are the hosts that start the guest when they boot.
+	for _, def := range definitions {
+		if def.autostart {
+			starters = append(starters, def.uri)
 		}
-		if c.saved {
+		if def.saved {
 			f.Add(severity.Warning,
 				fmt.Sprintf("guest %s has a managed save image at %s: a start there resumes a node "+
-					"that believes it still owns its services", c.Name, c.uri), c.virsh("managedsave-remove"))
+					"that believes it still owns its services", def.Name, def.uri), def.virsh("managedsave-remove"))
 		}
 	}
 	switch {
 	case !d.persistent:
 		f.Add(severity.Warning, "guest "+d.Name+" is transient: libvirt forgets it when it stops, "+
 			"so nobody can prove that it is off, or start it again", d.virsh("dumpxml")+" | virsh define /dev/stdin")
-	case len(starters) > 1, len(starters) == 1 && !d.autostart:
+	case len(starters) > 1, len(starters) == 1 && !d.autostart: // A host on which it is not running would start it.
 		f.Add(severity.Warning, fmt.Sprintf("guest %s runs at %s and has autostart at %s: the boot of a host may "+
 			"start it a second time", d.Name, d.uri, strings.Join(starters, " and ")), d.virsh("autostart --disable"))
-	case len(starters) == 0 && len(definitions) == 1:
+	case len(starters) == 0 && len(definitions) == 1: // With several hosts, autostart is a risk, so it is not advised.
 		f.Add(severity.Warning, "guest "+d.Name+" has no autostart: it stays off after a reboot of its host",
 			d.virsh("autostart"))
 	}

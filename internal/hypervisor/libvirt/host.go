@@ -123,7 +123,8 @@ func parseURI(text string) (Host, error) {
 	return h, nil
 }
 
-// sockets returns the sockets at which the daemon may listen: that of QEMU's own daemon, and that of libvirtd.
+// sockets returns the sockets at which the daemon may listen: that of QEMU's own daemon, and that of libvirtd. It
+// returns nil for a user's session without the parameter socket, which parseURI refuses for the transport unix.
 func (h Host) sockets() []string {
 	switch {
 	case h.socket != "":

@@ -13,7 +13,8 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// Inspect implements [guestwatch.Driver].
+// Inspect implements [guestwatch.Driver]. It connects to each host in the input of a fence agent without logging in
+// to libvirt, and returns their certificates. The result is nil for another agent, and for input that is not valid.
 func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, input []byte) []guestwatch.Certificate {
 	v, err := agentproto.FromText(options, input)
 	if path.Base(agent) != AgentName || err != nil {
@@ -31,11 +32,11 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, input
 // connection over ssh would be a login.
 func (Driver) Reach(context.Context, platform.Env, string, []byte) error { return nil }
 
-// inspect connects to the host. With TLS, it returns the certificate that expires first: the host's, the authority's,
-// or this node's.
+// inspect connects to the host, which keeps its address known for a time when no name server answers. With TLS, it
+// also returns the certificate that expires first: the host's, the authority's, or this node's.
 func (h Host) inspect(ctx context.Context, env platform.Env) []guestwatch.Certificate {
 	target := h.lookUp(ctx, env)
-	if target == nil && h.transport != "tls" {
+	if target == nil && h.transport != "tls" { // There is neither an address to remember nor a certificate.
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, guestwatch.InspectLimit)
@@ -49,17 +50,21 @@ func (h Host) inspect(ctx context.Context, env platform.Env) []guestwatch.Certif
 	}
 	config, err := h.tlsConfig(env.FS)
 	if err != nil {
-		return nil
+		return nil // Every connection fails for the same reason, so fenced's test of the device reports it.
 	}
-	c, own := guestwatch.Certificate{Address: h.URI}, config.Certificates[0].Leaf
+	own := config.Certificates[0].Leaf // tlsConfig loads exactly one certificate, that of this node.
+	c := guestwatch.Certificate{Address: h.URI}
 	needed := []*x509.Certificate{own}
 	untrusted, _ := errors.AsType[*tls.CertificateVerificationError](dialErr)
-	switch secure, reached := conn.(*tls.Conn); {
+	secure, reached := conn.(*tls.Conn)
+	switch {
 	case reached:
 		needed = append(needed, transport.FirstToExpire(secure.ConnectionState().VerifiedChains))
-	case untrusted != nil:
+	case untrusted != nil: // The fault is about the host's own certificate, which is the first that it has sent.
 		needed, c.Fault = untrusted.UnverifiedCertificates[:1], untrusted.Err.Error()
 	case env.Clock.Now().Before(own.NotAfter):
+		// The host was not reached, so the expiry stays unknown. If this node's certificate has expired, that may be
+		// the cause, and is reported below.
 		return []guestwatch.Certificate{c}
 	}
 	first := transport.FirstToExpire([][]*x509.Certificate{needed})

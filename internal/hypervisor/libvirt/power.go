@@ -8,6 +8,19 @@
 //
 // The "ledger" records the requests to destroy a guest whose outcome is unknown, so that no agent starts the guest
 // while such a request may still end it.
+//
+// These conditions matter here:
+//
+//   - active: a QEMU process exists, even if the guest is paused.
+//   - saved: it is shut off, but its next start would resume it from a managed save image.
+//   - ended: libvirt has seen QEMU end. Only this proves that the guest is off.
+//   - migrated: it has left for another host. untraced is the same, where the end that another host reports may be
+//     older than that migration.
+//   - unexplained: it is "shut off", but libvirt has not seen it end.
+//   - missing: no host knows it.
+//
+// hostReports has one report for each host, in the order of guest.hosts. Its method decisive returns the index of the
+// report that sets the condition of the guest.
 
 package libvirt
 
@@ -28,10 +41,10 @@ import (
 const (
 	// lookPause is the pause between two queries for a guest whose state is about to change. Our choice.
 	lookPause = 50 * time.Millisecond
-	// maxQueryRounds is how often the hosts are asked until they say the same twice. Ours.
+	// maxQueryRounds is how often the hosts are asked at most until they say the same twice. Our choice.
 	maxQueryRounds = 5
-	// destroyTime is how long the request of an agent that was killed counts as under way. Ours: the default timeout
-	// of a fencing under Pacemaker.
+	// destroyTime is how long the request of an agent that was killed counts as under way. Our choice: it is the
+	// default timeout of a fencing under Pacemaker.
 	destroyTime = time.Minute
 )
 
@@ -47,7 +60,7 @@ type hypervisor interface {
 	queryGuest(ctx context.Context, plug string) (hostReport, error)
 	// isLeaving reports whether the host is sending the guest to another one.
 	isLeaving(ctx context.Context, domain rpc.Domain) (bool, error)
-	// abortJob asks the host to stop that.
+	// abortJob asks the host to abort that migration.
 	abortJob(ctx context.Context, domain rpc.Domain) error
 	// lastTransfer returns what the host remembers of the guest's last migration.
 	lastTransfer(ctx context.Context, domain rpc.Domain) (transfer, error)
@@ -148,7 +161,7 @@ func (g *guest) isOn(ctx context.Context) (bool, error) {
 func (g *guest) switchOff(parent context.Context, limit time.Duration) (changed bool, err error) {
 	left := countdown{limit: limit}
 	ctx, stop := left.start(parent)
-	defer func() { stop() }()
+	defer func() { stop() }() // The loop replaces stop.
 	for {
 		v, err := g.queryHosts(ctx)
 		if err != nil {
@@ -187,6 +200,7 @@ func (g *guest) switchOff(parent context.Context, limit time.Duration) (changed 
 		if err == nil {
 			continue
 		}
+		// A call is "overtaken" if the state of the guest has changed since the query. Ask again then.
 		temporary := isOvertaken(err) || errors.Is(err, errMigrating)
 		if !temporary || g.clock.Sleep(ctx, lookPause) != nil {
 			return changed, err

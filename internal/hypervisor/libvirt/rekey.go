@@ -1,4 +1,4 @@
-// This file replaces the key with which the nodes log in to the hosts.
+// This file replaces the SSH key with which the nodes log in to the libvirt hosts to fence each other.
 
 package libvirt
 
@@ -22,8 +22,9 @@ import (
 // These files exist while a replacement is unfinished, so that a repeated command goes on with the same keys.
 const nextKeyFile, oldKeyFile = config.FenceKeyFile + ".new", config.FenceKeyFile + ".old"
 
-// These scripts edit authorized_keys. The new key gets the options of the old one. A line without our comment stays,
-// because a person may log in with that key too.
+// These scripts edit authorized_keys. authorizeScript takes the old and the new public key. It appends a copy of the
+// old key's line with the new key in it, so that the options in front of the key are kept. withdrawScript takes the
+// old key, and deletes its line. A line without keyComment stays, because a person may log in with that key too.
 const (
 	authorizeScript = `f=.ssh/authorized_keys; new=$(sed -n 's|%s.*|%s ` + keyComment + `|p' $f) && ` +
 		`test -n "$new" && printf '\n%%s\n' "$new" >>$f`
@@ -159,6 +160,7 @@ func (h Host) withdraw(ctx context.Context, env platform.Env, old, next keyFile)
 // runWith logs in with a key, and runs a script unless that is "".
 func (h Host) runWith(ctx context.Context, env platform.Env, key keyFile, script string) error {
 	h.keyFile = key.name
+	// There is no connection yet, so the host's key is looked up by h.address, with a placeholder for the remote end.
 	client, err := h.sshConfig(env.FS, &net.TCPAddr{})
 	if err == nil {
 		err = h.logIn(ctx, client, script)

@@ -18,8 +18,8 @@ import (
 const (
 	// voterName is the name under which libvirt's reports appear in the log and in the history.
 	voterName = "libvirt"
-	// renewEvery is how often a migration is reported again, and movingLease how long one report counts. Ours: the
-	// lease outlasts the pause of a guest that reports its own migration.
+	// renewEvery is how often a migration is reported again, and movingLease how long one report counts. The lease is
+	// longer because the reporter may run in the migrating guest, and cannot renew it while that guest is paused.
 	renewEvery  = 10 * time.Second
 	movingLease = 3 * renewEvery
 )
@@ -39,8 +39,9 @@ const (
 // tracker turns what the hosts say about one node's guest into reports for fenced. It does no I/O.
 type tracker struct {
 	node cluster.NodeID
+	// plug is the name or the UUID of the guest, as the fence device has it.
 	plug string
-	// at has an entry for each host.
+	// at has what each host has last said, by the index of the host.
 	at []presence
 	// reportedAt is when a migration was last reported. It is zero after the arrival.
 	reportedAt time.Time
@@ -94,14 +95,16 @@ func (t *tracker) heard(now time.Time, host int, e rpc.DomainEventLifecycleMsg) 
 	case kind == rpc.DomainEventStopped:
 		votes := t.saw(now, host, absent)
 		how, isEnd := endings[rpc.DomainEventStoppedDetailType(e.Detail)]
-		// The target of a migration that fails reports the end of its QEMU, while the guest runs on at the source.
+		// The guest is off only if every host says absent, which is the lowest presence. The target of a migration
+		// that fails reports the end of its QEMU, while the guest runs on at the source.
 		if isEnd && slices.Max(t.at) == absent {
 			votes = append(votes, t.vote(api.VoteOff, "guest "+t.plug+" "+how))
 		}
 		return votes
 	case kind == rpc.DomainEventStarted && e.Detail == int32(rpc.DomainEventStartedMigrated):
 		return t.saw(now, host, moving)
-	// A guest that has loaded a crash kernel may finish its dump.
+	// Only a plain panic is reported. A guest that has started a crash kernel has another detail, and is left to
+	// finish its dump.
 	case kind == rpc.DomainEventCrashed && e.Detail == int32(rpc.DomainEventCrashedPanicked):
 		return []fencing.Vote{t.vote(api.VoteFailed, "kernel panic of guest "+t.plug)}
 	}

@@ -1,4 +1,6 @@
-// This file has what init, join and luci need of libvirt.
+// This file has what is needed to set up fencing through libvirt: the flag of the commands that create or join a
+// cluster, the forms of the web console luci, and the search for this machine among the guests. libvirt calls a guest
+// a domain, and the plug is the name or UUID by which a fence device refers to it.
 
 package libvirt
 
@@ -50,13 +52,14 @@ func hostsOfDevice(device config.FenceOptions) ([]Host, error) {
 		hosts, err = Hosts(values)
 	}
 	if err != nil {
+		// The error is worded as a fence agent's output, whose prefix does not fit here.
 		return nil, fmt.Errorf("check the fence device: %s", strings.TrimPrefix(err.Error(), "Failed: "))
 	}
 	return hosts, nil
 }
 
 // Identify finds this machine among the guests of the device's hosts. If it finds none, the plug must at least name
-// a guest.
+// a guest. For the device of another agent it returns the zero Reply, which says nothing.
 func (Driver) Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (machineid.Reply, error) {
 	if path.Base(device.Get("agent")) != AgentName {
 		return machineid.Reply{}, nil
@@ -68,14 +71,18 @@ func (Driver) Identify(ctx context.Context, env platform.Env, device config.Fenc
 	return identify(all, marksOf(env.FS), device.Plug())
 }
 
+// identify does that for a list of guests. own has this machine's UUID and MAC addresses, as far as they are known.
 func identify(all []domain, own marks, plug string) (machineid.Reply, error) {
-	if d := own.find(all); d != nil {
-		return machineid.Reply{Name: d.Name, UUID: d.UUID}, nil
+	self := own.find(all)
+	if self != nil {
+		return machineid.Reply{Name: self.Name, UUID: self.UUID}, nil
 	}
 	var running []string
 	for _, d := range all {
 		if d.isNamed(plug) {
-			return machineid.Reply{Absent: own.uuid != "" && !config.Machine{UUID: own.uuid}.HasUUID(d.UUID)}, nil
+			// The guest exists, but was not recognized as this machine. Only a different UUID proves that it is not.
+			otherMachine := own.uuid != "" && !config.Machine{UUID: own.uuid}.HasUUID(d.UUID)
+			return machineid.Reply{Absent: otherMachine}, nil
 		}
 		if d.active {
 			running = append(running, d.Name)

@@ -33,17 +33,18 @@ func (t tunnel) Write(p []byte) (int, error) { return t.out.Write(p) }
 // overSSH logs in with a key, and reaches the daemon's socket. Where the server forwards none, it runs
 // virt-ssh-helper as virsh does, which takes longer.
 func (h Host) overSSH(env platform.Env, tcp net.Conn) (net.Conn, error) {
-	config, err := h.sshConfig(env.FS, tcp.RemoteAddr())
+	settings, err := h.sshConfig(env.FS, tcp.RemoteAddr())
 	if err != nil {
 		return nil, err
 	}
-	conn, channels, requests, err := ssh.NewClientConn(tcp, h.address, config)
-	if changed, is := errors.AsType[*knownhosts.KeyError](err); is && len(changed.Want) > 0 {
+	conn, channels, requests, err := ssh.NewClientConn(tcp, h.address, settings)
+	if changed, ok := errors.AsType[*knownhosts.KeyError](err); ok && len(changed.Want) > 0 {
 		return nil, fmt.Errorf("the host's key is not the one in %s; if the host has a new key, replace that line",
 			changed.Want[0].Filename)
 	}
 	if isKeyRefused(err) {
-		return nil, fmt.Errorf("the host does not accept the key; add it to authorized_keys of %s there", config.User)
+		return nil, fmt.Errorf("the host does not accept the key; add it to authorized_keys of %s there",
+			settings.User)
 	}
 	if err != nil {
 		return nil, err
@@ -55,24 +56,25 @@ func (h Host) overSSH(env platform.Env, tcp net.Conn) (net.Conn, error) {
 			return tunnel{tcp, stream, stream}, nil
 		}
 		if h.socket != "" { // The helper could reach another daemon.
-			return nil, fmt.Errorf("open %s as %s: %w", socket, config.User, err)
+			return nil, fmt.Errorf("open %s as %s: %w", socket, settings.User, err)
 		}
 	}
 	return runHelper(client, tcp, h.name)
 }
 
-// runHelper runs virt-ssh-helper on the host. When that ends, its message is the error of the next read.
-func runHelper(client *ssh.Client, tcp net.Conn, name string) (net.Conn, error) {
+// runHelper runs virt-ssh-helper on the host. When that ends, its message is the error of the next read. uri is
+// qemu:///system or qemu:///session, so it needs no quoting. Both goroutines end when the caller closes the result.
+func runHelper(client *ssh.Client, tcp net.Conn, uri string) (net.Conn, error) {
 	session, err := client.NewSession()
 	if err != nil {
 		return nil, err
 	}
-	in, stdout := io.Pipe()
+	fromHelper, stdout := io.Pipe()
 	stderr := platform.Head{Limit: 512}
 	session.Stdout, session.Stderr = stdout, &stderr
-	out, err := session.StdinPipe()
+	toHelper, err := session.StdinPipe()
 	if err == nil {
-		err = session.Start("virt-ssh-helper " + name)
+		err = session.Start("virt-ssh-helper " + uri)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("run virt-ssh-helper: %w", err)
@@ -85,32 +87,32 @@ func runHelper(client *ssh.Client, tcp net.Conn, name string) (net.Conn, error) 
 	go func() {
 		// After the connection has ended, nobody reads the pipe. Drain it, so that session.Wait can return.
 		_ = client.Wait()
-		_, _ = io.Copy(io.Discard, in)
+		_, _ = io.Copy(io.Discard, fromHelper)
 	}()
-	return tunnel{tcp, in, out}, nil
+	return tunnel{tcp, fromHelper, toHelper}, nil
 }
 
 // sshConfig reads the keys. It does not read ~/.ssh/config, and asks no ssh-agent: a daemon has none.
 func (h Host) sshConfig(fs platform.FS, remote net.Addr) (*ssh.ClientConfig, error) {
 	me := nss.Self()
-	if me.Home == "" {
+	if me.Home == "" { // The lookup of this user has failed.
 		me = nss.User{Name: "root", Home: "/root"}
 	}
 	folder := path.Join(me.Home, ".ssh")
-	config := &ssh.ClientConfig{User: cmp.Or(h.user, me.Name)}
+	settings := &ssh.ClientConfig{User: cmp.Or(h.user, me.Name)}
 	if fips140.Enforced() {
 		// The library would prefer X25519 and AES-GCM with its own nonces, and then fail.
-		config.KeyExchanges = []string{ssh.KeyExchangeECDHP256, ssh.KeyExchangeECDHP384, ssh.KeyExchangeECDHP521}
-		config.Ciphers = []string{ssh.CipherAES256CTR, ssh.CipherAES128CTR}
+		settings.KeyExchanges = []string{ssh.KeyExchangeECDHP256, ssh.KeyExchangeECDHP384, ssh.KeyExchangeECDHP521}
+		settings.Ciphers = []string{ssh.CipherAES256CTR, ssh.CipherAES128CTR}
 	}
 	var err error
-	config.HostKeyCallback, config.HostKeyAlgorithms, err = h.hostKeys(fs, folder, remote)
+	settings.HostKeyCallback, settings.HostKeyAlgorithms, err = h.hostKeys(fs, folder, remote)
 	if err != nil {
 		return nil, err
 	}
 	keys, err := h.ownKeys(fs, folder)
-	config.Auth = []ssh.AuthMethod{ssh.PublicKeys(keys...)}
-	return config, err
+	settings.Auth = []ssh.AuthMethod{ssh.PublicKeys(keys...)}
+	return settings, err
 }
 
 // ownKeys returns the key that was named, or else those in folder that need no passphrase.
@@ -148,15 +150,17 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 	if h.knownHosts == "" {
 		files = []string{path.Join(folder, "known_hosts"), "/etc/ssh/ssh_known_hosts"}
 	}
-	lookUp, err := knownhosts.New(slices.DeleteFunc(slices.Clone(files), func(name string) bool {
+	existing := slices.DeleteFunc(slices.Clone(files), func(name string) bool {
 		_, err := fs.Stat(name)
 		return err != nil
-	})...)
+	})
+	lookUp, err := knownhosts.New(existing...)
 	if err != nil {
 		return nil, nil, err
 	}
 	check := func(name string, remote net.Addr, key ssh.PublicKey) (err error) {
-		// HashKnownHosts hides the names of hosts with SHA-1. That does not protect the connection.
+		// ssh's HashKnownHosts hides host names with SHA-1. FIPS mode can allow that, as it is not what protects the
+		// connection.
 		fips140.WithoutEnforcement(func() { err = lookUp(name, remote, key) })
 		return err
 	}
@@ -165,8 +169,8 @@ func (h Host) hostKeys(fs platform.FS, folder string, remote net.Addr) (ssh.Host
 	if err != nil {
 		return nil, nil, err
 	}
-	refusal, is := errors.AsType[*knownhosts.KeyError](check(h.address, remote, wrongKey))
-	if !is || len(refusal.Want) == 0 {
+	refusal, ok := errors.AsType[*knownhosts.KeyError](check(h.address, remote, wrongKey))
+	if !ok || len(refusal.Want) == 0 {
 		remedy := "log in once with ssh, or add it with ssh-keyscan"
 		if files[0] == config.FenceHostsFile { // All nodes need the same file.
 			remedy = `add it to a copy with ssh-keyscan, and run "haobox security secret set ` + files[0] + ` <COPY"`

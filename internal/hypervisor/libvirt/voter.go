@@ -14,6 +14,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file makes a voter of "virsh event". A voter tells fenced early that a guest has ended. Its reports are called
+// votes, and have nothing to do with quorum.
+
 // Follow reads the output of "virsh event" from env.Stdin, and reports each guest that fails or stops to this node's
 // fenced. It calls undelivered for a report that fenced did not take, and goes on: it outlives a restart of fenced.
 // It returns nil when ctx ends, and an error when the input ends. It serves guests that another agent fences.
@@ -31,8 +34,11 @@ func Follow(ctx context.Context, env platform.Env, undelivered func(error)) erro
 		}
 	}
 	votes := make(chan api.VoteRequest)
+	// Follow does not wait for this goroutine, because a read of env.Stdin cannot be interrupted.
 	go readVotes(ctx, env.Stdin, votes)
 	for {
+		// VoteWatch tells fenced that a voter is watching. That expires after WatchLease, so it is renewed early
+		// enough to survive a lost request.
 		report(api.VoteRequest{Verb: api.VoteWatch})
 		renew, stop := env.Clock.After(fencing.WatchLease / 3)
 		select {

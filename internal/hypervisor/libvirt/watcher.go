@@ -26,7 +26,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// The pauses of a watcher. Ours.
+// These pauses are our choice.
 const (
 	// heartbeatEvery is the time between two looks at the guests. They show that a silent daemon is still there.
 	heartbeatEvery = 30 * time.Second
@@ -73,7 +73,7 @@ func (Driver) Watch(
 
 // watcher is the [guestwatch.Watcher] of the libvirt fence devices of one configuration.
 type watcher struct {
-	fenced  guestwatch.Host
+	fenced  guestwatch.Host  // It is the fence daemon. Elsewhere in this file, a host is a machine with libvirt.
 	devices []*watchedDevice // It does not change after Watch has returned.
 	// mu guards the trackers, conns and broken of all devices. It is held while votes are passed on, to keep their
 	// order.
@@ -117,7 +117,7 @@ func (w *watcher) addDevice(conf *config.Config, n config.Node, d config.Device)
 		}
 	}
 	dev, node := w.devices[i], cluster.NodeID(n.ID)
-	if err != nil || v.Text("plug") == "" {
+	if err != nil || v.Text("plug") == "" { // The option plug names the guest.
 		return
 	}
 	// A node has the device twice if one entry switches it off and the other one on.
@@ -157,6 +157,7 @@ func (w *watcher) checkProvable(ctx context.Context, dev *watchedDevice, plug st
 	if i := slices.Index(conns, nil); i >= 0 {
 		return errors.New("there is no connection to " + dev.hosts[i].URI)
 	}
+	// each asks all hosts at the same time, and returns the first error.
 	_, err := each(conns, func(c *Conn) (any, error) {
 		return Ask(ctx, c, func(l *rpc.Libvirt) (any, error) {
 			var persistent int32
@@ -218,10 +219,10 @@ func (dev *watchedDevice) label(host int) string {
 type listener struct {
 	*watcher
 	dev   *watchedDevice
-	index int
+	index int // It is the position of the host in dev.hosts, dev.conns, dev.broken and tracker.at.
 	// pause comes before the next connection.
 	pause time.Duration
-	// watchedAt is when the last look at all guests has ended.
+	// watchedAt is when renewWatch was last called.
 	watchedAt time.Time
 }
 
@@ -279,7 +280,8 @@ func (l *listener) follow(ctx context.Context) error {
 		return err
 	}
 	l.setConn(c, nil)
-	for l.renewWatch(); err == nil; {
+	l.renewWatch()
+	for err == nil {
 		due, stop := env.Clock.After(l.untilNextLook())
 		select {
 		case e := <-events:
@@ -320,6 +322,8 @@ func subscribeEvents(ctx context.Context, c *Conn) (<-chan any, error) {
 	return all, nil
 }
 
+// forward passes events on until ctx ends. It discards later ones, because the library needs a reader until it closes
+// the channel.
 func forward(ctx context.Context, from <-chan any, to chan<- any) {
 	for e := range from {
 		select {
@@ -329,7 +333,8 @@ func forward(ctx context.Context, from <-chan any, to chan<- any) {
 	}
 }
 
-// renewWatch promises fenced to report the end of the guests, if all hosts are connected.
+// renewWatch promises fenced to report the end of the guests. The promise expires unless it is renewed. It needs all
+// hosts to be connected, because a guest could run on any of them.
 func (l *listener) renewWatch() {
 	l.watchedAt = l.fenced.Env().Clock.Now()
 	for _, t := range l.dev.guests {

@@ -1,5 +1,7 @@
 // This file has the last stage of Core: it logs the guest on, for the actions on and reboot. A "member" is one of the
-// z/VM systems that the fence device names. An "excused" member does not answer, and is left out.
+// z/VM systems that the fence device names. An "excused" member does not answer, and is left out. The
+// "home" is the member on which the guest was last seen. A member's pending is its call in flight, and overdue is a
+// power request that is late with its answer. Either has the ID 0 if there is none.
 //
 // The logon also completes the proof of a reboot. If z/VM accepts Image_Activate, the guest exists and was off on all
 // systems. If z/VM answers "already active", the guest may have kept running on a system that nobody asked. The reboot
@@ -30,8 +32,9 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	if c.concludeOn(now) {
 		return
 	}
+	// No logon is sent while an earlier request may still log the guest off.
 	held := c.holdBackLogon(now)
-	if c.done != nil {
+	if c.done != nil { // holdBackLogon has finished the reboot, and left the logon to the agent's caller.
 		return
 	}
 	if !now.Before(c.deadline) {
@@ -39,7 +42,7 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 		return
 	}
 	target := c.activationTarget()
-	waiting := false
+	waiting := false // It becomes true if any member may still answer.
 	for i := range c.members {
 		m := &c.members[i]
 		if m.excused || c.abandoned(now, i) {
@@ -127,7 +130,7 @@ func (m *member) awaitsLogon(now time.Time) bool {
 // Acceptance proves that the guest exists and was off everywhere. After a refusal, concludeOn decides whether the
 // guest was ever off.
 func (c *Core) answerActivate(now time.Time, i int, res result) {
-	if res.ret == 0 {
+	if res.ret == 0 { // SMAPI has accepted it.
 		c.activated, c.verification.assumption = true, ""
 		skipsWait := c.plan.SkipWaitOn && c.plan.Action == agentproto.Reboot
 		if skipsWait && c.verification.alreadyActiveAt.IsZero() {

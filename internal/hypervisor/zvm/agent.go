@@ -52,7 +52,7 @@ const (
 
 // Agent is one run of fence_zvm or fence_zvmip.
 type Agent struct {
-	// Name is IUCV or IP.
+	// Name is the constant IUCV for fence_zvm, or IP for fence_zvmip.
 	Name string
 	// CalledAs is the name in the metadata and the help. The default is Name.
 	CalledAs string
@@ -150,7 +150,8 @@ func defaults(env platform.Env, options []agentproto.Option, v *agentproto.Value
 	return nil
 }
 
-// request is what a run was asked for, checked.
+// request is what one run of the agent was asked to do. check fills in the fields from plugs to password. plugs are
+// the names of the guests. names are the addresses of the z/VM systems, and dialers[i] connects to names[i].
 type request struct {
 	agent    *Agent
 	action   string
@@ -160,7 +161,7 @@ type request struct {
 	names    []string
 	user     string
 	password smapi.Secret
-	// warn is for the connections.
+	// warn takes the warnings that come up while connecting.
 	warn func(text string)
 }
 
@@ -282,9 +283,9 @@ func (r *request) checkPassword(ctx context.Context, env platform.Env) error {
 	return err
 }
 
-// limits returns the limits of one connect, one exchange and one change of
-// state.
-// With disable_timeout, they are unlimitedExchange and unlimitedPower.
+// limits returns the time limits of one connect (login), one exchange with SMAPI (shell) and one change of the guest's
+// state (power). They are named after their options. With disable_timeout, they are unlimitedExchange and
+// unlimitedPower.
 func (r *request) limits(env platform.Env) (login, shell, power time.Duration) {
 	v := r.values
 	if !agentproto.Unlimited(env, v) {
@@ -403,6 +404,7 @@ func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.L
 		steps = []string{agentproto.Off, agentproto.On}
 	}
 	started := env.Clock.Now()
+	// Already stays true only if every guest was in the wanted state before.
 	all := Outcome{Already: true}
 	for _, step := range steps {
 		logonOfReboot := step == agentproto.On && r.action == agentproto.Reboot
@@ -451,7 +453,8 @@ func (r *request) conclude(log *agentproto.Log, err error) int {
 	if len(r.plugs) > 0 && !strings.Contains(detail, r.plugs[0]) {
 		detail = r.action + " of " + strings.Join(r.plugs, ",") + ": " + detail
 	}
-	if api.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) { // That may be the user's next error.
+	// A user whose TLS is not working is setting the device up, and would run into the lack of all_systems next.
+	if api.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) {
 		detail += "; " + LikelyAdvice
 	}
 	log.Fail(fault.Fault.String(), detail)

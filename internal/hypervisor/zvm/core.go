@@ -7,6 +7,9 @@
 // guest can move from one to another. An "order" is a call that logs the guest off: Image_Deactivate, or
 // Image_Recycle, which also logs it on again. A member that does not answer is "silent". It blocks the proof unless it
 // is "excused": z/VM reports it as down, the guest was forced off elsewhere, or the administrator ignores it.
+// SSI_Query is the call that asks one member for the state of all.
+//
+// The methods that take an index i are about c.members[i].
 
 package zvm
 
@@ -80,7 +83,9 @@ type Plan struct {
 	Verify    Verify
 	// MissingAsOff treats a guest that does not exist as off.
 	MissingAsOff bool
-	Unreachable  Unreachable
+	// Unreachable says whether a silent member can be excused. With UnreachableDown it is if z/VM reports it as down
+	// or the guest was forced off elsewhere, with UnreachableIgnored always, and with UnreachableFails never.
+	Unreachable Unreachable
 	// AllSystems declares that only Members can run the guest. It counts where SSI_Query gives no answer.
 	AllSystems bool
 	// FirstAnswerLimit is how long the first answer of a member may take, with
@@ -188,7 +193,7 @@ type member struct {
 	permanentFault bool
 	// answered says that the member has answered at least once.
 	answered bool
-	// missing says that it does not know the guest (200/4).
+	// missing says that it does not know the guest (return code 200, reason 4).
 	missing bool
 	// changedAt is when it last accepted a Deactivate, Recycle or Activate, or zero.
 	changedAt time.Time
@@ -609,8 +614,9 @@ func (c *Core) call(now time.Time, i int, acts *Actions, function, param string)
 	m.pending, m.sentAt = c.newCall(now, i, function, c.plan.Guest, param), now
 	m.pending.Repeats = m.forced && m.pending.IsOrder()
 	if !m.answered && c.plan.CallLimit <= c.plan.FirstAnswerLimit {
-		// The last call ends with the limit for the first answer, or soon after.
-		// Where the caller has the limits, one call may take longer than that.
+		// A call to a member that has never answered ends with FirstAnswerLimit, or soon after. That does not apply if
+		// CallLimit is the longer one, as with the option disable_timeout, which leaves the limits to the agent's
+		// caller.
 		m.pending.Limit = min(m.pending.Limit, max(c.begunAt.Add(c.plan.FirstAnswerLimit).Sub(now), minFirstAnswer))
 	}
 	acts.Calls = append(acts.Calls, m.pending)
@@ -865,7 +871,7 @@ func (c *Core) onlySilent(now time.Time) bool {
 		switch {
 		case m.recycleProven, c.reportsOff(i):
 			off++
-		case !m.silent(), justAsked:
+		case !m.silent(), justAsked: // A member that was only just asked may still answer.
 			return false
 		default:
 			silent++
@@ -903,16 +909,17 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 	var why string
 	switch {
 	case len(silent) == 0:
-		return
+		return // They have answered meanwhile.
 	case restIsDown(a.SSI, len(c.members)-len(silent), len(silent)):
 		why = "SSI_Query says that it is down"
 	case !c.ssiAsked:
 		return // They may still answer.
+	// Outside an SSI cluster, nothing keeps a second guest of the same name from running on a silent system.
 	case c.needsNoOthers() && !(result{smapi.SSIQuery, a.Return, a.Reason}).standalone():
 		why = "guest " + c.plan.Guest + " was forced off on " + c.plan.Members[c.home]
 		c.excusedMayRun = true
 	default:
-		c.ssi = a.SSI
+		c.ssi = a.SSI // offFault quotes it.
 		return
 	}
 	for _, i := range silent {
@@ -923,7 +930,8 @@ func (c *Core) answerSSI(now time.Time, a *Answer) {
 	c.allOffAt, c.deadline = time.Time{}, now.Add(c.plan.CallLimit)
 }
 
-// offFault says why "off" is not proven: the guest is still on, or a member gives no usable answer.
+// offFault says why "off" is not proven: the guest is still on, or a member gives no usable answer. A permanent fault
+// takes precedence, then any other fault of an unsettled member, and then the timeout.
 func (c *Core) offFault() *agentproto.FaultError {
 	var fault *agentproto.FaultError
 	for i := range c.members {

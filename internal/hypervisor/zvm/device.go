@@ -1,4 +1,6 @@
 // This file does the I/O of the z/VM fence agents: it runs Core against the SMAPI servers, logs in, and lists guests.
+// Core is the state machine that decides how a guest is fenced, and SMAPI is z/VM's Systems Management API.
+//
 // A "member" is one of the z/VM systems that the fence device names. An "order" is a call that logs the guest off.
 // Each order needs a "permit": if fenced has started the agent, it confirms that the node still has to be fenced.
 
@@ -18,22 +20,23 @@ import (
 
 // device is the z/VM systems that an agent was pointed at.
 type device struct {
-	// names are the addresses as given, for messages.
+	// names and clients have one entry for each member. The names are the addresses as given, for messages.
 	names   []string
 	clients []*smapi.Client
-	// self is the target of functions that are about no guest.
+	// self is the user ID to name as the target in requests that are not about a particular guest.
 	self  string
 	clock platform.Clock
 	log   *agentproto.Log
-	// unreachable is the option ssi_unreachable.
+	// unreachable is the option ssi_unreachable, which says when a member that does not answer is excused.
 	unreachable Unreachable
-	// allSystems is the option of that name.
+	// allSystems is the option all_systems, which declares that only the members can run the guest.
 	allSystems bool
 	fs         platform.FS
-	ledger     *agentproto.Ledger
-	// directoryLink begins the names of the links that stand for its requests to the directory manager.
+	// ledger records the power requests that z/VM may still carry out.
+	ledger *agentproto.Ledger
+	// directoryLink is the path prefix of the symbolic links by which requests to the directory manager take turns.
 	directoryLink string
-	// awaitPermit is agentproto.AwaitPermit.
+	// awaitPermit asks for the permit for an order, and returns nil if that is granted.
 	awaitPermit func(context.Context) *agentproto.FaultError
 }
 
@@ -54,6 +57,7 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	// Neither the wait for a permit nor a pause of this process counts toward the limits of the core.
 	var waited time.Duration
 	ordered := false // An order has been sent.
+	// The stopwatch stands still while this process is paused. resendAfter only sets its precision.
 	watch := platform.StartStopwatch(d.clock, resendAfter)
 	defer watch.Stop()
 	now := func() time.Time { return watch.Now().Add(-waited) }
@@ -137,7 +141,7 @@ func (c Call) Request(self string) smapi.Request {
 	case smapi.ImageNameQueryDM:
 		req.Target = self
 	case smapi.ImageQueryActivateTime:
-		req.Params = []byte{smapi.DateYYYYMMDD} // any would do: they are only compared
+		req.Params = []byte{smapi.DateYYYYMMDD} // Any format would do, because the dates are only compared.
 	}
 	return req
 }
@@ -154,6 +158,7 @@ func AnswerOf(id int, req smapi.Request, resp smapi.Response, err error) Answer 
 			var t smapi.ActivateTime
 			t, err = smapi.DecodeActivateTime(resp.Data)
 			if err == nil {
+				// Answer has no field for a time, so it travels in Names.
 				a.Names = []string{t.Date, t.Time}
 			}
 		case smapi.SSIQuery:
@@ -183,8 +188,8 @@ func (d *device) doWith(ctx context.Context, client *smapi.Client, id, member in
 	return a
 }
 
-// login asks one member whether the credentials are good. If Check_Authentication is not available, it tries a
-// harmless query instead.
+// login asks the member with the index i whether the credentials are good. If Check_Authentication is not available,
+// it tries a harmless query instead.
 func (d *device) login(ctx context.Context, i int) (Answer, error) {
 	a := d.do(ctx, 0, i, smapi.Request{Function: smapi.CheckAuthentication})
 	switch r := (result{smapi.CheckAuthentication, a.Return, a.Reason}); {
@@ -209,12 +214,12 @@ const (
 	listBusyPause = time.Second
 )
 
-// list returns all guests of the directory and those that are active, each with
-// on, off or unknown. A member that does not answer fully is an error unless it is
-// excused: a list with holes looks like guests that do not exist.
-// withStates says that the caller prints the states, and so needs a warning if "off" is not proven.
+// list returns all guests of the directory and those that are active, each with "on", "off" or "unknown". A member
+// that does not answer fully is an error unless it is excused, because its guests would seem not to exist. withStates
+// says that the caller prints the states, and so needs a warning if "off" is not proven.
 func (d *device) list(ctx context.Context, withStates bool) (map[string]string, error) {
 	active := map[string]bool{} // It has a key for each guest, which is true if some member runs that guest.
+	// Each member is asked for its active guests, and then for all guests in its directory.
 	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (a Answer, err error) {
 		for _, req := range []smapi.Request{
 			{Function: smapi.ImageStatusQuery, Target: "*"},
@@ -247,7 +252,7 @@ func (d *device) list(ctx context.Context, withStates bool) (map[string]string, 
 	return guests, d.report(c, withStates)
 }
 
-// callWhileBusy makes a list call, again while the answer is that the work goes on.
+// callWhileBusy sends a request to the member i, and repeats it while the directory manager answers that it is busy.
 func (d *device) callWhileBusy(ctx context.Context, i int, req smapi.Request) (Answer, error) {
 	for try := 1; ; try++ {
 		a := d.do(ctx, 0, i, req)

@@ -20,16 +20,18 @@ func Dial(e Endpoint) (smapi.Dialer, error) {
 	return machineDialer{smapi.DialFunc(d.Dial), d}, nil
 }
 
-// machineDialer is the result of Dial.
+// machineDialer is the result of Dial. It keeps the transport, so that lookUp can resolve its host name in advance.
 type machineDialer struct {
 	smapi.Dialer
 	transport *transport.Dialer
 }
 
-// lookUp finds the addresses of all systems. It comes before the limits of the connections begin.
+// lookUp resolves the host names of all z/VM systems of the request in parallel. It is called before the first
+// connection, so that a slow name server does not use up the time limit of that. A failed lookup is reported by the
+// dial that follows.
 func (r *request) lookUp(ctx context.Context, env platform.Env) {
 	parallel.Run(len(r.dialers), func(i int) error {
-		if d, is := r.dialers[i].(machineDialer); is {
+		if d, ok := r.dialers[i].(machineDialer); ok { // Other dialers, such as a simulator's, have no host name.
 			d.transport.LookUp(ctx, agentproto.AddressBook(env, agentproto.LookupLimit(r.values), r.warn))
 		}
 		return nil

@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// directoryLink begins the name of the link. The address follows.
+	// directoryLink begins the name of the link, and the address of the server follows. device.directoryLink is either
+	// this or monitorLink.
 	directoryLink = "/run/haobox/smapi-directory-"
 	// monitorLink takes its place for the action monitor, which must not use up the turn of a fencing.
 	monitorLink = directoryLink + "monitor-"
@@ -33,11 +34,13 @@ const (
 // errDirectoryAsleep means that a request was not sent, because an earlier one still has a worker.
 var errDirectoryAsleep = errors.New("not sent, because the directory manager has not answered an earlier request")
 
-// exchange sends a request to a member. One for the directory waits for its turn.
+// exchange sends a request to a member, which is one of the z/VM systems of the device. A request for the directory
+// manager first waits for its turn.
 func (d *device) exchange(
 	ctx context.Context, client *smapi.Client, member int, req smapi.Request,
 ) (smapi.Response, error) {
-	if f, _ := smapi.LookupFunction(req.Function); !f.Directory {
+	function, _ := smapi.LookupFunction(req.Function) // An unknown function is sent at once.
+	if !function.Directory {
 		return client.Do(ctx, req)
 	}
 	link := d.directoryLink + url.PathEscape(d.names[member])
@@ -47,6 +50,7 @@ func (d *device) exchange(
 	}
 	resp, err := client.Do(ctx, req)
 	gaveUp := errors.Is(err, smapi.ErrTimeout) || ctx.Err() != nil
+	// ErrLost means that the request was sent, so it may still occupy a worker.
 	abandoned := gaveUp && errors.Is(err, smapi.ErrLost)
 	if !abandoned {
 		_ = d.fs.Remove(link) // If it stays, it expires.
@@ -54,10 +58,11 @@ func (d *device) exchange(
 	return resp, err
 }
 
-// awaitDirectory makes the link. It waits for an earlier request until that is older than limit. An agent that
-// cannot make links, as one without root, goes on without.
+// awaitDirectory takes the lock by making the link. It waits for an earlier request until that is older than limit,
+// and then fails. The lock only limits the load, so it need not be strict. An agent that cannot make or remove the
+// link, such as one without root, goes on without it. Two agents that find an expired link may both go on.
 func (d *device) awaitDirectory(ctx context.Context, link string, limit time.Duration) error {
-	_ = d.fs.MkdirAll(path.Dir(link), 0o755) // Symlink has the same error.
+	_ = d.fs.MkdirAll(path.Dir(link), 0o755) // If this fails, so does Symlink.
 	for {
 		now := d.clock.Now()
 		err := d.fs.Symlink(now.Format(time.RFC3339Nano), link)
@@ -66,7 +71,7 @@ func (d *device) awaitDirectory(ctx context.Context, link string, limit time.Dur
 		}
 		text, _ := d.fs.Readlink(link) // A link that is gone or damaged counts as expired.
 		sent, _ := time.Parse(time.RFC3339Nano, text)
-		switch age := now.Sub(sent).Abs(); {
+		switch age := now.Sub(sent).Abs(); { // The clock may have been set back.
 		case age >= directorySleep:
 			err = d.fs.Remove(link)
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {

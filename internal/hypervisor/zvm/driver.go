@@ -1,3 +1,7 @@
+// This file lets fenced check z/VM fence devices without running their agents. z/VM has two agents, which both call
+// its management API, SMAPI. IP (fence_zvmip) uses TCP and a password. IUCV (fence_zvm) uses a channel between guests,
+// and needs none. In each method, options is what the agent would get on its standard input.
+
 package zvm
 
 import (
@@ -19,7 +23,8 @@ import (
 // Driver is the [guestwatch.Driver] of z/VM.
 type Driver struct{}
 
-// Account returns the SMAPI user of a run of fence_zvmip. fence_zvm sends no password.
+// Account returns the SMAPI user of a run of fence_zvmip. It returns nil for any other agent, and for options that
+// the agent would refuse.
 func (Driver) Account(ctx context.Context, env platform.Env, agent string, options []byte) *guestwatch.Account {
 	if path.Base(agent) != IP {
 		return nil
@@ -28,6 +33,8 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 	if err != nil || r.check(ctx, env) != nil {
 		return nil
 	}
+	// There is a client for each address, and check has made sure of at least one. All have the same user and
+	// password.
 	clients := r.clients(env, nil)
 	return &guestwatch.Account{
 		PasswordID: passwordID(clients[0]),
@@ -40,7 +47,7 @@ func (Driver) Account(ctx context.Context, env platform.Env, agent string, optio
 	}
 }
 
-// Inspect implements [guestwatch.Driver].
+// Inspect connects to each server of fence_zvmip without logging in, and returns the certificates that it needs.
 func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []guestwatch.Certificate {
 	if path.Base(agent) != IP {
 		return nil
@@ -51,7 +58,7 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 	}
 	found := make([][]guestwatch.Certificate, len(r.dialers))
 	parallel.Run(len(found), func(i int) error {
-		if d, is := r.dialers[i].(machineDialer); is {
+		if d, ok := r.dialers[i].(machineDialer); ok { // Dial returns only this type.
 			found[i] = guestwatch.InspectServer(ctx, env, r.names[i], d.transport, agentproto.LookupLimit(r.values))
 		}
 		return nil
@@ -59,7 +66,7 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 	return slices.Concat(found...)
 }
 
-// Reach implements [guestwatch.Driver].
+// Reach returns an error if none of the servers of a z/VM agent accepts a connection. It sends no request.
 func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options []byte) error {
 	name := path.Base(agent)
 	if name != IP && name != IUCV {
@@ -71,7 +78,7 @@ func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options
 		return nil //nolint:nilerr // fenced's test of the device reports invalid options.
 	}
 	for _, d := range r.dialers {
-		if d, is := d.(machineDialer); is {
+		if d, ok := d.(machineDialer); ok {
 			servers = append(servers, d.transport)
 		}
 	}

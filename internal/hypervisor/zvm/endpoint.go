@@ -9,7 +9,7 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// Endpoint is where a SMAPI server listens and how to trust it.
+// Endpoint says where a server of SMAPI, z/VM's Systems Management API, listens, and how to trust it.
 type Endpoint struct {
 	// Text is "tcp:HOST:PORT", "tls:HOST:PORT" (tcp4, tcp6, tls4, tls6 for one
 	// kind of address only), "iucv:GUEST", "vsock:CID:PORT" or "unix:PATH".
@@ -24,12 +24,14 @@ type Endpoint struct {
 	Warn func(text string)
 }
 
-// endpoint turns one element of the ip option into an endpoint.
+// endpoint turns one address of the fence agent's option ip into an endpoint. v has the agent's other options. An
+// address without a scheme names a host, except for the agent IUCV (fence_zvm). That agent uses z/VM's own channel
+// between guests, so its address is the user ID of the guest that runs the server.
 func endpoint(agent, addr string, v *agentproto.Values) (Endpoint, error) {
 	e := Endpoint{CAFile: v.Text("ssl_ca"), Insecure: v.Bool("ssl_insecure")}
 	for _, scheme := range []string{"unix:", "vsock:", "iucv:"} {
 		if rest, ok := strings.CutPrefix(addr, scheme); ok {
-			if scheme == "vsock:" && !strings.Contains(rest, ":") {
+			if scheme == "vsock:" && !strings.Contains(rest, ":") { // The address has no port of its own.
 				addr += ":" + v.Text("ipport")
 			}
 			e.Text = addr
@@ -68,8 +70,8 @@ func endpoint(agent, addr string, v *agentproto.Values) (Endpoint, error) {
 	return e, nil
 }
 
-// plainTCP reports whether TLS is off. TLS is the default, as in the Python
-// agent; ssl=0 or disable_ssl=1 turn it off, and nothing else ever does.
+// plainTCP reports whether TLS is off. As in the Python agent, the option ssl defaults to 1. disable_ssl=1 always
+// turns TLS off. ssl=0 does so unless ssl_secure or ssl_insecure is set, because each of those asks for TLS too.
 func plainTCP(v *agentproto.Values) bool {
 	if v.Bool("disable_ssl") {
 		return true

@@ -1,4 +1,6 @@
-// This file has the checks of "haobox doctor" that ask the SMAPI server.
+// This file has the checks of "haobox doctor" that ask the SMAPI server, which is z/VM's management API. An SSI
+// cluster is a group of z/VM systems, its members, between which guests can move. A fence device should have an
+// address for each member. DirMaint is z/VM's usual directory manager, which knows which guests exist.
 
 package zvm
 
@@ -49,7 +51,9 @@ func deviceUses(conf *config.Config) iter.Seq[deviceUse] {
 					continue
 				}
 				agent := &Agent{Name: conf.Agent(d), Dial: Dial}
-				if !yield(deviceUse{n.Name, d.Name, agent, config.FenceArgs(d, *conf.FenceDevice(d.Name), n.Name)}) {
+				device := conf.FenceDevice(d.Name) // It is not nil, because an undefined device has no hypervisor.
+				input := config.FenceArgs(d, *device, n.Name)
+				if !yield(deviceUse{node: n.Name, device: d.Name, agent: agent, input: input}) {
 					return
 				}
 			}
@@ -57,7 +61,8 @@ func deviceUses(conf *config.Config) iter.Seq[deviceUse] {
 	}
 }
 
-// FirstClient returns a client for the first z/VM fence device, or nil, and the guests of all nodes by their names.
+// FirstClient returns a client for the first z/VM fence device, or nil if there is none. guests maps the name of each
+// node with such a device to that of its z/VM guest.
 func FirstClient(
 	ctx context.Context, env platform.Env, conf *config.Config,
 ) (client *smapi.Client, guests map[string]string, err error) {
@@ -73,7 +78,7 @@ func FirstClient(
 		if client == nil {
 			client = firstReachable(ctx, clients)
 		}
-		guests[use.node] = plugs[0] // Clients fails without a guest or an address.
+		guests[use.node] = plugs[0] // A plug names a guest. Clients fails unless it has a plug and a client.
 	}
 	return client, guests, nil
 }
@@ -83,15 +88,22 @@ func firstReachable(ctx context.Context, members []*smapi.Client) *smapi.Client 
 	if len(members) == 1 {
 		return members[0]
 	}
-	return members[max(0, slices.IndexFunc(members, func(c *smapi.Client) bool {
-		ctx, cancel := context.WithTimeout(ctx, memberConnectLimit)
-		defer cancel()
-		conn, err := c.Dialer.Dial(ctx)
-		if err == nil {
-			_ = conn.Close() // Nothing was sent.
+	for _, member := range members {
+		if acceptsConnection(ctx, member) {
+			return member
 		}
-		return err == nil
-	}))]
+	}
+	return members[0]
+}
+
+func acceptsConnection(ctx context.Context, member *smapi.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, memberConnectLimit)
+	defer cancel()
+	conn, err := member.Dialer.Dial(ctx)
+	if err == nil {
+		_ = conn.Close() // Nothing was sent.
+	}
+	return err == nil
 }
 
 // examineDirectory checks how long z/VM's directory manager takes to answer.
@@ -108,7 +120,7 @@ func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (dri
 			"if it is DirMaint, have it sleep 10 seconds instead of 2 minutes", phrase.Duration(driver.CheckLimit))
 	}
 	if err != nil {
-		return nil, nil // The user may not ask it, or the check "fencing" says why.
+		return nil, nil // Either the SMAPI user is not allowed this call, or the check "fencing" reports the error.
 	}
 	return checkDirectoryDelay(env.Clock.Now().Sub(begin)), nil
 }
@@ -128,39 +140,40 @@ func checkDirectoryDelay(took time.Duration) (f driver.Findings) {
 func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, err error) {
 	var asked, summaries []string
 	for use := range deviceUses(n.Conf) {
-		addresses, _, _ := use.agent.Names(env, use.input) // QueryTopology fails for the same options.
+		addresses, _, _ := use.agent.Names(env, use.input) // If the options are invalid, QueryTopology fails too.
 		key := use.device + " " + strings.Join(addresses, ",")
 		if slices.Contains(asked, key) {
 			continue
 		}
 		asked = append(asked, key)
-		// The check "fencing" says what is wrong with a device that has an error.
 		s, err := use.agent.QueryTopology(ctx, env, use.input, memberConnectLimit)
 		singleSystem := s.Addresses < 2 && len(s.SSI.Members) == 0 && s.Gap == nil
 		if err != nil || singleSystem {
-			continue
+			continue // The check "fencing" reports the error, and a single system has no members to check.
 		}
 		f = append(f, checkTopology(use.device, s)...)
 		if len(s.SSI.Members) > 0 {
 			summaries = append(summaries, s.SSI.Summary())
 		}
 	}
-	if f == nil && summaries != nil {
+	if f == nil && summaries != nil { // All is well, so one line is enough.
 		f.Add(severity.OK, summaries[0], "")
 	}
 	return f, ctx.Err()
 }
 
-// checkTopology returns what is wrong with the SSI cluster of a fence device.
+// checkTopology returns what is wrong with the SSI cluster of a fence device. s.Gap is why the device cannot prove
+// that a guest is off, or nil. s.Forbidden says that its user may not call SSI_Query.
 func checkTopology(device string, s Topology) (f driver.Findings) {
-	unnamed := len(s.SSI.Members) > s.Addresses
+	lacksAddresses := len(s.SSI.Members) > s.Addresses
+	// The fix is chosen apart from the finding, because a gap may be due to any of these causes.
 	fix := "see fence_zvmip(8), SSI clusters"
 	switch {
 	case errors.Is(s.Gap, ErrUndeclared):
 		fix = DeclareAdvice
 	case s.Forbidden:
 		fix = "add SSI_QUERY for the user of the fence device to VSMWORK1 AUTHLIST on z/VM"
-	case unnamed:
+	case lacksAddresses:
 		fix = "name the addresses of all members in ipaddr, separated by commas"
 	}
 	switch subject := "fence device " + device; {
@@ -170,7 +183,7 @@ func checkTopology(device string, s Topology) (f driver.Findings) {
 			"reach: "+s.Gap.Error(), fix)
 	case s.Forbidden:
 		f.Add(severity.Warning, subject+" may not call SSI_Query, so it cannot tell when a member is shut down", fix)
-	case unnamed:
+	case lacksAddresses:
 		f.Add(severity.Warning, subject+" works only while the members without an address stay down: "+
 			s.SSI.Summary(), fix)
 	case len(s.SSI.Away()) > 0:

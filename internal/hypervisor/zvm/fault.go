@@ -1,3 +1,6 @@
+// This file interprets the answers and errors of SMAPI, the management API of z/VM. It says which of them are worth a
+// retry, and maps them to the faults of the Fence Agent API, each of which is a fixed message that callers know.
+
 package zvm
 
 import (
@@ -9,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// result is a return and reason code of a function.
+// result is the return code and the reason code with which a SMAPI function has answered.
 type result struct {
 	function    string
 	ret, reason int
@@ -44,8 +47,7 @@ func (r result) inactive() bool { return r.is(codeStatusInactive) || r.is(codeNo
 // A z/VM that does not know the function has no such clusters.
 func (r result) standalone() bool { return r.is(codeNotSSIMember) || r.is(codeUnknownFunction) }
 
-// permanent reports whether the same request will be refused again, so that
-// asking on until the deadline is a waste of the caller's time.
+// permanent reports whether the same request would be refused again, so that a retry is pointless.
 func (r result) permanent() bool {
 	switch smapi.Classify(r.function, r.ret, r.reason) {
 	case smapi.Permanent, smapi.Credentials, smapi.Privilege:
@@ -54,7 +56,8 @@ func (r result) permanent() bool {
 	return false
 }
 
-// fault describes the result for the caller of the agent. where begins the message, and may name a member.
+// fault describes the result for the caller of the agent. where is a prefix for the message, and may name a
+// member of an SSI cluster.
 func (r result) fault(where string) *agentproto.FaultError {
 	name, meaning := smapi.Describe(r.function, r.ret, r.reason)
 	f := agentproto.StatusUnknown
@@ -64,7 +67,7 @@ func (r result) fault(where string) *agentproto.FaultError {
 	case class == smapi.Privilege:
 		f = agentproto.PrivilegesMissing
 	case name == "SYNTAX":
-		f = agentproto.GenericError // Nothing was waited for.
+		f = agentproto.GenericError // The faults below would wrongly say that a wait has timed out.
 	case r.function == smapi.ImageActivate:
 		f = agentproto.WaitingOn
 	case r.function == smapi.ImageDeactivate || r.function == smapi.ImageRecycle:
@@ -74,11 +77,11 @@ func (r result) fault(where string) *agentproto.FaultError {
 		Detail: fmt.Sprintf("%sSMAPI %s returned %d/%d (%s: %s)", where, r.function, r.ret, r.reason, name, meaning)}
 }
 
-// permanentError is implemented by errors of a transport that stay: no such address
-// family in this kernel, a certificate that is not trusted.
+// permanentError is implemented by transport errors that a retry may not cure, such as an address family that the
+// kernel lacks, or an untrusted certificate.
 type permanentError interface{ Permanent() bool }
 
-// permanent reports whether an error of the transport stays.
+// permanent reports whether a retry would end with the same transport error.
 func permanent(err error) bool {
 	if errors.Is(err, smapi.ErrRequest) {
 		return true
@@ -97,7 +100,8 @@ func transportFault(address string, err error) *agentproto.FaultError {
 	return &agentproto.FaultError{Fault: faultOf(err), Detail: address + ": " + err.Error() + hint}
 }
 
-// faultOf returns the Fence Agent API's fault for an error of the transport.
+// faultOf returns the Fence Agent API's fault for an error of the transport. LoginDenied is also the API's
+// fault for a connection that could not be made, and so is the default.
 func faultOf(err error) agentproto.Fault {
 	switch {
 	case errors.Is(err, smapi.ErrConnect): // A connection that times out counts here.

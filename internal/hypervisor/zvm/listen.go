@@ -163,6 +163,7 @@ func (l *Listener) Listen(ctx context.Context) {
 func (l *Listener) countEnd(err error) {
 	worked := !l.aliveSince.IsZero()
 	switch {
+	// A subscription that z/VM closes before its first event is a loss too.
 	case worked && l.Env.Clock.Now().Sub(l.aliveSince) < steadyAfter, !worked && closedByServer(err):
 		l.losses, l.duds = l.losses+1, 0
 	case !worked && mayBeBlocked(err):
@@ -263,6 +264,7 @@ func (l *Listener) subscribe(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	heard := make(chan struct{}, 1)
 	var heartbeat sync.WaitGroup
+	// Whichever of the heartbeat and Subscribe fails first ends the other, and its error is the result.
 	heartbeat.Go(func() { cancel(l.heartbeat(ctx, heard)) })
 	err = client.Subscribe(ctx, "", func(e smapi.Event) error {
 		l.report(e)
@@ -331,7 +333,7 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 // may not call SSI_Query and lacks the option all_systems.
 func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
 	ssi, alone, err := querySSI(ctx, client)
-	if Forbidden(err) {
+	if Forbidden(err) { // Without SSI_Query, only the option all_systems can say that there is no other system.
 		alone, err = true, l.declared()
 	}
 	if err != nil {
@@ -368,7 +370,7 @@ func (l *Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 			if l.aliveSince.IsZero() {
 				l.aliveSince = l.Env.Clock.Now()
 			}
-			wait, tries, l.pause = HeartbeatEvery, 0, 0
+			wait, tries, l.pause = HeartbeatEvery, 0, 0 // It works, so Listen's back-off begins again.
 		case <-silent:
 			if tries == heartbeatTries {
 				return ErrNoHeartbeat

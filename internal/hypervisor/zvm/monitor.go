@@ -24,6 +24,8 @@ const (
 	// nobody is the guest on which monitor tries the authority for Image_Recycle, after it has seen that no such
 	// guest is logged on.
 	nobody = "NO$GUEST"
+	// noCall is the ID for device.do of a request that belongs to no power action.
+	noCall = 0
 )
 
 // monitor succeeds only if the device has what an "off" needs for a guest that is already off. That
@@ -33,8 +35,9 @@ func (d *device) monitor(ctx context.Context, p Plan) error {
 	// Agents take turns at the directory manager. The monitor has its own turn, so that it never delays a fencing.
 	// Each run of the agent has its own device and one action, so the link need not be set back.
 	d.directoryLink = monitorLink
-	member := 0 // It is one that answers.
-	c, err := d.queryTopology(ctx, func(ctx context.Context, i int) (Answer, error) {
+	// queryTopology logs in to one member after another, and fails if none answers. The last that did is asked below.
+	member := 0
+	topology, err := d.queryTopology(ctx, func(ctx context.Context, i int) (Answer, error) {
 		a, err := d.login(ctx, i)
 		if err == nil {
 			member = i
@@ -42,13 +45,14 @@ func (d *device) monitor(ctx context.Context, p Plan) error {
 		return a, err
 	})
 	if err == nil {
-		const warnOfGaps = false // A gap is an error here: see gapAdvice below.
-		err = d.report(c, warnOfGaps)
+		const warnOfGaps = false // A z/VM system that the device may lack is an error here; see lacks.
+		err = d.report(topology, warnOfGaps)
 	}
 	if err != nil {
 		return err
 	}
-	lacks := []string{gapAdvice(c), d.statusAdvice(ctx, member, p.Guest)}
+	lacks := []string{gapAdvice(topology), d.statusAdvice(ctx, member, p.Guest)}
+	// A misspelt name also looks like a guest that is off, so by default the agent wants proof that the guest exists.
 	mustProveExistence := !p.MissingAsOff && p.Verify.asksForExistence()
 	if mustProveExistence && !d.findsGuests(ctx, member) {
 		lacks = append(lacks, "z/VM does not say whether a guest exists: check the directory manager, and allow "+
@@ -68,7 +72,7 @@ func (d *device) monitor(ctx context.Context, p Plan) error {
 // guest. A refusal then only gives a warning, because the AUTHLIST may be limited to the guests of the cluster.
 // Any other failure of the query says nothing about the authority, and the member has just answered the login.
 func (d *device) statusAdvice(ctx context.Context, member int, guest string) string {
-	a := d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: cmp.Or(guest, d.self)})
+	a := d.do(ctx, noCall, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: cmp.Or(guest, d.self)})
 	switch {
 	case smapi.Classify(smapi.ImageStatusQuery, a.Return, a.Reason) != smapi.Privilege:
 		return ""
@@ -84,8 +88,9 @@ func (d *device) statusAdvice(ctx context.Context, member int, guest string) str
 func (d *device) findsGuests(ctx context.Context, member int) bool {
 	brief, cancel := platform.WithLimit(ctx, monitorDirectoryLimit)
 	defer cancel()
-	a := d.do(brief, 0, member, smapi.Request{Function: smapi.ImageNameQueryDM, Target: d.self})
+	a := d.do(brief, noCall, member, smapi.Request{Function: smapi.ImageNameQueryDM, Target: d.self})
 	switch {
+	// Started means that z/VM has taken the request, but has no result yet.
 	case a.Err != nil, smapi.Classify(smapi.ImageNameQueryDM, a.Return, a.Reason) == smapi.Started:
 		d.log.Warn("z/VM's directory manager does not answer in time, and the fencing of a guest that is already " +
 			"off may have to wait for it; verify_plug=0 avoids that")
@@ -96,12 +101,12 @@ func (d *device) findsGuests(ctx context.Context, member int) bool {
 	// The directory query was refused. Image_Recycle also recognises an unknown name, so try it on one. First make
 	// sure that no guest of that name is logged on, because the call would reboot it. A query without an answer has
 	// the codes 0/0, and so counts as "logged on".
-	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: nobody})
+	a = d.do(ctx, noCall, member, smapi.Request{Function: smapi.ImageStatusQuery, Target: nobody})
 	status := result{smapi.ImageStatusQuery, a.Return, a.Reason}
 	if !status.inactive() && !status.is(codeNoSuchGuest) {
 		return false
 	}
-	a = d.do(ctx, 0, member, smapi.Request{Function: smapi.ImageRecycle, Target: nobody})
+	a = d.do(ctx, noCall, member, smapi.Request{Function: smapi.ImageRecycle, Target: nobody})
 	return result{smapi.ImageRecycle, a.Return, a.Reason}.is(codeNoSuchGuest)
 }
 

@@ -24,7 +24,8 @@ const (
 	moveRenewal = HeartbeatEvery / 2
 )
 
-// movesGuest reports whether an event is a step of a relocation.
+// movesGuest reports whether an event is a step of a relocation. These six kinds have consecutive numbers. Each member
+// has one for the start (GuestLeaves, GuestArrives), one for a success, and one for a relocation that was given up.
 func movesGuest(k smapi.GuestEventKind) bool {
 	return k >= smapi.GuestLeaves && k <= smapi.GuestStaysAway
 }
@@ -49,8 +50,8 @@ type move struct {
 
 func (m move) underWay(now time.Time) bool { return m.ended.IsZero() && now.Sub(m.begun) < moveLimit }
 
-// record reports the start or the end of a relocation, once for both members. It reports an end also if the start was
-// missed.
+// record takes a step of a relocation. Of the two members' events for a start or an end, it reports only the first.
+// It reports an end also if the start was missed. VoteArrived stands for any end, even on the old member.
 func (all *moves) record(now time.Time, e smapi.GuestEvent) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -58,11 +59,13 @@ func (all *moves) record(now time.Time, e smapi.GuestEvent) {
 		all.last = map[string]move{}
 	}
 	m, event := all.last[e.Guest], "guest "+e.Guest+": "+e.String()
-	switch starts := e.Kind == smapi.GuestLeaves || e.Kind == smapi.GuestArrives; {
+	starts := e.Kind == smapi.GuestLeaves || e.Kind == smapi.GuestArrives
+	justEnded := now.Sub(m.ended) < moveEcho // The zero time, of a move without an end, is long ago.
+	switch {
 	case starts && !m.underWay(now):
 		all.last[e.Guest] = move{begun: now, reported: now}
 		all.report(api.VoteMoving, e.Guest, event)
-	case !starts && now.Sub(m.ended) >= moveEcho:
+	case !starts && !justEnded:
 		all.last[e.Guest] = move{ended: now}
 		all.report(api.VoteArrived, e.Guest, event)
 	}

@@ -5,6 +5,10 @@
 // So each power request is recorded in a ledger before it is sent. It is "open" until its answer shows that z/VM is
 // done with it, or until it expires. The core does not log a guest on while a logoff is open, and the action off does
 // not succeed while a logon is open. An "order" is a request that logs the guest off.
+//
+// The core is the state machine that fences one guest, and does no I/O. Its "shell" sends the calls to SMAPI, z/VM's
+// management API, and passes the answers back. A "member" is one of the z/VM systems that may run the guest.
+// Plan.DeferOn says that the caller will log the guest on later if a reboot cannot do that at once.
 
 package zvm
 
@@ -47,7 +51,7 @@ func (c Call) Record(ledger *agentproto.Ledger, limit time.Duration) (ended func
 
 // staysOpen reports whether z/VM may execute a power request after this answer.
 func (c Call) staysOpen(a Answer) bool {
-	if a.Err != nil {
+	if a.Err != nil { // Only after these two errors is it certain that z/VM has not received the request.
 		return !errors.Is(a.Err, smapi.ErrConnect) && !errors.Is(a.Err, smapi.ErrRequest)
 	}
 	// z/VM refuses an order for a guest that is already logging off. If it accepts a repeated order, it has not yet
@@ -63,6 +67,7 @@ func (c Call) staysOpen(a Answer) bool {
 func (c *Core) setAsideOverdue(now time.Time) {
 	for i := range c.members {
 		if m := &c.members[i]; m.pending.powerAction() != "" && now.Sub(m.sentAt) >= resendAfter {
+			// The logon may take effect although its answer never comes.
 			c.activated = c.activated || m.pending.Function == smapi.ImageActivate
 			m.overdue, m.pending = m.pending, Call{}
 			m.power = guestUnknown

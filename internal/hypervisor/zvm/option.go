@@ -1,3 +1,10 @@
+// This file has the options of the two fence agents for z/VM. They call SMAPI, z/VM's management API, whose server
+// lists the permitted users and functions in the file VSMWORK1 AUTHLIST. An SSI cluster is a group of z/VM systems
+// between which a guest can move, and the function SSI_Query lists its members. IUCV is z/VM's channel between guests.
+//
+// The options are compatible with those of earlier agents: the C agents, as the manual of the High Availability Option
+// ("the manual") describes them, and the Python agent fence_zvmip of the project fence-agents.
+
 package zvm
 
 import (
@@ -23,10 +30,11 @@ const (
 const AllSystems = "all_systems"
 
 // DeclareAdvice says what to do about a device that cannot learn whether its z/VM is a member of an SSI cluster.
+// The text of api.CauseSystemsUndeclared is the setting itself, "all_systems=1".
 const DeclareAdvice = "set " + string(api.CauseSystemsUndeclared) + " if this one fence device names the only z/VM " +
 	"system or all members of its SSI cluster, or allow SSI_Query in VSMWORK1 AUTHLIST"
 
-// LikelyAdvice is DeclareAdvice for a device that has not reached z/VM yet.
+// LikelyAdvice is DeclareAdvice for a device that has not reached z/VM yet, so that SSI_Query may still be allowed.
 const LikelyAdvice = "unless the user may call SSI_Query, also set " + string(api.CauseSystemsUndeclared) +
 	", with all members of an SSI cluster in one device"
 
@@ -75,9 +83,8 @@ func portOrUser(spelling, value string) string {
 	return "ipport"
 }
 
-// options is the merged table of the manual's tables 6 and 7, the old C
-// agents and the Python agent; names, letters and defaults that the Python
-// agent has are its own.
+// options merges the manual's tables 6 and 7 with the options of the C agents and of the Python agent. Where they
+// disagree on a name, a letter or a default, the Python agent wins. Each letter of Short is an option of its own.
 var options = slices.Concat([]agentproto.Option{
 	{Name: "action", Aliases: []string{"option"}, Long: "action", Short: "o", Arg: "action", Default: "reboot",
 		Required: true,

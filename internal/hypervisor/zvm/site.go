@@ -1,4 +1,6 @@
-// This file has what init, join and luci need of z/VM.
+// This file describes z/VM's fence agents to "haobox init", "haobox join" and the web console luci, and makes the
+// first connection to z/VM. SMAPI is z/VM's management API. An SSI cluster is several z/VM systems between which a
+// guest can move.
 
 package zvm
 
@@ -32,7 +34,8 @@ const (
 	reachLimit = 5 * time.Second
 )
 
-// Agents implements [driver.Driver]. The forms are figures 12 and 17 of the manual.
+// Agents implements [driver.Driver]. The forms are those of luci, with the labels of figures 12 and 17 in the manual
+// of the High Availability Option.
 func (Driver) Agents() []driver.Agent {
 	instance := []driver.Field{{Option: "port", Label: "Guest Name", Required: true, Help: "The node's z/VM user ID."}}
 	return []driver.Agent{{
@@ -69,15 +72,15 @@ func (Driver) Identify(ctx context.Context, env platform.Env, device config.Fenc
 	if err != nil {
 		return machineid.Reply{}, err
 	}
-	power, err := clients[0].ImageStatus(ctx, guest)
+	power, err := clients[0].ImageStatus(ctx, guest) // Clients fails for a device without an address.
 	if power == smapi.PowerOn {
 		return machineid.Reply{Name: guest}, nil
 	}
 	return machineid.Reply{Absent: err == nil}, err
 }
 
-// prepareAccess connects to each z/VM system, and collects the certificates that the nodes must trust beside those
-// of the system.
+// prepareAccess connects to each z/VM system, and collects the certificates that the nodes must trust in addition to
+// those of the operating system.
 func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a driver.Access, err error) {
 	var trusted []byte
 	if file := r.Options.Get("ssl_ca"); file != "" {
@@ -110,10 +113,13 @@ func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host s
 	}
 	_, err = certificateOf(ctx, endpoint, check)
 	if errors.Is(err, transport.ErrUntrusted) && check.CAFile == "" {
+		// No known CA has signed the certificate. Fetch it unverified, and ask the person, whose refusal is an error.
+		// Nothing is sent on this connection.
 		var der []byte
 		der, err = certificateOf(ctx, endpoint, transport.ClientTLS{Insecure: true})
 		if err == nil {
-			return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), r.Trust(driver.Credential{
+			certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+			return certificate, r.Trust(driver.Credential{
 				Host: host, Kind: "certificate", Fingerprint: transport.Fingerprint(sha256.Sum256(der)).String(),
 				Alternative: "--ca FILE",
 				Question:    "Is this your z/VM's certificate?",
@@ -142,6 +148,7 @@ func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host s
 // endpointOfHost writes a host as package transport takes it.
 func endpointOfHost(host string, options config.FenceOptions) string {
 	scheme := "tls:"
+	// A value that is not a boolean leaves TLS on.
 	if plain, _ := agentproto.ParseBool(options.Get("disable_ssl")); plain {
 		scheme = "tcp:"
 	}
@@ -168,6 +175,7 @@ func certificateOf(ctx context.Context, endpoint string, check transport.ClientT
 	}
 	defer conn.Close()
 	if c, ok := conn.(*tls.Conn); ok {
+		// Dial has completed the handshake, so the server's own certificate is there, and comes first.
 		return c.ConnectionState().PeerCertificates[0].Raw, nil
 	}
 	return nil, nil

@@ -1,6 +1,7 @@
 package zvm
 
-// shortText is the agent in a few words.
+// shortText returns the one-line description of a z/VM fence agent. There are two: the one named IUCV, and one that
+// uses TCP/IP.
 func shortText(agent string) string {
 	if agent == IUCV {
 		return "Fence agent for z/VM guests through SMAPI over IUCV"
@@ -8,8 +9,7 @@ func shortText(agent string) string {
 	return "Fence agent for z/VM guests through SMAPI over TCP/IP"
 }
 
-// longText is the description in the metadata, paragraphs separated by blank
-// lines.
+// longText returns the full description for the agent's metadata. Blank lines separate its paragraphs.
 func longText(agent string) string {
 	who := "the z/VM user id given as username, preferably one of class G without disks that is used for nothing else"
 	how := agent + " switches z/VM guests off and on through the Systems Management API of z/VM, over TCP. " +

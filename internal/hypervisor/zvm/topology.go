@@ -22,8 +22,8 @@ import (
 type Unreachable int
 
 const (
-	// UnreachableDown lets the members that answer decide if z/VM says that the others are
-	// down, or if the guest was forced off on one of them. A guest runs on only one member at a time.
+	// UnreachableDown excuses the silent members in two cases: z/VM says that they are down, or the guest was forced
+	// off on a member that answers. A guest runs on only one member at a time.
 	UnreachableDown Unreachable = iota
 	// UnreachableFails needs an answer from every member.
 	UnreachableFails
@@ -43,7 +43,8 @@ func UnreachableOf(value string) Unreachable {
 	return UnreachableDown
 }
 
-// hosts returns the members that need an address.
+// hosts returns the members that need an address. ssi.Hosts are those that may be running guests: all members, except
+// those that the cluster agrees are down.
 func (u Unreachable) hosts(ssi smapi.SSI) []smapi.SSIMember {
 	if u == UnreachableDown {
 		return ssi.Hosts()
@@ -64,7 +65,8 @@ func IsStandalone(err error) bool {
 	return answered && result{smapi.SSIQuery, e.Return, e.Reason}.standalone()
 }
 
-// notDown ends the message about a silent member that SSI_Query has not excused.
+// notDown returns the end of the message about a silent member that SSI_Query has not excused. ssi.Away are the
+// members that are not joined to the cluster.
 func notDown(ssi smapi.SSI) string {
 	switch {
 	case len(ssi.Members) == 0:
@@ -93,8 +95,9 @@ type Topology struct {
 	silent []*agentproto.FaultError
 }
 
-// QueryTopology asks each address of a device, with a limit for each connection to be made. stdin is
-// as for Clients. An error means that the options are bad, or that a server has refused.
+// QueryTopology asks each address of a fence device, whose options are in stdin as the agent would read them. connect
+// limits the time to make each connection. An error means that the options are bad, that a server has refused, or
+// that none has answered.
 func (a *Agent) QueryTopology(
 	ctx context.Context, env platform.Env, stdin []byte, connect time.Duration,
 ) (Topology, error) {
@@ -126,7 +129,8 @@ func (d *device) limitConnect(limit time.Duration) {
 }
 
 // queryTopology calls ask for each address in turn, and then sends SSI_Query to the first one that has answered. It
-// returns at the first refusal, so that a wrong password is sent only once.
+// returns at the first refusal, so that a wrong password is sent only once. ask returns an error for any failure,
+// and also sets Answer.Err if the server has given no return code.
 func (d *device) queryTopology(
 	ctx context.Context, ask func(ctx context.Context, member int) (Answer, error),
 ) (Topology, error) {
@@ -157,6 +161,7 @@ func (d *device) queryTopology(
 		}
 	}
 	// Without an answer, a.SSI is empty. Then no member counts as down, and only all_systems makes the systems known.
+	// The 0 is the ID of the answer, which nothing needs here.
 	a := d.do(ctx, 0, first, smapi.Request{Function: smapi.SSIQuery, Target: "ALL"})
 	c.SSI = a.SSI
 	c.Forbidden = smapi.Classify(smapi.SSIQuery, a.Return, a.Reason) == smapi.Privilege
@@ -197,7 +202,7 @@ func (d *device) report(c Topology, warnOfGaps bool) error {
 // Provable returns why the listener's device could not prove now that a guest is off, or nil.
 // Ask it before a guest is switched off for an event: the fencing that follows needs that proof.
 func (l *Listener) Provable(ctx context.Context) error {
-	if l.standalone.Load() {
+	if l.standalone.Load() { // A single system outside any SSI cluster has no gap.
 		return nil
 	}
 	r, err := l.Agent.request(l.Env, l.Options)
@@ -208,6 +213,8 @@ func (l *Listener) Provable(ctx context.Context) error {
 		return err
 	}
 	var c Topology
+	// Guard runs the query only if it is safe to send the password, and with UrgeReport it does not wait for that. All
+	// clients of a device have the same user and password, so the first one represents them.
 	err = l.Guard(ctx, r.clients(l.Env, nil)[0], api.UrgeReport, func() (err error) {
 		c, err = r.topology(ctx, l.Env, silentAfter)
 		return err

@@ -6,6 +6,9 @@
 //
 // The core asks these questions one at a time. A reboot may go on with an "assumption" instead of an answer, because a
 // logon that z/VM accepts rules out both cases. An "excused" member does not answer, and is left out.
+//
+// plan.Verify is the option verify_plug. It says when case 2 is checked: VerifyAuto needs a proof for off and reboot,
+// VerifyAlways also for status, and VerifyNever and VerifyDevice ask nothing.
 
 package zvm
 
@@ -29,7 +32,7 @@ type verification struct {
 	existenceQuestions []question
 	// on says that the guest is on, and that the questions only test the device.
 	on bool
-	// tries is how often the first question was asked without an answer.
+	// tries is how often the first of systemQuestions was asked without an answer.
 	tries int
 	// systems are the members of the addresses' SSI clusters that can run a guest.
 	systems []smapi.SSIMember
@@ -48,7 +51,8 @@ func (v *verification) offAssumed() bool { return v.assumption != "" }
 // question is a call of the verification.
 type question struct {
 	function, target string
-	member           int
+	// member is the index in Core.members of the system that is asked.
+	member int
 }
 
 // queryAhead is an SSI_Query that was sent before it was known to be needed.
@@ -69,6 +73,8 @@ const (
 // "off" takes one round trip. Other runs send it only when they need it: if the password is wrong, each extra call
 // counts toward locking the user out.
 func (c *Core) askAhead(now time.Time, acts *Actions) {
+	// fenced uses these two modes when "off" decides a fencing: VerifyNever if it has seen the guest before, and
+	// VerifyAlways otherwise.
 	servicesWait := c.plan.Verify == VerifyAlways || c.plan.Verify == VerifyNever
 	if c.plan.Action == agentproto.Status && servicesWait {
 		c.ahead = &queryAhead{call: c.newCall(now, 0, smapi.SSIQuery, "ALL", "")}
@@ -108,9 +114,11 @@ func (c *Core) startVerify(now time.Time) {
 	c.stage, c.deadline = stageVerify, now.Add(c.plan.CallLimit)
 	d := &c.verification
 	*d = verification{}
-	first := -1
+	first := -1 // It becomes the first member that is not excused.
 	for i := range c.members {
-		c.members[i].overdue = Call{} // From now on, only the ledger has to know of its answer.
+		// This stage does not wait for a late power request. Only the ledger, which records the requests that may
+		// still take effect, has to know of its answer.
+		c.members[i].overdue = Call{}
 		if !c.members[i].excused {
 			d.systemQuestions = append(d.systemQuestions, question{smapi.SSIQuery, "ALL", i})
 			if first < 0 {
@@ -129,7 +137,8 @@ func (c *Core) startVerify(now time.Time) {
 	}
 }
 
-// listExistenceQuestions lists what the member first is asked about a guest that nobody has seen.
+// listExistenceQuestions lists the questions about a guest that nobody has seen running. All go to the member with the
+// index first.
 func (c *Core) listExistenceQuestions(first int) {
 	d := &c.verification
 	if slices.ContainsFunc(c.members, func(m member) bool { return m.missing }) {
@@ -144,6 +153,7 @@ func (c *Core) listExistenceQuestions(first int) {
 		// has just logged the guest on, it recycles the guest; this run then fails, and the next one fences it.
 		d.existenceQuestions = append(d.existenceQuestions, question{smapi.ImageRecycle, c.plan.Guest, first})
 	}
+	// openLogoff is for how long an earlier request may still log the guest off.
 	if c.plan.Action == agentproto.Reboot && c.openLogoff() == 0 {
 		return // Image_Activate shows whether the guest exists, and does not wait for the directory manager.
 	}
@@ -159,7 +169,8 @@ func (c *Core) failMissing() {
 			": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
 }
 
-// advanceVerify asks the next question, or goes on when there is none.
+// advanceVerify asks the next question, or ends the stage when there is none. c.query is the question in flight, and
+// c.deadline is when it times out. Without a question in flight, c.deadline is the end of the pause before a retry.
 func (c *Core) advanceVerify(now time.Time, acts *Actions) {
 	d := &c.verification
 	if c.query.ID != 0 {
@@ -201,7 +212,8 @@ func (c *Core) verified(now time.Time) {
 	}
 }
 
-// answerVerification takes in the answer to a question.
+// answerVerification takes the answer to a question. An answer that proves that the guest exists empties
+// existenceQuestions. One that settles nothing leaves that to the next question.
 func (c *Core) answerVerification(now time.Time, q Call, a *Answer) {
 	res := result{q.Function, a.Return, a.Reason}
 	if a.Err != nil {

@@ -4,6 +4,9 @@
 //
 // Each address of a fence device has its own Listener. If an event is unreadable or ambiguous, the watcher asks z/VM
 // for the status of the guests instead. It also records which subscriptions fail, for fenced's self-check.
+//
+// SMAPI is z/VM's management API. An SSI cluster is a group of z/VM systems, its members, between which a guest can
+// move. A device for such a cluster has an address for each member.
 
 package zvm
 
@@ -36,13 +39,13 @@ const lookPause = 10 * time.Second
 
 // watcher is the [guestwatch.Watcher] of the z/VM fence devices of one configuration.
 type watcher struct {
-	host    guestwatch.Host
+	host    guestwatch.Host  // It is the fence daemon.
 	devices []*watchedDevice // It does not change after Watch has returned.
 
 	mu sync.Mutex // It guards the fields below.
 	// broken holds the subscriptions that do not work.
 	broken map[subscriptionID]selfcheck.Failure
-	// displaced holds the subscriptions that are left to another node.
+	// displaced holds the subscriptions that are left to another node, because z/VM may allow only one for each user.
 	displaced map[subscriptionID]selfcheck.Failure
 	// unreachable is true for the subscriptions whose last attempt got no connection.
 	unreachable map[subscriptionID]bool
@@ -160,13 +163,14 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 	// devices again (ProveAgain). Listen never runs OnAlive and OnBroken at the same time.
 	works, wasUnreachable, lastAdvice := false, false, ""
 	l := w.newListener(dev, server)
+	// OnAlive is called again and again while the subscription works. Each call renews the votes that would expire.
 	l.OnAlive = func() {
 		if !works {
 			w.host.Infof("receiving z/VM events from fence device %s", label)
 			w.setBroken(id, nil, "")
 			dev.wakePoll()
 		}
-		if lastAdvice != "" {
+		if lastAdvice != "" { // It was broken before.
 			w.host.ProveAgain()
 		}
 		works, wasUnreachable, lastAdvice = true, false, ""
@@ -181,7 +185,7 @@ func (w *watcher) listen(ctx context.Context, dev *watchedDevice, server int) {
 			dev.wakePoll()
 		}
 		if works {
-			dev.moves.forget()
+			dev.moves.forget() // The end of a relocation may be missed from now on.
 		}
 		unreachable := errors.Is(err, smapi.ErrConnect)
 		if works || unreachable != wasUnreachable {
@@ -288,7 +292,8 @@ func (w *watcher) guardLogin(ctx context.Context, c *smapi.Client, urge api.Logi
 	return loginErr
 }
 
-// warnNoEvents logs why a device gives no events. A logoff is noticed without them, so their authority is optional.
+// warnNoEvents logs why a device gives no events. A logoff is noticed without them, so an administrator may choose not
+// to authorize them. That case is not a warning.
 func (w *watcher) warnNoEvents(device string, err error, advice string) {
 	log := w.host.Warnf
 	if Forbidden(err) {
@@ -327,7 +332,7 @@ func (w *watcher) deviceCanProveOff(ctx context.Context, dev *watchedDevice, nod
 // pollMembers asks for the members of a device's SSI cluster as often as a subscription sends heartbeats, and
 // whenever a subscription begins or ends. Without an answer, the last one stands.
 func (w *watcher) pollMembers(ctx context.Context, dev *watchedDevice) {
-	l := w.newListener(dev, 0)
+	l := w.newListener(dev, 0) // Members begins with this address, and tries the others if it fails.
 	w.host.AwaitSecrets(ctx)
 	for ctx.Err() == nil {
 		ssi, err := l.Members(ctx)
@@ -369,7 +374,7 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	if noProblem {
 		return
 	}
-	if advice == RetryAdvice {
+	if advice == RetryAdvice { // It asks nothing of an administrator.
 		advice = ""
 	}
 	name := id.device
@@ -405,6 +410,7 @@ func (w *watcher) Devices() []selfcheck.Device {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	byName := map[string]selfcheck.Device{}
+	// Away counts the members that are not joined. Down counts those of them that are known to run no guest.
 	for name, ssi := range w.ssi {
 		byName[name] = selfcheck.Device{
 			Name: name, Summary: ssi.Summary(), Away: len(ssi.Away()), Down: len(ssi.Members) - len(ssi.Hosts()),

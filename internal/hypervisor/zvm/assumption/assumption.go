@@ -4,6 +4,9 @@
 // It changes no guest and no directory entry. All that it leaves behind are a few events of its own, which
 // subscribers ignore. Its requests go one after the other, and none follows one whose password was refused or
 // that got no answer.
+//
+// The report has one finding for each assumption, with a name such as wire or latency. A finding is open until
+// addEvidence records that the assumption holds, or does not. leaveOpen only notes why there is no evidence.
 package assumption
 
 import (
@@ -62,7 +65,7 @@ type run struct {
 	deliveries    chan delivery
 	subscriptions []*subscription
 	readers       sync.WaitGroup
-	// beats counts the events that were added, and followUps the status queries after an event.
+	// beats counts the events that this run has added itself, and followUps the status queries after an event.
 	beats, followUps int
 	// moving has the guests whose relocation was reported.
 	moving map[string]bool
@@ -120,7 +123,7 @@ func (a answer) String() string {
 	return fmt.Sprintf("%d/%d (%s)", a.Return, a.Reason, name)
 }
 
-// self is the target of a function that is about no guest.
+// self returns the target for a function that is about no guest. SMAPI wants one all the same.
 func (r *run) self() string { return cmp.Or(r.Client.User, r.Client.Self, "ALL") }
 
 // elapsed returns the seconds from the start of the run.
@@ -180,6 +183,7 @@ func (r *run) status(ctx context.Context, guest string, findings ...string) (ans
 	return r.ask(ctx, smapi.Request{Function: smapi.ImageStatusQuery, Target: guest}, findings...)
 }
 
+// login tries the password. If the AUTHLIST refuses even that, it shows that Check_Authentication needs an entry.
 func (r *run) login(ctx context.Context) {
 	a, _ := r.ask(ctx, smapi.Request{Function: smapi.CheckAuthentication})
 	if a.is(codeNotInAuthlist) {
@@ -187,6 +191,7 @@ func (r *run) login(ctx context.Context) {
 	}
 }
 
+// level notes the release of z/VM, which comes as the reason code.
 func (r *run) level(ctx context.Context) {
 	a, granted := r.ask(ctx, smapi.Request{Function: smapi.QueryAPIFunctionalLevel, Target: r.self()})
 	if granted && a.Return == 0 {
@@ -194,7 +199,7 @@ func (r *run) level(ctx context.Context) {
 	}
 }
 
-// timeStatus times the one call that an early takeover waits for.
+// timeStatus measures the status query of a guest. That is the one call that an early takeover waits for.
 func (r *run) timeStatus(ctx context.Context) {
 	guest := cmp.Or(r.Client.Self, r.self())
 	if len(r.Guests) > 0 {
@@ -239,8 +244,8 @@ func (r *run) askMembers(ctx context.Context) {
 	r.report.addEvidence(ssi, true, "%s", cluster.Summary())
 }
 
-// askDirectory comes last, because a directory manager that sleeps keeps one of SMAPI's workers. That is a finding,
-// and no reason to call the run incomplete.
+// askDirectory comes last, because a directory manager that does not answer blocks one of SMAPI's workers. That is a
+// finding, and no reason to call the run incomplete.
 func (r *run) askDirectory(ctx context.Context) {
 	if r.err != nil {
 		return

@@ -1,6 +1,10 @@
 // This file tests the assumptions about z/VM's events. z/VM does not confirm a subscription, so the test adds an event
 // of its own, a "beat", and checks that the subscription delivers it. It then listens while a person logs guests off
 // or relocates them, and records what it sees as evidence for or against each assumption (a "finding").
+// Constants such as logoff, relocation and heartbeat are the names of findings.
+//
+// The beats are numbered by r.beats. A subscription only has a goroutine that writes to r.deliveries, and all else
+// runs in the goroutine of the run. Once r.err is set, the run sends no more requests.
 
 package assumption
 
@@ -23,7 +27,8 @@ const (
 	beatID = 0x48414f54
 	// addedType is the type with which z/VM is assumed to deliver an added event.
 	addedType = 1
-	// margin is added to twice the slowest call, where z/VM confirms nothing. It is ours.
+	// margin is added to twice the time of the slowest call, to get the wait for something that z/VM does not confirm.
+	// Our choice.
 	margin = time.Second
 	// maxMessages and maxFollowUps bound the report and the logins on a busy system.
 	maxMessages  = 1000
@@ -33,7 +38,7 @@ const (
 // subscription is one Event_Subscribe.
 type subscription struct {
 	cancel context.CancelFunc
-	// heard is the number of the last added event that it has delivered.
+	// heard is the number of the last beat that it has delivered.
 	heard int
 	// ended is why it no longer delivers.
 	ended error
@@ -70,14 +75,15 @@ func (r *run) events(ctx context.Context) {
 	if r.OnListening != nil {
 		r.OnListening()
 	}
-	r.receive(ctx, r.Listen, func() bool { return false })
+	r.receive(ctx, r.Listen, func() bool { return false }) // Listen for the whole time, while the person acts.
 	if works {
 		r.beat(ctx, longSubscription, fmt.Sprintf("the subscription, after %v", phrase.Duration(r.Listen)),
 			r.subscriptions...)
 	}
 }
 
-// secondSubscription does what a second node does. It leaves one subscription that works, if there is one.
+// secondSubscription tests whether two subscriptions both get the events, as those of two nodes must. It then cancels
+// one, and keeps the first unless that has missed the beat.
 func (r *run) secondSubscription(ctx context.Context, first *subscription) {
 	second := r.subscribe(ctx)
 	r.beat(ctx, twoSubscriptions, "each of two subscriptions", first, second)
@@ -89,7 +95,7 @@ func (r *run) secondSubscription(ctx context.Context, first *subscription) {
 	r.subscriptions = []*subscription{keep}
 }
 
-// subscribe returns when z/VM has had the time to accept or refuse a subscription.
+// subscribe returns when z/VM has had the time to accept or refuse a subscription. A failure is in the result's ended.
 func (r *run) subscribe(ctx context.Context) *subscription {
 	if r.err != nil {
 		return &subscription{cancel: func() {}, ended: r.err}
@@ -131,7 +137,7 @@ func (r *run) beat(ctx context.Context, finding, who string, all ...*subscriptio
 	r.beats++
 	params := append(smapi.AppendInt4(nil, beatID), r.beatData()...)
 	a, granted := r.ask(ctx, smapi.Request{Function: smapi.EventStreamAdd, Target: r.self(), Params: params}, finding)
-	if !granted || a.Return != 0 {
+	if !granted || a.Return != 0 { // The request was not authorized, or has failed. ask has recorded that.
 		return false
 	}
 	deaf := func(s *subscription) bool { return s.heard != r.beats }
@@ -178,7 +184,7 @@ func (r *run) recordDelivery(d delivery) {
 		}
 		return
 	}
-	if !slices.Contains(r.subscriptions, d.from) {
+	if !slices.Contains(r.subscriptions, d.from) { // secondSubscription has canceled it.
 		return
 	}
 	e := d.event
@@ -200,7 +206,7 @@ func (r *run) recordDelivery(d delivery) {
 	r.report.Messages = append(r.report.Messages, m)
 }
 
-// takeGuestEvents judges the events of CP in a message, and returns them in words.
+// takeGuestEvents judges the events about guests in a message, and returns them in words.
 func (r *run) takeGuestEvents(e smapi.Event) string {
 	events, err := smapi.DecodeGuestEvents(e)
 	if err != nil {
@@ -224,16 +230,16 @@ func (r *run) takeGuestEvents(e smapi.Event) string {
 func (r *run) takeGuestEvent(g smapi.GuestEvent) {
 	switch g.Kind {
 	case smapi.GuestLogoff:
-		if r.moving[g.Guest] {
+		if r.moving[g.Guest] { // A relocation must not be reported as a logoff, because the guest is still running.
 			r.report.addEvidence(relocation, false, "a logoff of %s followed the start of its relocation", g.Guest)
 			return
 		}
 		r.toAsk = append(r.toAsk, g)
 	case smapi.GuestFailure:
 		r.report.addEvidence(failure, true, "%s had one with the reason %x; was that a panic?", g.Guest, g.Extra)
-	case smapi.GuestLeaves:
+	case smapi.GuestLeaves: // A relocation begins.
 		r.moving[g.Guest] = true
-	case smapi.GuestStays:
+	case smapi.GuestStays: // It was called off.
 		delete(r.moving, g.Guest)
 	case smapi.GuestHasLeft:
 		r.report.addEvidence(relocation, true, "%s has moved to %s", g.Guest, g.System)
@@ -244,7 +250,8 @@ func (r *run) takeGuestEvent(g smapi.GuestEvent) {
 	}
 }
 
-// followUp asks for the status of the guests that have just left this system.
+// followUp asks for the status of the guests that have just left this system, which is assumed to be "inactive". It
+// asks at most maxFollowUps times in a run, and drops the further events.
 func (r *run) followUp(ctx context.Context) {
 	for _, g := range r.toAsk[:min(len(r.toAsk), maxFollowUps-r.followUps)] {
 		r.followUps++

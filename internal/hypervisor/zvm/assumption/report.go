@@ -18,7 +18,7 @@ const (
 	Differs Verdict = "differs"
 )
 
-// Finding is what a run has learnt about one assumption.
+// Finding is what a run of "smapictl selftest" has learnt about one assumption that haobox makes about z/VM.
 type Finding struct {
 	// Name is that of its row in docs/reference/real-zvm.md.
 	Name       string  `json:"name"`
@@ -28,7 +28,8 @@ type Finding struct {
 	Seen string `json:"seen"`
 }
 
-// Call is one request. Its output is left out, because it describes the installation.
+// Call is one request to SMAPI, the management API of z/VM. Its output is left out, because it describes the
+// installation.
 type Call struct {
 	// At is its start, in seconds since the start of the run.
 	At       float64 `json:"at"`
@@ -38,7 +39,7 @@ type Call struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// Message is one message of a subscription.
+// Message is one message of a subscription to the events of z/VM.
 type Message struct {
 	At     float64 `json:"at"`
 	Type   int     `json:"type"`
@@ -116,7 +117,7 @@ func assumptions() []Finding {
 	}
 }
 
-// find returns the finding of that name.
+// find returns the finding of that name, which must be one of the constants above.
 func (r *Report) find(name string) *Finding {
 	for i := range r.Findings {
 		if r.Findings[i].Name == name {

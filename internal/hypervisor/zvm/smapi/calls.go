@@ -1,3 +1,6 @@
+// This file has a method for each SMAPI function that haobox uses. "Image" is SMAPI's word for a guest. Each request
+// has a "target", which is the image that it is about. An SSI cluster is a group of z/VM systems, its "members".
+
 package smapi
 
 import (
@@ -13,7 +16,7 @@ import (
 type Power int
 
 const (
-	// PowerUnknown is not off.
+	// PowerUnknown means that the state could not be found out. It must never be taken for off.
 	PowerUnknown Power = iota
 	// PowerOn means that the image is active.
 	PowerOn
@@ -73,7 +76,7 @@ func malformed(function, target string, err error) error {
 	return &TransportError{Function: function, Target: Upper(target), Kind: ErrProtocol, Err: err}
 }
 
-// self is the target of a function that asks about no image.
+// self returns the target for a function that asks about no image. That is the user ID of this client, if known.
 func (c *Client) self() string { return cmp.Or(c.User, c.Self, "ALL") }
 
 // ImageStatus asks whether one image is active. The errors are a *ResultError
@@ -168,16 +171,16 @@ func (c *Client) ImageRecycle(ctx context.Context, target string) (ImageResult, 
 func (c *Client) image(ctx context.Context, function, target string, params []byte) (ImageResult, error) {
 	resp, err := c.call(ctx, function, target, params)
 	res := ImageResult{RequestID: resp.RequestID, Return: resp.Return, Reason: resp.Reason}
-	var fault *ResultError
-	if err != nil && !errors.As(err, &fault) {
+	var refusal *ResultError
+	if err != nil && !errors.As(err, &refusal) {
 		return res, err
 	}
-	counts, bad := DecodeImageCounts(resp.Data)
+	counts, decodeErr := DecodeImageCounts(resp.Data)
 	switch {
-	case bad == nil:
+	case decodeErr == nil:
 		res.ImageCounts = counts
-	case err == nil:
-		return res, malformed(function, target, bad)
+	case err == nil: // Only a successful answer must have the counts.
+		return res, malformed(function, target, decodeErr)
 	}
 	return res, err
 }
@@ -195,7 +198,7 @@ func (c *Client) FunctionalLevel(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return resp.Reason, nil
+	return resp.Reason, nil // This function returns its result as the reason code.
 }
 
 // LevelName returns the release of z/VM that a functional level stands for: "z/VM 6.1" for 610.

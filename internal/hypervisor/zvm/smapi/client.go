@@ -59,30 +59,32 @@ func (e *TransportError) Error() string {
 func (e *TransportError) Unwrap() []error { return []error{e.Kind, e.Err} }
 
 // DefaultExchangeLimit bounds an exchange when the client has no limit of its
-// own. Fenced of RHEL 6 sets none on an agent, so there must be one here.
+// own. The fence daemon of RHEL 6 sets no limit on an agent, so there must be one here.
 const DefaultExchangeLimit = 60 * time.Second
 
-// Client calls functions of one SMAPI server. Each call has its own connection. A Client is safe for concurrent use as
-// long as nobody changes its fields; Trace is then called from several goroutines.
+// Client calls functions of one server of SMAPI, z/VM's management API. The server replies to a request in two parts:
+// first a request id, and later the response.
+//
+// Each call has its own connection. A Client is safe for concurrent use as long as nobody changes its fields; Trace is
+// then called from several goroutines.
 type Client struct {
 	Dialer Dialer
 	// User is folded to upper case. With User and Password empty the server
 	// must know the client by its connection, as over IUCV.
 	User     string
 	Password Secret
-	// Self is the user id that the server knows this client by when User is
-	// empty; it is the target of functions that ask about no image. Empty
-	// means "ALL" there.
+	// Self is the user id by which the server knows this client if User is empty. Functions that are not about a
+	// particular guest send it as their target, or "ALL" if it is empty too.
 	Self string
-	// ConnectLimit bounds the connect, with the TLS handshake. 0: the
-	// connect counts towards ExchangeLimit.
+	// ConnectLimit bounds the connect, with the TLS handshake. With 0, the connect counts towards ExchangeLimit.
 	ConnectLimit time.Duration
 	// ExchangeLimit bounds the whole exchange, from the request's first byte
 	// to the response's last. 0 means DefaultExchangeLimit.
 	ExchangeLimit time.Duration
 	// Clock measures the limits; nil means the machine's.
 	Clock platform.Clock
-	// FirstLogin, if set, is shared with the other clients that have this password. Only Do asks it.
+	// FirstLogin, if set, makes calls take turns until the server has accepted the password, so that parallel calls
+	// with a wrong one do not get the user revoked. The clients that have this password share it. Only Do uses it.
 	FirstLogin *FirstLogin
 	// Trace, if set, sees each message: direction '>' or '<' and its bytes,
 	// those of the password replaced by '*'. A reply is two messages. data
@@ -111,10 +113,11 @@ func (c *Client) Do(ctx context.Context, req Request) (Response, error) {
 	switch {
 	case err != nil:
 		return Response{}, x.fail(ErrConnect, expiry(ctx, x.limit))
-	case refusal != nil:
+	case refusal != nil: // The server has refused this password before, so it is not sent again.
 		return Response{Return: refusal.Return, Reason: refusal.Reason}, nil
 	}
 	x.restartLimit()
+	// leave ends the turn, and tells the waiting calls what the server has answered, if anything.
 	resp, err := x.do()
 	if err != nil {
 		leave(nil)
@@ -157,7 +160,7 @@ func maxOutput(req Request) int {
 	case !ok:
 		return largeOutput
 	case f.Name == ImageStatusQuery && req.Target != "*":
-		return smallOutput // fencing depends on this one
+		return smallOutput // The status of a single guest is short, and fencing depends on it.
 	}
 	return f.MaxOutput
 }
@@ -177,7 +180,8 @@ type exchange struct {
 	unguard func() bool
 }
 
-// start connects, sends the request and reads the request id.
+// start connects, sends the request and reads the request id. It is for subscriptions to events, which read the rest
+// themselves. The caller must close the exchange.
 func (c *Client) start(ctx context.Context, req Request) (*exchange, error) {
 	x, err := c.open(ctx, req)
 	if err != nil {
@@ -209,7 +213,8 @@ func (c *Client) open(ctx context.Context, req Request) (*exchange, error) {
 	return x, nil
 }
 
-// connect dials within its limit.
+// connect dials, and sets x.ctx. With a ConnectLimit, the limit of the exchange begins after the dial. Without one,
+// both share a single limit.
 func (x *exchange) connect() error {
 	c, limit := x.client, x.limit
 	if c.ConnectLimit > 0 {
@@ -218,7 +223,7 @@ func (x *exchange) connect() error {
 	ctx, cancel := withLimit(x.caller, c.Clock, limit)
 	conn, err := c.Dialer.Dial(ctx)
 	if err != nil {
-		defer cancel()
+		defer cancel() // Not before expiry has read why ctx ended.
 		if cause := expiry(ctx, limit); cause != nil {
 			err = fmt.Errorf("%w (%w)", cause, err)
 		}
@@ -314,8 +319,8 @@ func (x *exchange) read(f func(io.Reader) error) error {
 	return x.fail(ErrLost, x.cause(err))
 }
 
-// cause puts the reason why ctx ended, if it did, in front of the error that
-// the connection gave because of it.
+// cause explains an error of the connection. If x.ctx has ended, the error only follows from that, so the reason why
+// it ended is returned instead. ErrTLSServer is kept in either case.
 func (x *exchange) cause(err error) error {
 	if cause := expiry(x.ctx, x.limit); cause != nil {
 		if errors.Is(err, ErrTLSServer) {

@@ -1,3 +1,7 @@
+// This file encodes and decodes SMAPI messages, for both the client and the server. Integers are big-endian and have
+// four bytes, and a string is its length followed by its bytes. A reply has two parts: the server sends a request id
+// as soon as it accepts the request, and the response when it has carried it out.
+
 package smapi
 
 import (
@@ -53,7 +57,7 @@ func (r Request) HasTarget() bool {
 // Request.Check.
 func AppendRequest(dst []byte, r Request) []byte {
 	start := len(dst)
-	dst = AppendInt4(dst, 0)
+	dst = AppendInt4(dst, 0) // The length of the rest is filled in below.
 	dst = AppendString(dst, r.Function)
 	dst = AppendString(dst, r.User)
 	dst = AppendString(dst, r.Password.Reveal())
@@ -139,14 +143,21 @@ func DecodeRequest(body []byte) (Request, error) {
 	return req, nil
 }
 
+// These are SMAPI's return code for an error in the server, and its reason codes for a request with wrong lengths.
+const (
+	returnServerError    = 900
+	reasonLengthMismatch = 20
+	reasonLengthRange    = 36
+)
+
 // RequestFault returns the codes a server answers with when ReadRequest gave
 // err; ok is false for an error that has no answer, as when the client is gone.
 func RequestFault(err error) (ret, reason int, ok bool) {
 	switch {
 	case errors.Is(err, ErrLengthRange):
-		return 900, 36, true
+		return returnServerError, reasonLengthRange, true
 	case errors.Is(err, ErrLengthMismatch):
-		return 900, 20, true
+		return returnServerError, reasonLengthMismatch, true
 	}
 	return 0, 0, false
 }
@@ -178,7 +189,7 @@ func AppendResponse(dst []byte, r Response) []byte {
 	return append(dst, r.Data...)
 }
 
-// minResponse is the output length of a response without data.
+// minResponse is the length of a response without data: its id, return code and reason code.
 const minResponse = 12
 
 // ReadResponse reads both parts of a reply, however they are cut into

@@ -21,7 +21,7 @@ func AppendDump(dst []byte, at time.Time, direction byte, socketReturn int, data
 	dst = fmt.Appendf(dst, "%s %c %d\n", at.Format("20060102 15:04:05.000000"), direction, socketReturn)
 	for from := 0; from < len(data); from += dumpWidth {
 		row := data[from:min(from+dumpWidth, len(data))]
-		// The EXEC puts the characters into column 70 of the row.
+		// The hexadecimal digits are padded to 69 columns, so that the characters line up as in the log of the EXEC.
 		dst = fmt.Appendf(dst, "+%04d  %-69X*", from, row)
 		for _, c := range row {
 			if c < ' ' || c > '~' {

@@ -1,3 +1,6 @@
+// This file subscribes to the events of z/VM, and encodes and decodes them. CP is z/VM's control program. An SSI
+// cluster consists of several z/VM systems, its members, between which a running guest can be relocated.
+
 package smapi
 
 import (
@@ -46,7 +49,7 @@ type GuestEvent struct {
 // GuestEventKind is the type of a guest event.
 type GuestEventKind int
 
-// The kinds that this package gives a meaning. Each step of a relocation has two: the member that the guest
+// These are the kinds that this package interprets. Each step of a relocation has two: the member that the guest
 // leaves sends the first, and the other member the second. The guest keeps running meanwhile.
 const (
 	GuestLogon        GuestEventKind = 0
@@ -75,9 +78,9 @@ func (s span) has(n int) bool { return n >= s.first && n <= s.last }
 // eventLayout is the form of some kinds of events.
 type eventLayout struct {
 	classes, kinds span
-	// size is the number of bytes behind class and kind.
+	// size is the number of bytes after class and kind. It is at least userIDSize, because they begin with a name.
 	size int
-	// meaning is what String returns; "" for the numbers.
+	// meaning is what String returns. If it is "", String prints the numbers of class and kind.
 	meaning string
 }
 
@@ -129,7 +132,8 @@ func (g GuestEvent) String() string {
 // AboutGuest reports whether the event is about a guest, and not about a member or a network.
 func (g GuestEvent) AboutGuest() bool { return g.Class <= 1 }
 
-// relocation reports whether the event names another system.
+// relocation reports whether the event names the other member of a relocation. The events of one that was given up
+// do not.
 func (g *GuestEvent) relocation() bool {
 	return g.AboutGuest() && g.Kind >= GuestLeaves && g.Kind <= GuestHasArrived
 }
@@ -182,9 +186,9 @@ func appendUserID(b []byte, name string) []byte {
 	return b
 }
 
-// DecodeGuestEvents takes an event of the type GuestEvents apart. An event of
-// an unknown kind is understood if it is the last one. The error is an
-// ErrMalformed, with the guest events before the fault.
+// DecodeGuestEvents takes an event of the type GuestEvents apart. An event of an unknown kind has no known length, so
+// it is accepted only if the rest of the data is short enough to be a single event. An error wraps ErrMalformed, and
+// comes with the guest events before the fault.
 func DecodeGuestEvents(e Event) ([]GuestEvent, error) {
 	if e.Type != GuestEvents {
 		return nil, fmt.Errorf("%w: event type %d is not a guest event", ErrMalformed, e.Type)
@@ -243,15 +247,15 @@ func decodeUserID(b []byte) string {
 // events. ExchangeLimit applies until the server has accepted the request; the
 // wait for events has no limit. The data of an event belongs to f.
 func (c *Client) Subscribe(ctx context.Context, key string, f func(Event) error) error {
-	x, err := c.start(ctx, Request{Function: EventSubscribe, Target: c.self(), Params: AppendString(nil, key)})
+	stream, err := c.start(ctx, Request{Function: EventSubscribe, Target: c.self(), Params: AppendString(nil, key)})
 	if err != nil {
 		return err
 	}
-	defer x.close()
-	x.removeLimit()
+	defer stream.close()
+	stream.removeLimit()
 	for first := true; ; first = false {
 		var body []byte
-		err := x.read(func(r io.Reader) (err error) {
+		err := stream.read(func(r io.Reader) (err error) {
 			body, err = readFrame(r, smallOutput)
 			return err
 		})
@@ -259,19 +263,19 @@ func (c *Client) Subscribe(ctx context.Context, key string, f func(Event) error)
 			return err
 		}
 		d := decoder{b: body}
-		kind := d.int4()
+		typeOrID := d.int4()
 		// If the server sends a response at all, that is the first message. It has the request id where an event has
 		// its type.
-		isResponse := first && len(body) == minResponse && kind == x.id
+		isResponse := first && len(body) == minResponse && typeOrID == stream.id
 		if isResponse {
-			// A refusal has the shape of any response.
+			// The rest of a response is a return code, which is 0 for success, and a reason code.
 			ret, reason := int(int32(d.int4())), int(int32(d.int4()))
 			if ret == 0 {
 				continue
 			}
 			return &ResultError{Function: EventSubscribe, Return: ret, Reason: reason}
 		}
-		if err := f(Event{Type: int(int32(kind)), Data: d.b}); err != nil {
+		if err := f(Event{Type: int(int32(typeOrID)), Data: d.b}); err != nil {
 			return err
 		}
 	}

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// ForceKind is how Image_Deactivate ends an image.
+// ForceKind is how the SMAPI function Image_Deactivate ends an image, which is a z/VM guest. Its parameter force_time
+// selects the kind.
 type ForceKind int
 
 const (
-	// ForceSignal sends the shutdown signal and waits for the system's own
-	// time: the empty force_time.
+	// ForceSignal is the empty force_time: a shutdown signal, and force after the system's default time.
 	ForceSignal ForceKind = iota
 	// ForceNow is "IMMED", the only one that is right for fencing.
 	ForceNow
@@ -43,22 +43,24 @@ func ParseForceTime(s string) (ForceTime, error) {
 	if len(s) > MaxForceLength {
 		return bad("longer than 12 characters")
 	}
-	f := strings.Fields(strings.ToUpper(s))
+	words := strings.Fields(strings.ToUpper(s))
 	switch {
-	case len(f) == 0:
+	case len(words) == 0:
 		return ForceTime{}, nil
-	case len(f) == 1 && f[0] == Immediate:
+	case len(words) == 1 && words[0] == Immediate:
 		return ForceTime{Kind: ForceNow}, nil
-	case len(f) == 2 && f[0] == "WITHIN":
-		n, err := strconv.ParseUint(f[1], 10, 16)
+	case len(words) == 2 && words[0] == "WITHIN":
+		n, err := strconv.ParseUint(words[1], 10, 16)
 		if err != nil || n == 0 {
 			return bad("WITHIN takes 1 to 65535 seconds")
 		}
 		return ForceTime{Kind: ForceWithin, Interval: time.Duration(n) * time.Second}, nil
-	case len(f) == 2 && f[0] == "BY":
+	case len(words) == 2 && words[0] == "BY":
 		for _, layout := range [...]string{"15:04", "15:04:05"} {
-			if t, err := time.Parse(layout, f[1]); err == nil && len(f[1]) == len(layout) {
-				return ForceTime{Kind: ForceAt, TimeOfDay: t.Sub(t.Truncate(24 * time.Hour))}, nil
+			// The length must match, because Parse also accepts an hour with one digit.
+			if t, err := time.Parse(layout, words[1]); err == nil && len(words[1]) == len(layout) {
+				midnight := t.Truncate(24 * time.Hour)
+				return ForceTime{Kind: ForceAt, TimeOfDay: t.Sub(midnight)}, nil
 			}
 		}
 		return bad("BY takes a time as hh:mm or hh:mm:ss")

@@ -49,10 +49,10 @@ type Function struct {
 	// Name is its spelling on the wire.
 	Name   string
 	Target TargetKind
-	// Directory says that the directory manager is asked: a _DM function.
+	// Directory says that z/VM's directory manager answers the function. The names of such functions end in _DM.
 	Directory bool
-	// MaxOutput bounds the response a client accepts, in bytes: 1 MiB where
-	// fencing depends on it, so that a mad server cannot fill the memory.
+	// MaxOutput is the size of the largest response that a client accepts, in bytes, so that a faulty server cannot
+	// fill the memory. The client lowers it to smallOutput for an Image_Status_Query whose target is not "*".
 	MaxOutput int
 }
 
@@ -61,9 +61,10 @@ const (
 	largeOutput = 16 << 20
 )
 
-// Functions returns all known functions, sorted by name.
+// Functions returns all known functions, sorted by name. The caller must not change them.
 func Functions() []Function { return functions }
 
+// The columns are Name, Target, Directory and MaxOutput.
 var functions = []Function{
 	{AuthorizationListAdd, NameTarget, false, smallOutput},
 	{AuthorizationListQuery, NameTarget, false, largeOutput},
@@ -91,8 +92,7 @@ var functions = []Function{
 	{VMRelocateStatus, NameTarget, false, largeOutput},
 }
 
-// LookupFunction finds a function by its name. CMS folds names to upper case,
-// so the case does not matter.
+// LookupFunction finds a function by its name. The case does not matter, because z/VM folds names to upper case.
 func LookupFunction(name string) (Function, bool) {
 	for _, f := range functions {
 		if strings.EqualFold(f.Name, name) {

@@ -1,3 +1,9 @@
+// This file encodes and decodes the output of SMAPI's functions. An image is SMAPI's word for a guest.
+//
+// Integers have four bytes and are big-endian. A string or a block begins with its length. A decoder takes such fields
+// off the front of its bytes. It keeps its first error and returns zero values from then on, so one check after the
+// last field is enough.
+
 package smapi
 
 import (
@@ -7,6 +13,9 @@ import (
 	"strconv"
 	"strings"
 )
+
+// int4Size is the size of an integer, and so of the length before a string or a block.
+const int4Size = 4
 
 // Failing is one image of a list for which a function failed.
 type Failing struct {
@@ -21,7 +30,7 @@ func EncodeNameArray(names []string) []byte {
 	for _, n := range names {
 		b = AppendString(b, n)
 	}
-	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	binary.BigEndian.PutUint32(b, uint32(len(b)-int4Size))
 	return b
 }
 
@@ -70,12 +79,12 @@ func EncodeImageCounts(done, notDone int, failing []Failing) []byte {
 func encodeFailingArray(failing []Failing) []byte {
 	b := AppendInt4(nil, 0)
 	for _, f := range failing {
-		b = AppendInt4(b, uint32(4+len(f.Name)+8))
+		b = AppendInt4(b, uint32(int4Size+len(f.Name)+2*int4Size))
 		b = AppendString(b, f.Name)
 		b = AppendInt4(b, uint32(int32(f.Return)))
 		b = AppendInt4(b, uint32(int32(f.Reason)))
 	}
-	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	binary.BigEndian.PutUint32(b, uint32(len(b)-int4Size))
 	return b
 }
 
@@ -100,11 +109,11 @@ func DecodeImageCounts(data []byte) (ImageCounts, error) {
 	if d.err != nil {
 		return ImageCounts{}, fmt.Errorf("image counts: %w", d.err)
 	}
-	err := decodeArray(d.b, "failing array", func(d *decoder) {
-		e := decoder{b: d.block(), err: d.err}
-		f := Failing{Name: e.str(), Return: int(int32(e.int4())), Reason: int(int32(e.int4()))}
-		d.err = e.err
-		if d.err == nil {
+	err := decodeArray(d.b, "failing array", func(array *decoder) {
+		entry := decoder{b: array.block(), err: array.err}
+		f := Failing{Name: entry.str(), Return: int(int32(entry.int4())), Reason: int(int32(entry.int4()))}
+		array.err = entry.err
+		if array.err == nil {
 			c.Failing = append(c.Failing, f)
 		}
 	})
@@ -112,7 +121,7 @@ func DecodeImageCounts(data []byte) (ImageCounts, error) {
 }
 
 // recordSize is the size of a record of Image_Query_DM, as seen on a z/VM 7.1:
-// columns 1 to 72 of a card, 73 to 80 had its number.
+// columns 1 to 72 of a punched card, whose last eight columns held its number.
 const recordSize = 72
 
 // EncodeRecordArray encodes the output of Image_Query_DM: the total length in
@@ -263,14 +272,14 @@ func EncodeImageConfiguration(c ImageConfiguration) []byte {
 	b = AppendInt4(b, c.CPUCount)
 	var entries []byte
 	for _, p := range c.CPUs {
-		entries = AppendInt4(entries, uint32(4+4+len(p.ID)+1))
+		entries = AppendInt4(entries, uint32(2*int4Size+len(p.ID)+1))
 		entries = AppendString(AppendInt4(entries, p.Number), p.ID)
 		entries = append(entries, byte(p.State))
 	}
 	b = append(AppendInt4(b, uint32(len(entries))), entries...)
 	entries = entries[:0]
 	for _, v := range c.Devices {
-		entries = AppendInt4(entries, uint32(1+4+len(v.Address)))
+		entries = AppendInt4(entries, uint32(1+int4Size+len(v.Address)))
 		entries = AppendString(append(entries, byte(v.Type)), v.Address)
 	}
 	return append(AppendInt4(b, uint32(len(entries))), entries...)
@@ -288,15 +297,16 @@ func DecodeImageConfiguration(data []byte) (ImageConfiguration, error) {
 	if d.err != nil {
 		return ImageConfiguration{}, fmt.Errorf("image configuration: %w", d.err)
 	}
-	for d := (decoder{b: cpus}); len(d.b) > 0; {
-		e := decoder{b: d.block(), err: d.err}
+	// Each entry's decoder inherits the error of the array, so a broken length ends the loop too.
+	for array := (decoder{b: cpus}); len(array.b) > 0; {
+		e := decoder{b: array.block(), err: array.err}
 		c.CPUs = append(c.CPUs, CPU{Number: e.int4(), ID: e.str(), State: CPUState(e.int1())})
 		if e.err != nil {
 			return ImageConfiguration{}, fmt.Errorf("processor %d of an image configuration: %w", len(c.CPUs), e.err)
 		}
 	}
-	for d := (decoder{b: devices}); len(d.b) > 0; {
-		e := decoder{b: d.block(), err: d.err}
+	for array := (decoder{b: devices}); len(array.b) > 0; {
+		e := decoder{b: array.block(), err: array.err}
 		c.Devices = append(c.Devices, Device{Type: DeviceType(e.int1()), Address: e.str()})
 		if e.err != nil {
 			return ImageConfiguration{}, fmt.Errorf("device %d of an image configuration: %w", len(c.Devices), e.err)
@@ -372,8 +382,11 @@ func DecodeSSI(data []byte) (SSI, error) {
 		if err != nil {
 			return SSI{}, fmt.Errorf("%w: SSI member %q has no slot number", ErrMalformed, text)
 		}
-		words = append(words, "", "")
-		if m := (SSIMember{int(slot), words[1], words[2], words[3], words[4]}); !m.free() {
+		words = append(words, "", "") // The two heartbeats may be missing.
+		m := SSIMember{
+			Slot: int(slot), System: words[1], State: words[2], PDRHeartbeat: words[3], ReceivedHeartbeat: words[4],
+		}
+		if !m.free() {
 			s.Members = append(s.Members, m)
 		}
 	}
@@ -397,7 +410,7 @@ func EncodeDiskLinks(links []DiskLink) []byte {
 	for _, l := range links {
 		b = fmt.Appendf(b, "%s %s %s %s\x00", l.System, l.User, l.Device, l.Mode)
 	}
-	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	binary.BigEndian.PutUint32(b, uint32(len(b)-int4Size))
 	return b
 }
 
@@ -416,7 +429,7 @@ func DecodeDiskLinks(data []byte) ([]DiskLink, error) {
 		if len(w) < 4 {
 			return links, fmt.Errorf("%w: link %q does not have four words", ErrMalformed, line)
 		}
-		links = append(links, DiskLink{w[0], w[1], w[2], w[3]})
+		links = append(links, DiskLink{System: w[0], User: w[1], Device: w[2], Mode: w[3]})
 	}
 	return links, nil
 }
@@ -464,8 +477,8 @@ func DecodeRelocations(data []byte) ([]Relocation, error) {
 		if len(w) < 5 {
 			return list, fmt.Errorf("%w: relocation %q does not have five words", ErrMalformed, line)
 		}
-		w = append(w, "")
-		list = append(list, Relocation{w[0], w[1], w[2], w[3], w[4], w[5]})
+		w = append(w, "") // The status may be missing.
+		list = append(list, Relocation{Guest: w[0], From: w[1], To: w[2], By: w[3], Elapsed: w[4], Status: w[5]})
 	}
 	return list, nil
 }

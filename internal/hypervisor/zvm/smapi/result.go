@@ -17,8 +17,7 @@ func (e *ResultError) Error() string {
 	return fmt.Sprintf("%s: return code %d, reason code %d (%s): %s", e.Function, e.Return, e.Reason, name, meaning)
 }
 
-// Is makes errors.Is compare the codes: with an empty Function in target for
-// any function, else for that one.
+// Is makes errors.Is compare the return and reason codes. It also compares the function, unless target has none.
 func (e *ResultError) Is(target error) bool {
 	t, ok := target.(*ResultError)
 	if !ok || e.Return != t.Return {
@@ -50,7 +49,7 @@ const (
 	Started
 )
 
-// In the table, anyReason marks a reason code that is a number of its own.
+// anyReason makes a row of the table match every reason code.
 const anyReason = -1 << 31
 
 // code is one row of the table of codes: "Systems Management Application
@@ -183,7 +182,7 @@ func lookup(function string, ret, reason int) code {
 			return c
 		}
 	}
-	if ret >= 404 && ret <= 460 {
+	if ret >= 404 && ret <= 460 { // These return codes are about definitions in the user directory.
 		return code{class: Permanent, name: "DEF_ERROR", meaning: "the operation on the directory definition failed"}
 	}
 	return code{class: Permanent, name: "UNKNOWN", meaning: "undocumented codes; see the server's console"}
@@ -193,7 +192,7 @@ func lookup(function string, ret, reason int) code {
 // answer of the function. Codes that are not in IBM's book are "UNKNOWN".
 func Describe(function string, ret, reason int) (name, meaning string) {
 	c := lookup(function, ret, reason)
-	if c.name == "SYNTAX" {
+	if ret == returnSyntax {
 		return c.name, describeSyntax(reason)
 	}
 	return c.name, c.meaning
@@ -298,8 +297,8 @@ func (r Request) syntax(field int, k SyntaxKind) *ResultError {
 	return &ResultError{Function: r.Function, Return: returnSyntax, Reason: SyntaxReason(field, k)}
 }
 
-// checkSendable returns the fault of a request that no server can take: lengths,
-// blanks and control characters. What names are valid is for z/VM to decide.
+// checkSendable returns the fault of a request that no server can take, or nil. It checks only lengths, blanks and
+// control characters. Which names are valid is for z/VM to decide.
 func (r Request) checkSendable() *ResultError {
 	limit := MaxNameLength
 	f, known := LookupFunction(r.Function)

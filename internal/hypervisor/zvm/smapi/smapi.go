@@ -59,7 +59,7 @@ const (
 	MaxPasswordLength = 200
 	MaxNameLength     = 8
 	MaxListLength     = 64
-	MaxForceLength    = 12
+	MaxForceLength    = 12 // force_time, which says when a guest is logged off, such as "WITHIN 30"
 )
 
 // Program is the name by which z/VM's SMAPI request servers listen over IUCV.
@@ -75,7 +75,7 @@ func DialFunc[C Conn](dial func(ctx context.Context) (C, error)) Dialer {
 	return dialFunc(func(ctx context.Context) (Conn, error) {
 		conn, err := dial(ctx)
 		if err != nil {
-			return nil, err // not a nil C inside the interface
+			return nil, err // Returning conn would put a nil C inside an interface that is not nil.
 		}
 		return conn, nil
 	})

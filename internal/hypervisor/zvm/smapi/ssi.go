@@ -5,13 +5,16 @@ import (
 	"strings"
 )
 
-// FreeSlot stands in the place of a system's name in a slot of an SSI cluster that has none.
+// This file interprets the answer to SSI_Query. An SSI (single system image) cluster is several z/VM systems, its
+// members, between which a guest can move. The answer has a line for each slot of the cluster, even for an unused one.
+
+// FreeSlot is what an unused slot has in place of the name of a system.
 const FreeSlot = "--------"
 
 func (m SSIMember) is(state string) bool { return strings.EqualFold(m.State, state) }
 
-// free reports whether a line of SSI_Query is a slot without a system. IBM's client smcli
-// skips the state Available; Feilong's tests have no name and the state Down.
+// free reports whether a line of SSI_Query is a slot without a system. Two forms are known. IBM's client smcli
+// skips lines with the state Available. In the tests of Feilong, another client, they have no name and the state Down.
 func (m SSIMember) free() bool {
 	if m.is("Available") {
 		return true

@@ -47,7 +47,8 @@ const (
 type disk struct {
 	address   string
 	cylinders int
-	mode      string
+	// mode is the access mode of its MDISK and LINK statements. With "MW", several guests may write at once.
+	mode string
 	// shared disks have no copy in z/VM's cache: a guest on another system would not
 	// see what is written.
 	shared bool
@@ -68,10 +69,11 @@ type setup struct {
 	dirMaint bool
 	nodes    []node
 	shared   []disk // The user id owner has them for all nodes.
-	// requesters may fence: user ids for TCP, the nodes themselves for IUCV. users
-	// are those that exist for nothing else.
-	requesters, users []string
-	iucv              string // the SMAPI server of fence_zvm, "" without that agent
+	// requesters are the user ids that may fence: the logins of fence_zvmip, and with fence_zvm the nodes themselves.
+	requesters []string
+	// users are the requesters that exist only for fencing, and so need directory entries of their own.
+	users []string
+	iucv  string // the SMAPI server of fence_zvm, "" without that agent
 }
 
 type node struct{ name, guest string }
@@ -133,6 +135,7 @@ func (s *setup) files(directoryManager string) ([]File, error) {
 	for _, u := range s.users {
 		files = append(files, File{u + ".DIRECT", "USER " + u + " <PASSWORD> 8K 8K G\n"})
 	}
+	// Each user id has one file, so a repeated file name means that an id is used twice.
 	for i, f := range files {
 		if slices.ContainsFunc(files[:i], func(o File) bool { return o.Name == f.Name }) {
 			return nil,
@@ -214,7 +217,7 @@ func (s *setup) addRequester(user string) {
 	}
 }
 
-// settleAuthority sorts out who may fence.
+// settleAuthority completes s.requesters, and derives s.users from them.
 func (s *setup) settleAuthority() {
 	isGuest := func(user string) bool {
 		return user == manager || slices.ContainsFunc(s.nodes, func(n node) bool { return n.guest == user })
@@ -223,7 +226,7 @@ func (s *setup) settleAuthority() {
 		s.addRequester(fencer) // there is no z/VM fence device yet
 	}
 	if slices.ContainsFunc(s.requesters, isGuest) {
-		s.addRequester(fencer) // the manual's advice: not the password of a guest
+		s.addRequester(fencer) // The manual advises against fencing with the login of a guest, so offer this one.
 	}
 	for _, r := range s.requesters {
 		if !isGuest(r) {

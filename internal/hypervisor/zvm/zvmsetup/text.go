@@ -1,3 +1,10 @@
+// This file writes the texts of the files. z/VM defines each user ID, and so each guest, by an entry in its directory.
+// A directory manager, DirMaint or VM:Secure, maintains that. A minidisk is a part of a real disk. CMS is the small
+// system in which a guest starts, and REXX its script language. SMAPI is the API through which nodes are fenced.
+//
+// The constants owner, manager and fencer are user IDs besides the nodes: the first has the shared disks, the second
+// administers the cluster, and the third logs on to SMAPI. "The manual" is that of the High Availability Option.
+
 package zvmsetup
 
 import (
@@ -8,8 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
-// profile runs when a guest logs on, also after fencing. Who sits at its console has
-// ten seconds to stay in CMS.
+// profile runs when a guest logs on, also after fencing. A person at its console has ten seconds to stay in CMS:
+// WAKEUP ends with the code 6 if something is typed.
 const profile = `/* REXX: boot Linux, unless somebody at the console says no */
 'VMLINK TCPIP 592'
 'SWAPGEN 152 200000 (FBA'
@@ -58,8 +65,8 @@ func (s *setup) smapiServer() string {
 	return s.iucv
 }
 
-// minidisks are the statements from which VM:Secure makes minidisks where there is
-// room. DirMaint does that by command, see exec.
+// minidisks returns the statements from which VM:Secure allocates minidisks wherever there is room. It returns "" for
+// DirMaint, which gets commands for that from the script of exec.
 func (s *setup) minidisks(disks []disk) string {
 	if s.dirMaint {
 		return ""
@@ -74,7 +81,7 @@ func (s *setup) minidisks(disks []disk) string {
 	return b.String()
 }
 
-// exec gives the directory entries to the directory manager.
+// exec returns the script CLUSTER.EXEC, which gives the directory entries to the directory manager.
 func (s *setup) exec() string {
 	var b strings.Builder
 	b.WriteString("/* REXX: define the user ids of the cluster; their entries are on the A disk */\nSignal On Error\n")
@@ -103,8 +110,8 @@ func (s *setup) exec() string {
 	return b.String()
 }
 
-// authList lets the requesters switch the nodes and no other guest, and ask what
-// fenced, fence agents and "haobox doctor" want to know.
+// authList returns the lines for SMAPI's authorization list. The requesters, which are the user IDs that fence, may
+// switch the nodes and no other guest. They may also ask what fenced, fence agents and "haobox doctor" want to know.
 func (s *setup) authList() string {
 	var b strings.Builder
 	// The fields begin in the columns 1, 66 and 131 (the manual, 4.4.3).
@@ -161,6 +168,7 @@ func (s *setup) linux() string {
 // readme says what to do with the files.
 func (s *setup) readme() string {
 	var b strings.Builder
+	// say writes a line, and next begins a numbered step.
 	step := 0
 	say := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	next := func(format string, args ...any) {
@@ -205,7 +213,7 @@ func (s *setup) readme() string {
 		for _, d := range s.shared {
 			say("     dasdfmt -b 4096 -y /dev/disk/by-path/ccw-0.0.%s\n     fdasd -a /dev/disk/by-path/ccw-0.0.%[1]s",
 				d.address)
-			if d == quorumDisk {
+			if d == quorumDisk { // It is among the shared disks only if there is a configuration with <quorumd>.
 				label := s.conf.Quorumd.Label
 				if label == "" {
 					label = "QDISK"
@@ -217,7 +225,7 @@ func (s *setup) readme() string {
 	} else if s.iucv != "" {
 		next("Run linux.sh on every node.")
 	}
-	if s.conf == nil {
+	if s.conf == nil { // For a new cluster, the first requester is the user that was asked for.
 		next("Test the fencing user, and create the cluster. Both commands need its password:\n")
 		say("     smapictl -c tls:<HOST> -u %s --password-file <FILE> selftest", s.requesters[0])
 		say("     haobox init <NAME> --zvm <HOST> --user %s", s.requesters[0])
