@@ -1,3 +1,7 @@
+// This file offers the daemon KSYS of IBM VM Recovery Manager as a resource of rgmanager or Pacemaker. It reuses the
+// scripts that PowerHA runs (start, stop and the long-running monitor, which is the periodic check), and translates
+// their exit statuses into those of OCF. PowerHA's fourth script, the startup monitor, is not used.
+
 package ksys
 
 import (
@@ -23,9 +27,8 @@ const (
 const AgentUsage = "usage: ksys.sh {start|stop|status|monitor|meta-data|validate-all}\n\n" +
 	"This resource agent runs the KSYS daemon. The manual is ksys(8).\n\n  --help, -h  show this help\n"
 
-// agentMetadata describes the agent in the dialect of rgmanager. The times
-// are those of the scripts: the start takes up to 110 s, the stop 90, a call
-// of the monitor 45.
+// agentMetadata describes the agent in the dialect of rgmanager. Each timeout is 5 s more than its script may take:
+// 110 s for the start, 90 s for the stop, and 45 s for a call of the monitor.
 const agentMetadata = `<?xml version="1.0"?>
 <resource-agent version="rgmanager 2.0" name="ksys">
     <version>1.0</version>
@@ -95,8 +98,9 @@ func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int
 	}
 	// An empty variable leaves the value of the configuration. Only the startup monitor acts on the policy, so it
 	// changes no result of this agent.
-	s := NewScript(env, m, "ksys", "policy", env.Getenv("OCF_RESKEY_policy"), "statedir",
-		env.Getenv("OCF_RESKEY_statedir"))
+	s := NewScript(env, m, "ksys",
+		"policy", env.Getenv("OCF_RESKEY_policy"),
+		"statedir", env.Getenv("OCF_RESKEY_statedir"))
 	code := ExitOK
 	switch action {
 	case "start":
@@ -112,14 +116,14 @@ func Agent(ctx context.Context, env platform.Env, m Machine, words []string) int
 			s.fault(DaemonName + " is not defined")
 			code = ExitMissing
 		}
-	default:
+	default: // status and monitor
 		code = s.run(ctx, (&monitor{Script: s, reportOnly: true}).check)
 		switch code {
 		case LongrunNotActive, LongrunNotLeader:
 			// It does not run here, and a manager that asks before a start must
 			// not take that for a failure.
 			return ocfNotRunning
-		case LongrunProbe:
+		case LongrunProbe: // The daemon hangs.
 			return ocfGeneric
 		}
 	}

@@ -64,7 +64,8 @@ func (c Commands) Run(ctx context.Context, limit time.Duration, argv ...string) 
 	return c.Stream(ctx, limit, io.Discard, argv...)
 }
 
-// Stream is like Run, but also writes both streams to see as they arrive.
+// Stream is like Run, but also copies both streams to the writer see as they arrive. Like a shell, it goes on to the
+// next of Dirs if the command is missing in one, or may not be run there.
 func (c Commands) Stream(ctx context.Context, limit time.Duration, see io.Writer, argv ...string) (Output, error) {
 	for _, dir := range c.Dirs {
 		o, err := c.start(ctx, limit, see, path.Join(dir, argv[0]), argv)
@@ -75,6 +76,7 @@ func (c Commands) Stream(ctx context.Context, limit time.Duration, see io.Writer
 	return Output{Code: -1}, fmt.Errorf("look up %s in %s: %w", argv[0], strings.Join(c.Dirs, ":"), fs.ErrNotExist)
 }
 
+// start runs the file program, and waits for its end. argv[0] is the command's name, which is used only in errors.
 func (c Commands) start(
 	ctx context.Context, limit time.Duration, see io.Writer, program string, argv []string,
 ) (Output, error) {
@@ -113,7 +115,8 @@ func (c Commands) Daemon(ctx context.Context, limit time.Duration) Daemon {
 
 // DaemonAnswers asks the daemon itself for its long status. A process that
 // hangs does not answer although SRC calls it active; the error is then
-// errSilent. Any other error proves nothing. host is "" for this node.
+// errSilent. Any other error proves nothing. host is "" for this node, and
+// otherwise it is reached with PowerHA's remote shell, cl_rsh.
 func (c Commands) DaemonAnswers(ctx context.Context, limit time.Duration, host string) error {
 	argv := []string{"lssrc", "-ls", DaemonName}
 	if host != "" {
@@ -141,8 +144,8 @@ func (c Commands) StartDaemon(ctx context.Context, limit time.Duration) error {
 
 // StopDaemon asks SRC to stop the KSYS daemon. force is "" for a normal stop,
 // "-f" for a forced one, or "-c" to cancel it: SIGTERM, and after the daemon's
-// own grace time SIGKILL, both sent by SRC. That it is down already (0513-004)
-// or not defined (0513-085) is success.
+// own grace time SIGKILL, both sent by SRC. It succeeds if SRC has asked the daemon to stop (0513-044), or if that is
+// down already (0513-004) or not defined (0513-085).
 func (c Commands) StopDaemon(ctx context.Context, limit time.Duration, force string) error {
 	argv := []string{"stopsrc", "-s", DaemonName}
 	if force != "" {
@@ -151,8 +154,8 @@ func (c Commands) StopDaemon(ctx context.Context, limit time.Duration, force str
 	return c.request(ctx, limit, []string{"0513-044", "0513-004", "0513-085"}, argv...)
 }
 
-// request runs a command of SRC that succeeds with one of the messages, or
-// with exit status 0.
+// request runs a command of SRC. That has succeeded if its exit status is 0, or if it prints one of the message
+// numbers in good.
 func (c Commands) request(ctx context.Context, limit time.Duration, good []string, argv ...string) error {
 	o, err := c.Run(ctx, limit, argv...)
 	if err != nil || o.Code == 0 {
@@ -203,7 +206,7 @@ func allOffline(domains []Domain) bool {
 	return len(domains) > 0 && !slices.ContainsFunc(domains, func(d Domain) bool { return d.OpState == "Online" })
 }
 
-// oneWord is the last part of an error without blanks.
+// oneWord makes a Leader.Why of an error. It is the text after the last colon, with dashes for blanks.
 func oneWord(err error) string {
 	parts := strings.Split(err.Error(), ": ")
 	return strings.ReplaceAll(parts[len(parts)-1], " ", "-")

@@ -16,7 +16,8 @@ import (
 // ConfigFile is the configuration of the KSYS applets.
 const ConfigFile = "/etc/haobox/ksys.conf"
 
-// Policy selects how the startup monitor reads the flag file.
+// Policy selects how the startup monitor reads the flag file. The monitor's first call creates that file and fails,
+// which makes PowerHA run the start script. Later calls pass if they find the file.
 type Policy string
 
 const (
@@ -27,7 +28,7 @@ const (
 	PolicyStrict Policy = "strict"
 )
 
-// The ways a stop script leaves the daemon.
+// These say what the stop script does to the KSYS daemon.
 const (
 	StopModeStop    = "stop"
 	StopModeRestart = "restart"
@@ -39,9 +40,11 @@ const (
 const defaultPath = "/usr/bin:/usr/sbin:/usr/es/sbin/cluster/utilities:/usr/es/sbin/cluster/sbin:" +
 	"/opt/rsct/bin:/usr/sbin/rsct/bin:/opt/IBM/ksys"
 
-// Config is the configuration of the four scripts and the status command.
+// Config is the configuration of the status command, and of the four scripts that PowerHA calls: the startup monitor,
+// the start script, the long-running monitor and the stop script. The "leader" is the group leader of IBM's cluster
+// infrastructure RSCT. KSYS is in charge only on that node.
 type Config struct {
-	// StateDir holds the flag file, the lock and the counter.
+	// StateDir holds the flag file, the lock, and the counts of the long-running monitor.
 	StateDir string
 	// Path are the folders with the system's commands.
 	Path []string
@@ -61,7 +64,7 @@ type Config struct {
 	// UnknownTolerance is how many consecutive unknown results the
 	// long-running monitor forgives.
 	UnknownTolerance int
-	// DeepProbe also asks the daemon itself.
+	// DeepProbe makes a check ask the daemon itself, and not only whether its process is running.
 	DeepProbe bool
 	// HangChecks is the number of consecutive unanswered checks after which an
 	// idle daemon counts as hung. BusyChecks is that for one that keeps working.
@@ -81,10 +84,9 @@ func DefaultConfig() Config {
 var ErrConfig = errors.New("bad configuration")
 
 // ReadConfig returns the built-in values, changed by ConfigFile if only root
-// can write to it. The environment changes nothing: it is the caller's, and the
-// scripts are root's. A faulty line keeps the value that stood before it; all
-// faults are returned together and the Config is usable in any case, because a
-// monitor must give an answer.
+// can write to it. Environment variables are ignored, because the caller controls them and the scripts run as root. A
+// faulty line changes nothing. All faults are returned together, and the Config is usable even then, because a monitor
+// must always give an answer.
 func ReadConfig(env platform.Env, m Machine) (Config, error) {
 	text, err := m.ReadTrusted(env.FS.Path(ConfigFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -16,12 +16,12 @@ import (
 // FlagState is the progress of the start on this node.
 type FlagState string
 
-// The states of the flag file.
+// The states of the flag file. The startup monitor sets the first, and the start script one of the others.
 const (
-	FlagRequested FlagState = "requested"
-	FlagStarted   FlagState = "started"
-	FlagRejected  FlagState = "rejected"
-	FlagFailed    FlagState = "failed"
+	FlagRequested FlagState = "requested" // The start script has not finished.
+	FlagStarted   FlagState = "started"   // It has succeeded.
+	FlagRejected  FlagState = "rejected"  // It has found that another node is the KSYS group leader.
+	FlagFailed    FlagState = "failed"    // It has failed for another reason.
 )
 
 // flagMagic is the first line of a flag file that we wrote.
@@ -99,8 +99,8 @@ func (v FlagVerdict) String() string {
 	return [...]string{"absent", "fresh", "stale", "unsafe"}[v]
 }
 
-// JudgeFlag decides whether the content of a flag file counts now on the
-// node. why says what makes it stale.
+// JudgeFlag decides whether a flag file is fresh or stale. data and changed are its content and its modification time.
+// node and boot describe this machine, and boot is "-" if it has no boot id. why says what makes the file stale.
 func JudgeFlag(
 	data []byte, changed time.Time, node, boot string, now time.Time, maxAge time.Duration,
 ) (v FlagVerdict, s FlagState, why string) {
@@ -126,7 +126,8 @@ func JudgeFlag(
 type Counter struct {
 	// Unknown is the number of consecutive results that proved nothing.
 	Unknown int `json:"unknown"`
-	// Verdict is the last one, and Logged when it last went to the log, in Unix seconds.
+	// Verdict is the monitor's last result, such as "OK" or "FAIL". Logged is when it last went to the log, in Unix
+	// seconds.
 	Verdict string `json:"verdict"`
 	Logged  int64  `json:"logged"`
 	// Good is the number of good checks since the last failure, up to stableChecks.
@@ -146,7 +147,7 @@ func (c Counter) Encode() []byte {
 	return append(data, '\n')
 }
 
-// ParseCounter reads the file; anything unreadable counts as nothing.
+// ParseCounter reads the file. It returns the zero value for one that is damaged or has negative counts.
 func ParseCounter(data []byte) Counter {
 	var c Counter
 	if json.Unmarshal(data, &c) != nil {

@@ -48,7 +48,8 @@ func viewOf(o *Observation, node string) *NodeView {
 	return &o.Nodes[len(o.Nodes)-1]
 }
 
-// Report collects the facts, and passes them to [Judge] with preconfig. installed says whether PowerHA is installed.
+// Report collects the facts, and has [Judge] make a report of them. preconfig asks whether KSYS may be configured now,
+// so a standby node without an active daemon is then a failure. installed says whether PowerHA is installed.
 func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, installed bool) {
 	now := g.Env.Clock.Now()
 	g.deadline = now.Add(g.Limit)
@@ -64,7 +65,7 @@ func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, instal
 		}
 		g.askAllNodes(ctx, &o)
 	}
-	if !o.Reached {
+	if !o.Reached { // clcmd was not tried, or has brought no answer.
 		g.askThisNode(ctx, viewOf(&o, g.Node()))
 	}
 	for i, v := range o.Nodes {
@@ -75,22 +76,25 @@ func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, instal
 	return Judge(o, preconfig), installed
 }
 
-// askDaemon asks the daemon of one node itself. Through clcmd, one that hangs would hide the answers of all.
+// askDaemon checks that the KSYS daemon of one node answers. It does not use clcmd, because one daemon that hangs
+// would then hide the answers of all.
 func (g *Gatherer) askDaemon(ctx context.Context, v *NodeView) {
 	host := v.Name
-	const noNodeID = 0
+	const noNodeID = 0 // Without an RSCT node id, Is compares the names.
 	if g.Self.Is(host, noNodeID) {
 		host = "" // The daemon of this node is asked without cl_rsh.
 	}
 	limit := min(g.queryLimit(), lookupLimit)
 	err := g.Commands.DaemonAnswers(ctx, limit, host)
-	v.Silent = errors.Is(err, errSilent) && limit == lookupLimit // A shortened limit proves nothing.
+	hadFullTime := limit == lookupLimit // A timeout proves nothing if the report's deadline has shortened the limit.
+	v.Silent = errors.Is(err, errSilent) && hadFullTime
 	if err != nil {
 		v.ProbeWhy = err.Error()
 	}
 }
 
-// askCluster asks PowerHA and KSYS about the cluster, and reports whether PowerHA is installed.
+// askCluster asks PowerHA and KSYS about the cluster. It reports whether PowerHA is installed, which it is if clmgr or
+// clRGinfo exists, even if that command fails.
 func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
 	installed := false
 	if out, err := g.ask(ctx, "clmgr", "query", "cluster"); !errors.Is(err, fs.ErrNotExist) {

@@ -3,6 +3,9 @@
 // processes with those of the last check. An idle daemon counts as hung after a few unanswered checks, and a working
 // one only after many. The monitor counts checks instead of adding up time, so a clock that jumps gains or loses at
 // most one check.
+//
+// KSYS is the control daemon of IBM VM Recovery Manager, and PowerHA calls the monitor about once a minute. Each call
+// is a new process, so m.state is loaded from a file and saved again.
 
 package ksys
 
@@ -20,7 +23,7 @@ import (
 const (
 	// probeLimit is how long the daemon may take to answer. Our choice: longer than any other query may take.
 	probeLimit = 15 * time.Second
-	// slowQueries is the time for the other queries from which the whole node counts as slow. Our choice.
+	// slowQueries marks the whole node as slow if the queries before the probe have taken this long. Our choice.
 	slowQueries = 5 * time.Second
 	// checkSpacing is the least time between two checks that both count, so that calls by hand do not
 	// hasten a restart. Our choice: just below the usual monitor interval.
@@ -36,7 +39,7 @@ const (
 // Silence describes the consecutive checks that one process has not answered.
 type Silence struct {
 	PID int `json:"pid"`
-	// EarlierHangs is Counter.Hangs at the first of them.
+	// EarlierHangs is how many processes before this one were taken for hung, with no answer in between.
 	EarlierHangs int `json:"earlier_hangs"`
 	// Checks is their number. Idle is how many of the latest ones saw the same Activity.
 	Checks int `json:"checks"`
@@ -57,7 +60,7 @@ func tooSoon(now time.Time, counted int64) bool {
 	return since >= 0 && since < checkSpacing
 }
 
-// add records one more check without an answer. Unknown activity counts as work.
+// add records one more check without an answer. An activity of 0 is unknown, and counts as work.
 func (q *Silence) add(now time.Time, activity uint32, slow bool) {
 	if tooSoon(now, q.Counted) {
 		return
@@ -87,7 +90,9 @@ func (q *Silence) hung(c Config) bool {
 	return idle >= c.HangChecks
 }
 
-// probe asks the active daemon of the leader itself, and ends the call.
+// probe sends the status request to the daemon, which is active on this node, the KSYS group leader. Its result ends
+// the monitor's call: m.finish and m.daemonFailed return the exit status as an error, even after a success. Without
+// Config.DeepProbe, the daemon is not asked.
 func (m *monitor) probe(ctx context.Context, d Daemon) error {
 	silence := &m.state.Silence
 	if silence.PID != d.PID || !m.Config.DeepProbe {
@@ -96,10 +101,11 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 	switch {
 	case !m.Config.DeepProbe:
 		return m.finish(ExitOK, "OK", "")
-	case silence.Cancelled:
+	case silence.Cancelled: // An earlier call has found the hang, and the process has not ended yet.
 		return m.daemonFailed(ctx, d, LongrunProbe)
 	}
 
+	// m.limit shortens the limit to the time that this call has left.
 	slow, limit := m.now().Sub(m.startedAt) >= slowQueries, m.limit(probeLimit)
 	switch err := m.Commands.DaemonAnswers(ctx, limit, ""); {
 	case err == nil:
@@ -107,6 +113,7 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 		return m.finish(ExitOK, "OK", "")
 	case ctx.Err() != nil:
 		return ctx.Err()
+	// Only silence counts, and only if the daemon has had at least the time of an ordinary query.
 	case !errors.Is(err, errSilent), limit < QueryLimit:
 		m.warn("cannot tell whether " + DaemonName + " hangs: " + err.Error())
 		return m.finish(ExitOK, "WARN", "answer=unknown")
@@ -137,7 +144,7 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 }
 
 // Activity returns a checksum that changes when a process or one of its descendants uses a second of processor time,
-// and when a descendant starts or ends. It returns 0 if ps does not tell.
+// and when a descendant starts or ends. It returns 0 if ps fails or does not list the process.
 func (c Commands) Activity(ctx context.Context, limit time.Duration, pid int) uint32 {
 	o, err := c.Run(ctx, limit, "ps", "-A", "-o", "pid,ppid,time")
 	if err != nil {
@@ -160,5 +167,5 @@ func (c Commands) Activity(ctx context.Context, limit time.Duration, pid int) ui
 		}
 	}
 	slices.Sort(rows)
-	return crc32.ChecksumIEEE([]byte(strings.Join(rows, "\n")))
+	return crc32.ChecksumIEEE([]byte(strings.Join(rows, "\n"))) // The checksum of no rows is 0.
 }

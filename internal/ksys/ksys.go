@@ -42,20 +42,24 @@ const (
 	ConfigXML = "/var/ksys/config/ksysmgr.xml"
 )
 
-// The files of the state folder.
+// These are the files of the state folder, through which the scripts of a node communicate.
 const (
-	FlagFile    = "ksysmon.start"
-	LockFile    = "ksys.lock"
-	CancelFile  = "stop.request"
+	// FlagFile tells the startup monitor that a start was requested, and how it ended.
+	FlagFile = "ksysmon.start"
+	// LockFile is locked by the script that is starting, stopping or restarting the daemon.
+	LockFile = "ksys.lock"
+	// CancelFile is locked by a stop script that wants a running start script to give up.
+	CancelFile = "stop.request"
+	// CounterFile is what the long-running monitor remembers between two calls.
 	CounterFile = "longrun.state"
 )
 
-// Limits. Each budget is below the PowerHA limit that the call lives under:
-// the stabilization interval of 120 s and the monitor interval of 60 s.
+// These time limits are our choice. Each budget is below the time that PowerHA allows for the call: the stabilization
+// interval of 120 s, or the monitor interval of 60 s.
 const (
-	QueryLimit   = 10 * time.Second // status queries; ours
-	RequestLimit = 15 * time.Second // startsrc and stopsrc; ours
-	BootLimit    = 2 * time.Second  // who -b; ours
+	QueryLimit   = 10 * time.Second // status queries
+	RequestLimit = 15 * time.Second // startsrc and stopsrc
+	BootLimit    = 2 * time.Second  // who -b
 
 	// A budget is the time for one whole call of a script.
 	StartBudget   = 110 * time.Second
@@ -67,16 +71,18 @@ const (
 // people and tests.
 const (
 	ExitOK        = 0
-	ExitStateDir  = 70 // state folder unusable
-	ExitLocked    = 75 // lock not obtained
-	ExitMissing   = 127
+	ExitStateDir  = 70  // state folder unusable
+	ExitLocked    = 75  // lock not obtained
+	ExitMissing   = 127 // a command such as lssrc is not installed
 	ExitUsage     = 64
 	ExitNoCluster = 69 // PowerHA SystemMirror is not installed
 
+	// The startup monitor fails on purpose with the first two, which makes PowerHA run the start script.
 	StartupCreated    = 1 // flag absent, created
 	StartupReplaced   = 2 // flag stale or unsafe, replaced
 	StartupNotStarted = 5 // strict policy: start script not finished, or it failed
 
+	// These are the failures of the start script.
 	StartNotLeader     = 1
 	StartNotActive     = 2
 	StartAbsent        = 3
@@ -84,19 +90,21 @@ const (
 	StartLeaderMoved   = 5
 	StartCancelled     = 6
 
-	StopStuck   = 1
-	StopUnknown = 2
+	// These are the failures of the stop script.
+	StopStuck   = 1 // the daemon did not end
+	StopUnknown = 2 // its state could not be found out
 
+	// These are the failures of the long-running monitor.
 	LongrunNotLeader = 1
 	LongrunNotActive = 2
-	LongrunProbe     = 3
+	LongrunProbe     = 3 // the daemon hangs
 	LongrunUnknown   = 4
 )
 
 // DaemonState is the daemon's state as lssrc reports it.
 type DaemonState string
 
-// The states; the zero value is the one that proves nothing.
+// These are the states of the daemon. The zero value means that the query has failed.
 const (
 	DaemonUnknown  DaemonState = ""
 	DaemonActive   DaemonState = "active"
@@ -122,7 +130,7 @@ type Daemon struct {
 // Where is where the group leader is, seen from this node.
 type Where int
 
-// The places; the zero value is the one that proves nothing.
+// These are the places of the leader. The zero value means that the query has not found it out.
 const (
 	LeaderUnknown Where = iota
 	LeaderLocal

@@ -1,3 +1,6 @@
+// This file tells whether a node that a command's output names, such as the group leader, is this node. RSCT is IBM's
+// cluster infrastructure below KSYS and PowerHA, and gives each node a numeric id.
+
 package ksys
 
 import (

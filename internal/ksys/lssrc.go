@@ -1,5 +1,7 @@
 // This file parses the output of lssrc and lsrpdomain. AIX's service manager numbers its messages: 0513-004 and
 // 0513-036 mean that a subsystem is not running or cannot be reached, and 0513-085 that it is not defined.
+// RSCT is IBM's cluster infrastructure. Its clusters are called peer domains, and one node of each is the group
+// leader.
 
 package ksys
 
@@ -15,9 +17,11 @@ import (
 // " %-16s %-16s %-12s %s" with subsystem, group, process id and status. Group
 // and process id can be empty. After mkssys or chssys there can be two lines
 // for one name; the one with a process counts, else the last.
+// If no line can be used, the state is DaemonUnknown (the zero value), and Why quotes the output.
 func ParseDaemon(text string) Daemon {
 	found := Daemon{Why: fmt.Sprintf("lssrc -s %s printed %q", DaemonName, FirstLine(text))}
 	for line := range strings.Lines(text) {
+		// The status must be a single word, so that it is the last field and the process id the one before.
 		f := strings.Fields(strings.Replace(line, "warned to stop", "stopping", 1))
 		switch {
 		case strings.Contains(line, "0513-085") && found.State == DaemonUnknown:
@@ -40,9 +44,9 @@ func ParseDaemon(text string) Daemon {
 	return found
 }
 
-// ParseLeader reads the group leader as IBM's sample scripts do (grep -w
-// GroupLeader, first line, cut at the first comma, then what follows the
-// first colon), and the RSCT node id behind it, 0 if it was not printed:
+// ParseLeader reads the name of the group leader from lssrc's long status of IBM.ConfigRM. Like IBM's sample scripts,
+// it takes the first line with the word GroupLeader, and from that the text between the first colon and the first
+// comma. id is the RSCT node id that follows, or 0 if it was not printed:
 //
 //	GroupLeader: node03, 0x7903784ce20081d5, 2
 func ParseLeader(text string) (name string, id uint64, err error) {
@@ -51,7 +55,7 @@ func ParseLeader(text string) (name string, id uint64, err error) {
 			continue
 		}
 		fields := strings.Split(line, ",")
-		// Their pipeline cuts at the second colon too.
+		// IBM's scripts also end the name at a second colon.
 		if parts := strings.Split(fields[0], ":"); len(parts) > 1 {
 			name = strings.TrimSpace(parts[1])
 		}
@@ -66,7 +70,7 @@ func ParseLeader(text string) (name string, id uint64, err error) {
 	switch {
 	case strings.Contains(text, "0513-036"), strings.Contains(text, "0513-004"), strings.Contains(text, "0513-085"):
 		return "", 0, errDown
-	case strings.Contains(text, "IBM.ConfigRM"):
+	case strings.Contains(text, "IBM.ConfigRM"): // The subsystem has answered, but names no leader.
 		return "", 0, errNoLeader
 	}
 	return "", 0, errGarbled

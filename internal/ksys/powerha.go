@@ -1,3 +1,6 @@
+// This file parses the output of the commands of PowerHA, KSYS and AIX. "The paper" is "Achieving KSYS high
+// availability through IBM PowerHA", which describes the setup that this package implements.
+
 package ksys
 
 import (
@@ -6,9 +9,8 @@ import (
 	"strings"
 )
 
-// Filesets are the filesets that the setup checks for a cluster type "ha" or
-// "dr". The KSYS names are the paper's, those of PowerHA from public
-// documentation.
+// Filesets returns the AIX packages that must be installed for a KSYS cluster of the type "ha" (high availability) or
+// "dr" (disaster recovery). The names of KSYS are from the paper, and those of PowerHA from its public documentation.
 func Filesets(clusterType string) []string {
 	out := []string{"cluster.es.server.rte", "cluster.es.client.rte", "ksys.main.rte", "ksys.main.cmds"}
 	if clusterType == "ha" {
@@ -52,17 +54,18 @@ type GroupState struct{ Group, State, Node string }
 func ParseGroups(text string) []GroupState {
 	var out []GroupState
 	for line := range strings.Lines(text) {
-		f := strings.Split(strings.TrimSpace(line), ":")
-		if len(f) < 3 {
+		fields := strings.Split(strings.TrimSpace(line), ":")
+		if len(fields) < 3 {
 			continue
 		}
-		node, _, _ := strings.Cut(f[2], "@") // a site may follow
-		// A message has a blank after its colon, or in its first words.
-		isMessage := strings.HasPrefix(f[1], " ") || strings.Contains(f[0]+node, " ")
-		if isMessage || slices.Contains([]string{f[0], f[1], node}, "") {
+		group, state := fields[0], fields[1]
+		node, _, _ := strings.Cut(fields[2], "@") // The name of a site may follow.
+		// An error message may have colons too. Unlike a record, it has a blank after the first colon, or in a name.
+		isMessage := strings.HasPrefix(state, " ") || strings.Contains(group+node, " ")
+		if isMessage || slices.Contains([]string{group, state, node}, "") {
 			continue
 		}
-		out = append(out, GroupState{f[0], f[1], node})
+		out = append(out, GroupState{Group: group, State: state, Node: node})
 	}
 	return out
 }
@@ -179,12 +182,13 @@ type Fileset struct {
 	Broken bool
 }
 
-// FindFileset looks for a fileset in the output of "lslpp -lc NAME".
+// FindFileset looks for a fileset in the output of "lslpp -lc NAME". Each line begins with PATH:FILESET:LEVEL, and one
+// of the later fields is the state.
 func FindFileset(text, name string) (Fileset, bool) {
 	for line := range strings.Lines(text) {
 		f := strings.Split(strings.TrimSpace(line), ":")
 		if len(f) >= 3 && f[1] == name {
-			return Fileset{f[2], slices.Contains(f, "BROKEN")}, true
+			return Fileset{Level: f[2], Broken: slices.Contains(f, "BROKEN")}, true
 		}
 	}
 	return Fileset{}, false

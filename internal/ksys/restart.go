@@ -3,6 +3,10 @@
 // would end in the state ERROR, where nothing monitors or starts KSYS again. So while the group is online, the monitor
 // reports a failure only if PowerHA is known to have a restart left, or if another node may take the group. Otherwise
 // it passes, and restarts the daemon through SRC, AIX's service manager.
+//
+// KSYS is the controller of IBM VM Recovery Manager, PowerHA is AIX's cluster manager, and RSCT is the layer below
+// that elects a leader among the nodes. PowerHA calls the monitor at an interval, each time as a new process. m.state
+// is what one call saves for the next, and m.finish ends a call with an exit status and a line for the log.
 
 package ksys
 
@@ -16,22 +20,25 @@ import (
 )
 
 // stableChecks is the number of good checks after which we rely on PowerHA to have reset its restart
-// counter. Our choice: an hour, where the paper's restart interval is 198 s.
+// counter. Our choice: an hour, far above the restart interval of 198 s in IBM's paper on this setup.
 const stableChecks = 60
 
-// daemonFailed ends a call that found the daemon dead or hung. code is the exit status for a failure. A process that
-// still exists is ended first, because a stop script that cannot end it would also put the group in ERROR.
+// daemonFailed ends a call that found the daemon dead or hung. code is the exit status for a failure, which is
+// LongrunProbe for a hang. A process that still exists is ended first, because a stop script that cannot end it would
+// also put the group in ERROR.
 //
 // Each call takes one step and does not wait for the result: PowerHA kills a monitor that exceeds its interval.
 func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 	if m.state.Silence.Cancelled {
 		code = LongrunProbe // An earlier call has ended the daemon because it hung.
 	}
-	if m.reportOnly {
+	if m.reportOnly { // The caller is not PowerHA, and restarts the daemon itself.
 		return m.finish(code, "FAIL", "")
 	}
+	// If too many calls in a row could not find out the leader or the daemon's state, another node may be the leader
+	// by now, and take the group.
 	unknown := m.state.Unknown > m.Config.UnknownTolerance
-	if unknown && !m.noOtherLeader(ctx) { // Another node may be the leader, and take the group.
+	if unknown && !m.noOtherLeader(ctx) {
 		return m.finish(code, "FAIL", "")
 	}
 	gone := d.State == DaemonDown || d.State == DaemonAbsent
@@ -39,7 +46,9 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 		return m.finish(code, "FAIL", "")
 	}
 
-	// With the lock held, stopksys cannot run between the question to PowerHA and the start.
+	// With the lock held, the stop script cannot run between the question to PowerHA and the start. The lock is
+	// released when the call ends. An offline group decides the result whether or not the lock was free, so that case
+	// comes first.
 	const noWait = 0
 	switch err := m.lock(ctx, noWait); {
 	case m.groupOffline(ctx): // PowerHA does not run the group, so the monitor must not start the daemon.
@@ -50,6 +59,7 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 	case gone:
 		return m.requestStart(ctx)
 	}
+	// Remember a hang, so that the later calls that find the daemon stopping or gone still report it as one.
 	m.state.Silence.Cancelled = code == LongrunProbe
 	return m.requestCancel(ctx, d.PID)
 }
@@ -110,6 +120,7 @@ func (m *monitor) groupOffline(ctx context.Context) bool {
 // that does not answer may lead the other half of a split domain.
 func (m *monitor) noOtherLeader(ctx context.Context) bool {
 	states, _ := m.groupStates(ctx) // Without an answer, there are none, and the result is false.
+	// domainNotOnline means that this node calls itself the leader, but has no quorum. The other half may have it.
 	if !anyInState(states, "ONLINE") || m.leader.Why == domainNotOnline {
 		return false
 	}
@@ -134,7 +145,7 @@ func (m *monitor) noOtherLeader(ctx context.Context) bool {
 func (s *Script) groupStates(ctx context.Context) (states []GroupState, known bool) {
 	o, err := s.Commands.Run(ctx, s.limit(lookupLimit), "clRGinfo", "-c")
 	states = ParseGroups(o.Stdout)
-	if err != nil || len(states) == 0 {
+	if err != nil || len(states) == 0 { // ST_INIT is the state of a PowerHA that is stopped.
 		return nil, errors.Is(err, fs.ErrNotExist) || strings.Contains(o.Text(), "ST_INIT")
 	}
 	if slices.ContainsFunc(states, func(g GroupState) bool { return g.Group == ResourceGroup }) {

@@ -1,6 +1,7 @@
 // This file has what the four KSYS scripts share: their inputs, their log, their time limit (the "budget"), and how
 // they end. A script ends by returning an *exitError, even on success. Script.run prints its one line of output,
-// updates the flag file, and returns the exit status to PowerHA.
+// updates the flag file, and returns the exit status to PowerHA. The flag file records how far the start of KSYS has
+// come on this node.
 
 package ksys
 
@@ -20,7 +21,8 @@ import (
 const LogFile = "/var/ksys/log/haobox-ksys.log"
 
 const (
-	logLimit = 1 << 20 // bytes; then it is rotated. Ours.
+	// LogFile is rotated when it has logLimit bytes, and logKeep old files are kept. Our choice.
+	logLimit = 1 << 20
 	logKeep  = 3
 	// loggerLimit bounds one run of logger(1). Our choice.
 	loggerLimit = 2 * time.Second
@@ -48,8 +50,7 @@ type Script struct {
 	Commands Commands
 	Store    Store
 	Self     Identity
-	// Boot names the current boot, "-" if this system cannot tell. "" is to be
-	// found out.
+	// Boot identifies the current boot, and is "-" if this system cannot tell. It is "" until bootID has looked it up.
 	Boot string
 	PID  int
 	// Log takes one line for the log; it never fails.
@@ -57,17 +58,17 @@ type Script struct {
 
 	startedAt time.Time
 	budget    time.Duration
-	leader    Leader // the result of the last query
-	release   func() // drops the lock
-	// linePrefix begins the script's line.
+	leader    Leader // the result of the last query for RSCT's group leader
+	release   func() // unlocks LockFile; nil while the script does not hold that lock
+	// linePrefix returns the start of the script's line of output.
 	linePrefix func() string
 	// interrupted is asked after each wait; an error ends the script.
 	interrupted func() error
 }
 
 // NewScript collects a script's inputs: the configuration, this node's names and
-// the state directory. Settings are keys and values that override the
-// configuration; empty values are ignored.
+// the state directory. settings has keys and values in turn, which override the
+// configuration; empty values are ignored. A faulty input is logged, and the script goes on without it.
 func NewScript(env platform.Env, m Machine, name string, settings ...string) *Script {
 	s := &Script{Name: name, Env: env, PID: m.PID}
 	config, faults := ReadConfig(env, m)
@@ -157,7 +158,7 @@ func (s *Script) now() time.Time { return s.Env.Clock.Now() }
 // timeLeft is what is left of the script's budget.
 func (s *Script) timeLeft() time.Duration { return s.budget - s.now().Sub(s.startedAt) }
 
-// limit is the limit of a command: d, or what is left.
+// limit returns the time limit of a command: d, cut down to what is left of the budget, but at least a second.
 func (s *Script) limit(d time.Duration) time.Duration { return max(min(d, s.timeLeft()), time.Second) }
 
 // sleep waits. An error ends the script: somebody asked for that, its time is
@@ -171,9 +172,10 @@ func (s *Script) sleep(ctx context.Context, d time.Duration) error {
 
 // exitError is the error that ends a script: its exit status and its line.
 type exitError struct {
-	code          int
+	code int
+	// verdict is the first word of the line, such as "OK" or "FAIL", and text is the rest.
 	verdict, text string
-	// flag is what becomes of a flag file that exists; "" leaves it.
+	// flag is the new state of the flag file, if there is such a file. "" leaves the file as it is.
 	flag FlagState
 	// quiet keeps a repeated success out of the log.
 	quiet bool
@@ -232,6 +234,8 @@ func (s *Script) run(ctx context.Context, script func(ctx context.Context) error
 	return end.code
 }
 
+// signalStatus returns the exit status for the signal that has ended ctx. signal.NotifyContext names the signal only
+// in the text of the cause, such as "hangup signal received".
 func signalStatus(ctx context.Context) int {
 	switch cause := context.Cause(ctx).Error(); {
 	case strings.HasPrefix(cause, "hangup"):

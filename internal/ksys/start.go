@@ -3,6 +3,9 @@
 // other nodes, and PowerHA tries the next one. If it fails on the leader too, the group ends in the state ERROR.
 //
 // SRC is AIX's service manager. RMC is the part of RSCT that may start the daemon by itself at any time.
+//
+// Each path ends with an exitError, a success too. It has the exit status, the line to print, in which "vmr=" is the
+// state of the daemon, and the new state of the flag file. That file tells the monitor script how the start has gone.
 
 package ksys
 
@@ -47,7 +50,7 @@ func (s *Script) start(ctx context.Context) error {
 	if err := s.lock(ctx, startLockWait); err != nil {
 		return err
 	}
-	s.resetCounter()
+	s.resetCounter() // The monitor forgets what it knew about the previous daemon.
 
 	if err := s.findLeader(ctx); err != nil {
 		return err
@@ -69,7 +72,7 @@ func (s *Script) start(ctx context.Context) error {
 	}
 	after := before
 	if before.State == DaemonActive || before.State == DaemonStopping {
-		const respawns = 0 // If RMC starts a new process, that is the restart we want.
+		const respawns = 0 // Stop no process that RMC starts meanwhile: that is the restart we want.
 		after, err = s.stopDaemon(ctx, before, respawns)
 		switch {
 		case errors.Is(err, errNoStopsrc):

@@ -20,6 +20,8 @@ const flagRounds = 3
 // start script must also have marked that file as started.
 func (s *Script) Startup(ctx context.Context) int { return s.run(ctx, s.startup) }
 
+// startup always returns an *exitError, even for a success. That has the exit status and the line to print. The
+// verdict "REQUEST" is the intended failure that makes PowerHA run the start script.
 func (s *Script) startup(ctx context.Context) error {
 	created := &exitError{code: StartupCreated, verdict: "REQUEST", text: "flag=created"}
 	for range flagRounds {
@@ -39,7 +41,7 @@ func (s *Script) startup(ctx context.Context) error {
 			fmt.Fprintf(s.Env.Stderr, "%s: flag file is unsafe, replacing it: %s\n", s.Name, flag.Why)
 		}
 		if flag.Verdict != FlagAbsent {
-			s.remove(FlagFile)
+			s.remove(FlagFile) // If the file stays, createFlag fails, and the next round judges it again.
 			created = &exitError{code: StartupReplaced, verdict: "REQUEST", text: "flag=replaced"}
 		}
 		err := s.createFlag(ctx, FlagRequested)

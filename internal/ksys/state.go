@@ -17,8 +17,9 @@ import (
 	"time"
 )
 
-// Store is the state directory; platform/statedir implements it. Errors may have the methods Unsafe and Locked. A lock
-// is released when its process ends.
+// Store is the state directory; platform/statedir implements it. Its errors may have two methods: Unsafe reports that
+// another user could have made the file, and Locked that another process holds the lock. The holder of a lock leaves a
+// note, which Holder returns. A lock is released when its process ends.
 type Store interface {
 	Read(name string) (data []byte, changed time.Time, err error)
 	Create(name string, data []byte) error
@@ -85,8 +86,8 @@ func (s *Script) createFlag(ctx context.Context, state FlagState) error {
 	return s.Store.Create(FlagFile, f.Encode())
 }
 
-// markFlag changes the state of the flag file if there is one that is ours
-// and whole. The time of its creation stays: its age is that of the request.
+// markFlag changes the state in the flag file, unless the file is missing or incomplete. The time of its creation
+// stays, so that its age remains that of the request.
 func (s *Script) markFlag(ctx context.Context, state FlagState) {
 	data, changed, err := s.Store.Read(FlagFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -100,6 +101,7 @@ func (s *Script) markFlag(ctx context.Context, state FlagState) {
 	if !ok {
 		return
 	}
+	// A file that a shell script has made with "touch" names no node and no boot yet.
 	if f.Node == "" {
 		f.Node, f.Boot = s.Node(), s.bootID(ctx)
 	}
@@ -107,7 +109,7 @@ func (s *Script) markFlag(ctx context.Context, state FlagState) {
 	s.logError(s.Store.Replace(FlagFile, f.Encode()))
 }
 
-// bootID names the current boot: Linux has an id, AIX the time of the boot.
+// bootID names the current boot: Linux has an id, AIX the time of the boot. It is "-" if neither can be read.
 func (s *Script) bootID(ctx context.Context) string {
 	if s.Boot != "" {
 		return s.Boot
@@ -128,8 +130,8 @@ func (s *Script) bootID(ctx context.Context) string {
 // lockPoll is the pause between two looks at a lock that is held. Our choice.
 const lockPoll = 250 * time.Millisecond
 
-// lock takes the lock of this node's start and stop scripts. It is released at
-// the end of the script.
+// lock takes the lock of this node's start and stop scripts. It waits for another holder until the script has been
+// running for patience. The lock is released at the end of the script.
 func (s *Script) lock(ctx context.Context, patience time.Duration) error {
 	for {
 		release, err := s.Store.Lock(LockFile,
@@ -180,7 +182,7 @@ func (s *Script) restarting() (by string, busy bool) {
 		case "applet":
 			by = value
 		case "time":
-			since, _ = strconv.ParseInt(value, 10, 64) // 0 is too long ago
+			since, _ = strconv.ParseInt(value, 10, 64) // An unreadable time is 0, which exceeds any budget.
 		}
 	}
 	budget := StartBudget
@@ -188,6 +190,7 @@ func (s *Script) restarting() (by string, busy bool) {
 		budget = StopBudget
 	}
 	age := s.now().Sub(time.Unix(since, 0))
+	// A time far in the future means that the clock was set back, so the real age is unknown.
 	return by, age < budget && age > -futureTolerance
 }
 
@@ -215,7 +218,7 @@ func (s *Script) cancelled() bool {
 	return held
 }
 
-// counter is what the last call of the long-running monitor left.
+// counter returns what the last call of the long-running monitor has saved. If that cannot be read, it starts over.
 func (s *Script) counter() Counter {
 	data, _, err := s.Store.Read(CounterFile)
 	if err != nil {

@@ -1,6 +1,10 @@
 // This file turns an Observation into the report of ksysstatus. It does no I/O. In a healthy cluster, all nodes agree
 // on one group leader (the node that RSCT has elected), PowerHA's resource group is online on that node (its "owner"),
 // and the KSYS daemon is active everywhere.
+//
+// The inputs come from AIX commands: clcmd runs a command on all nodes, clRGinfo lists PowerHA's resource groups, and
+// ksysmgr shows the configuration of KSYS. The "flag file" tells our startup monitor that it has already made PowerHA
+// run the start script on this node. One that is left over could make PowerHA skip that script.
 
 package ksys
 
@@ -16,23 +20,24 @@ import (
 // unknown, which never counts as healthy.
 type Observation struct {
 	Time time.Time
-	// Cluster is PowerHA's; Name is "" when unknown. Type is NSC or LC.
+	// ClusterName and ClusterType are PowerHA's. The name is "" if it is unknown. The type is NSC (a standard cluster)
+	// or LC (a linked one).
 	ClusterName, ClusterType string
 	// Defined are the cluster's nodes, nil when unknown.
 	Defined []string
 	// Members say which host each node runs on, as far as that is known.
 	Members []Member
-	// Reached says that clcmd worked: then a node without an answer is not
-	// there, instead of unknown.
+	// Reached says that clcmd has worked. A node without an answer then counts as missing, and not as unknown.
 	Reached bool
-	Nodes   []NodeView
+	// Nodes has the answer of each node that has given one.
+	Nodes []NodeView
 	// Groups is the answer of clRGinfo; GroupsKnown says that there was one.
 	Groups      []GroupState
 	GroupsKnown bool
 	// Ksys is the answer of ksysmgr; KsysWhy says why there is none.
 	Ksys    KsysCluster
 	KsysWhy string
-	// Local is this node; Flag its flag file.
+	// Local is this node. Flag is the verdict on its flag file, and FlagKnown says that the file could be looked up.
 	Local     string
 	Flag      FlagVerdict
 	FlagKnown bool
@@ -55,7 +60,7 @@ type NodeView struct {
 // Health is the result of a check.
 type Health int
 
-// The results.
+// These are the results, from the best to the worst.
 const (
 	HealthOK Health = iota
 	HealthUnknown
@@ -155,7 +160,7 @@ type checker struct {
 	states    map[string]string // of the resource group
 	leader    string
 	owner     string // where the group is ONLINE, if on one node
-	preconfig bool
+	preconfig bool   // see Judge
 	// unmatched is true if a host answers that is not known as a node, while a node has no
 	// answer. They may be the same machine, so the node does not count as missing.
 	unmatched bool
@@ -177,8 +182,8 @@ func (ck *checker) missing(node string) bool {
 	return !answered && ck.o.Reached && !ck.unmatched
 }
 
-// Judge makes a report of an observation. With preconfig a standby node
-// without an active daemon is a failure: KSYS must not be configured then.
+// Judge makes a report of an observation. preconfig asks for the stricter check before KSYS is configured: a daemon
+// that is not active is then a failure on any node, and not only on the owner.
 func Judge(o Observation, preconfig bool) Report {
 	ck := checker{o: o, views: map[string]NodeView{}, states: map[string]string{}, preconfig: preconfig}
 	add := func(name string) string {
@@ -225,10 +230,12 @@ func nilIfEmpty(s string) *string {
 	return &s
 }
 
+// cluster describes the cluster. It shows the resource group on the first node where it is online, or else on the last
+// one where it is not offline.
 func (ck *checker) cluster() ReportCluster {
 	c := ReportCluster{
-		Name: nilIfEmpty(ck.o.ClusterName), Type: nilIfEmpty(kind(ck.o.ClusterType)), Leader: nilIfEmpty(ck.leader),
-		RG: ReportGroup{Name: ResourceGroup},
+		Name: nilIfEmpty(ck.o.ClusterName), Type: nilIfEmpty(ksysType(ck.o.ClusterType)),
+		Leader: nilIfEmpty(ck.leader), RG: ReportGroup{Name: ResourceGroup},
 	}
 	for _, n := range ck.names {
 		if s := ck.states[n]; s != "" && s != "OFFLINE" {
@@ -244,8 +251,8 @@ func (ck *checker) cluster() ReportCluster {
 	return c
 }
 
-// kind is KSYS's word for PowerHA's cluster type.
-func kind(t string) string {
+// ksysType returns KSYS's word for PowerHA's cluster type.
+func ksysType(t string) string {
 	switch strings.ToUpper(t) {
 	case "NSC", "STANDARD", "HA":
 		return "HA"
@@ -285,6 +292,7 @@ func (ck *checker) checkManagers() Check {
 		case !ok || v.Manager == "":
 			c.add(HealthUnknown, "the state of %s is unknown", n)
 		case v.Manager == "ST_RP_RUNNING", v.Manager == "ST_BARRIER", v.Manager == "ST_CBARRIER":
+			// PowerHA is in the middle of an event, which normally passes.
 			c.add(HealthWarn, "%s is %s", n, v.Manager)
 		case v.Manager != "ST_STABLE":
 			c.add(HealthFail, "%s is %s", n, v.Manager)
@@ -406,8 +414,9 @@ func (ck *checker) checkKsys() Check {
 		return finding(HealthUnknown, "the name of the PowerHA cluster is unknown")
 	case k.Name != ck.o.ClusterName:
 		return finding(HealthFail, "ksysmgr says %s, but PowerHA says %s%s", k.Name, ck.o.ClusterName, hint)
-	case !strings.EqualFold(k.Type, kind(ck.o.ClusterType)):
-		return finding(HealthFail, "ksysmgr says type %s, but PowerHA says %s%s", k.Type, kind(ck.o.ClusterType), hint)
+	case !strings.EqualFold(k.Type, ksysType(ck.o.ClusterType)):
+		return finding(HealthFail, "ksysmgr says type %s, but PowerHA says %s%s",
+			k.Type, ksysType(ck.o.ClusterType), hint)
 	}
 	return Check{}
 }
@@ -455,17 +464,17 @@ func (r Report) Table() string {
 	}
 	row("NODE", "CLUSTER-MGR", "IBM.VMR", "PID", "LEADER", "RG")
 	for _, n := range r.Nodes {
-		pid, is := "-", "-"
+		pid, isLeader := "-", "-"
 		if n.PID != nil && *n.PID > 0 {
 			pid = fmt.Sprint(*n.PID)
 		}
 		if n.Leader != nil {
-			is = "no"
+			isLeader = "no"
 			if *n.Leader {
-				is = "yes"
+				isLeader = "yes"
 			}
 		}
-		row(n.Name, text(n.Manager), text(n.VMR), pid, is, text(n.RG))
+		row(n.Name, text(n.Manager), text(n.VMR), pid, isLeader, text(n.RG))
 	}
 	b.WriteString("\n")
 	for _, c := range r.Checks {

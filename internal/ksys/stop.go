@@ -1,6 +1,10 @@
 // This file has stopksys, which PowerHA runs when it takes the resource group of KSYS off a node. It stops the KSYS
 // daemon through SRC, AIX's service manager, with increasing force. RMC, a part of IBM's cluster infrastructure RSCT,
 // may start the daemon again at any time. That is acceptable: the old process is gone, and the new one is on standby.
+//
+// KSYS is the controller of IBM's VM Recovery Manager, and PowerHA the cluster manager that runs it. A script always
+// ends with an error value: exitOK and exitFailed return one that carries the exit status and the line to print, in
+// which "vmr" is the daemon. s.fault only logs an error, and the script goes on.
 
 package ksys
 
@@ -43,16 +47,17 @@ func (s *Script) stop(ctx context.Context) error {
 		return err
 	}
 
+	// Make the monitors forget the last start request, and what they knew about the daemon that is about to end.
 	s.remove(FlagFile)
 	s.resetCounter()
-	if s.Config.StopMode == StopModeNone {
+	if s.Config.StopMode == StopModeNone { // The administrator wants the daemon to be left running.
 		return s.exitOK("stop_mode=none")
 	}
 	d, err := s.knownDaemon(ctx)
 	if err != nil {
 		return err
 	}
-	if d.State == DaemonAbsent {
+	if d.State == DaemonAbsent { // SRC has no such subsystem, whereas with DaemonDown it is only not running.
 		return s.exitOK("vmr=absent")
 	}
 	if d.State != DaemonDown {
@@ -72,6 +77,7 @@ func (s *Script) stop(ctx context.Context) error {
 		}
 	}
 
+	// The old process is gone, so the stop has succeeded even if the restart fails.
 	if s.Config.StopMode == StopModeRestart {
 		err := s.Commands.StartDaemon(ctx, s.limit(RequestLimit))
 		if err == nil {
@@ -82,10 +88,9 @@ func (s *Script) stop(ctx context.Context) error {
 	return s.exitOK("vmr=inoperative")
 }
 
-// The times of a stop that escalates: the normal request, after 20 s a forced
-// one, 10 s later a cancel, which SRC ends with SIGKILL, and 35 s for that:
-// SRC first waits for the subsystem's grace period, which we assume is up to 30 s.
-// Our choice: together they stay below the scripts' budgets.
+// A stop escalates from the normal request to a forced one after forceAfter, and to a cancel after cancelAfter. SRC
+// ends a cancel with SIGKILL, but first waits for the subsystem's grace period, which we assume is up to 30 s.
+// cancelWait covers that. Our choice: together these times stay below the scripts' budgets.
 const (
 	forceAfter   = 20 * time.Second
 	cancelAfter  = 30 * time.Second
@@ -143,7 +148,7 @@ func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon
 			respawns--
 			pid = d.PID
 			err = request("")
-		case !cancelled.IsZero():
+		case !cancelled.IsZero(): // Nothing is stronger than a cancel, so all that is left is to wait.
 			if s.now().Sub(cancelled) >= cancelWait {
 				return d, errStuck
 			}

@@ -1,6 +1,7 @@
-// This file reads and edits ksysmgr.xml, from which KSYS takes its cluster's name, state and type. The schema is not
-// public, so the file is never decoded and encoded again. Instead, locate finds the byte positions of the three
-// values, as attributes or as child elements of the cluster element, and an edit replaces only those bytes.
+// This file reads and edits ksysmgr.xml, from which KSYS, the controller of IBM's VM Recovery Manager, takes its
+// cluster's name, state and type. The schema is not public, so the file is never decoded and encoded again. Instead,
+// locate finds the byte positions of the three values, as attributes or as child elements of the cluster element, and
+// an edit replaces only those bytes.
 
 package ksys
 
@@ -28,8 +29,8 @@ var (
 	ErrXMLUnknown = errors.New("no single cluster element with name, state and type")
 )
 
-// configXMLForm is the form used when there is no ksysmgr.xml. The real schema
-// is not public: an assumption.
+// configXMLForm is the form used when there is no ksysmgr.xml. It is an assumption, because the real schema is not
+// public.
 const configXMLForm = `<?xml version="1.0" encoding="UTF-8"?>
 <ksysmgr>
   <cluster>
@@ -54,14 +55,15 @@ func escapeXML(s string) string {
 
 // span is the position of a value in the file.
 type span struct {
-	from, to int
-	set      bool
-	value    string
+	from, to int    // the value is data[from:to]
+	set      bool   // the value was found
+	value    string // its text, with entities decoded
 }
 
 // xmlValues are the places of the three values.
 type xmlValues struct{ name, state, typ span }
 
+// of returns the span for the name of an element or attribute, or nil if it is not one of the three.
 func (v *xmlValues) of(key string) *span {
 	switch strings.ToLower(key) {
 	case "name":
@@ -80,7 +82,7 @@ func ParseConfigXML(data []byte) (KsysCluster, error) {
 	if err != nil {
 		return KsysCluster{}, err
 	}
-	return KsysCluster{v.name.value, v.state.value, v.typ.value}, nil
+	return KsysCluster{Name: v.name.value, State: v.state.value, Type: v.typ.value}, nil
 }
 
 // EditConfigXML returns data with the cluster's name and type changed and
@@ -143,10 +145,10 @@ func locate(data []byte) (xmlValues, error) {
 type locator struct {
 	data     []byte
 	found    xmlValues
-	clusters int
-	depth    int   // 1 inside the cluster element, 0 outside
+	clusters int   // how many cluster elements were seen
+	depth    int   // 0 outside the cluster element, 1 in it, 2 in a child, and so on
 	in       *span // the value being read
-	plain    bool  // it has held only text so far
+	plain    bool  // that value has held only text so far, and so can be replaced as a whole
 }
 
 // valueDepth is the depth of the cluster element's children.
@@ -170,7 +172,7 @@ func (l *locator) token(tok xml.Token, before, after int) error {
 	case xml.EndElement:
 		if inValue {
 			if !l.plain {
-				return ErrXMLUnknown
+				return ErrXMLUnknown // An edit would destroy the comment or element inside the value.
 			}
 			l.in.set = true
 			trim(l.data, l.in)
@@ -181,6 +183,7 @@ func (l *locator) token(tok xml.Token, before, after int) error {
 	return nil
 }
 
+// open takes the start tag at data[before:after]. Elements outside the cluster element are not counted in depth.
 func (l *locator) open(t xml.StartElement, before, after int) error {
 	name := strings.ToLower(t.Name.Local)
 	switch {
@@ -189,7 +192,7 @@ func (l *locator) open(t xml.StartElement, before, after int) error {
 		l.plain = false
 		if s := l.found.of(name); s != nil && l.depth == valueDepth {
 			if s.set {
-				return ErrXMLUnknown
+				return ErrXMLUnknown // The value is given twice.
 			}
 			l.in, l.plain = s, true
 			s.from, s.to = after, after
@@ -226,8 +229,9 @@ func trim(data []byte, s *span) {
 	s.value = strings.TrimSpace(s.value)
 }
 
-// attributes finds the values that stand as attributes of the start tag. The
-// decoder does not say where, so the tag's own bytes are read once more.
+// attributes finds the values that are attributes of the cluster's start tag, which begins at offset in the file. The
+// decoder does not say where they are, so the tag's own bytes are read once more. If that fails, the remaining values
+// stay unset, and locate refuses a file that lacks one.
 func attributes(tag []byte, offset int, t xml.StartElement, found *xmlValues) {
 	at := 0
 	for _, a := range t.Attr {
@@ -235,23 +239,23 @@ func attributes(tag []byte, offset int, t xml.StartElement, found *xmlValues) {
 		if a.Name.Space != "" {
 			key = a.Name.Space + ":" + key
 		}
-		i := bytes.Index(tag[at:], []byte(key))
-		if i < 0 {
+		keyAt := bytes.Index(tag[at:], []byte(key))
+		if keyAt < 0 {
 			return
 		}
-		at += i + len(key)
-		q := bytes.IndexAny(tag[at:], `"'`)
-		if q < 0 {
+		at += keyAt + len(key)
+		quote := bytes.IndexAny(tag[at:], `"'`)
+		if quote < 0 {
 			return
 		}
-		from := at + q + 1
-		end := bytes.IndexByte(tag[from:], tag[at+q])
-		if end < 0 {
+		from := at + quote + 1
+		length := bytes.IndexByte(tag[from:], tag[at+quote]) // The value ends at the same kind of quote.
+		if length < 0 {
 			return
 		}
 		if s := found.of(key); s != nil {
-			*s = span{offset + from, offset + from + end, true, a.Value}
+			*s = span{from: offset + from, to: offset + from + length, set: true, value: a.Value}
 		}
-		at = from + end + 1
+		at = from + length + 1
 	}
 }

@@ -1,6 +1,6 @@
-// This file builds the PowerHA cluster for KSYS: it asks for the nodes and disks, validates them, and runs the
-// numbered steps. A step skips what already exists, so a failed run can be repeated. "The paper" is IBM's "Achieving
-// KSYS high availability through IBM PowerHA", whose script this follows.
+// This file builds the PowerHA cluster for KSYS, the controller of IBM's VM Recovery Manager. It asks for the nodes
+// and disks, validates them, and runs the numbered steps. A step skips what already exists, so a failed run can be
+// repeated. "The paper" is IBM's "Achieving KSYS high availability through IBM PowerHA", whose script this follows.
 //
 // A cluster of the type "ha" has one site, and one of the type "dr" (a linked cluster) has two. clmgr is PowerHA's
 // command line, clcomd carries its commands between the nodes, and a fileset is an AIX package. The
@@ -22,8 +22,8 @@ import (
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
-// Limits of the commands. Our choice: sync, verify and online of a large cluster
-// take many minutes.
+// These are the time limits of the commands. Our choice: sync, verify and online of a large cluster take many minutes.
+// SRC is AIX's System Resource Controller, which starts and stops daemons.
 const (
 	queryLimit = 60 * time.Second
 	srcLimit   = 15 * time.Second
@@ -42,10 +42,12 @@ const (
 	maxTries = 3
 )
 
-// creator is one run of the setup.
+// creator is one run of the setup. The embedded sequence has the options (o) and runs the commands: exec runs any
+// command, change only prints it in a dry run, and apply is change with an error for a failure. do runs one numbered
+// step, and reports whether it has succeeded.
 type creator struct {
 	*sequence
-	// changed says that this run changed the definition.
+	// changed says that this run has changed the cluster's definition, which must then be synchronized.
 	changed bool
 	// undoCommands are the commands that undo what this run added, newest last.
 	undoCommands [][]string
@@ -196,8 +198,8 @@ func (r *creator) askDisk(prompt string, to *string) bool {
 	})
 }
 
-// validate checks everything that can be checked before a change, collects
-// all faults, and then the filesets.
+// validate checks everything that can be checked before a change, and returns an exit status. It reports all faults of
+// the options and the nodes together. Only if there are none does it look at PowerHA and its filesets.
 func (r *creator) validate() int {
 	o := &r.o
 	faults := o.staticFaults()
@@ -290,7 +292,8 @@ func (r *creator) checkFilesets(where string, prefix ...string) bool {
 	return good
 }
 
-// older compares levels number by number. A part that is missing or is not a number counts as 0.
+// older reports whether level a is below level b. It compares them number by number. A part that is missing or is not
+// a number counts as 0.
 func older(a, b string) bool {
 	as, bs := strings.Split(a, "."), strings.Split(b, ".")
 	for i := range bs {
@@ -621,7 +624,7 @@ func (r *creator) restartClcomd() (string, error) {
 	return "ok", nil
 }
 
-// stateOf is the last word of a subsystem's line.
+// stateOf returns the state of a subsystem from the output of lssrc, where it is the last word of its line.
 func stateOf(text, name string) string {
 	for line := range strings.Lines(text) {
 		if f := strings.Fields(line); len(f) > 1 && f[0] == name {
@@ -638,7 +641,7 @@ func (r *creator) checkRemoteNodes() int {
 	if !o.HaveRemote || !o.mayQuery() {
 		return ExitOK
 	}
-	good, cluster := true, ""
+	filesetsOK, cluster := true, ""
 	if r.exists {
 		cluster = o.ClusterName
 	}
@@ -647,6 +650,7 @@ func (r *creator) checkRemoteNodes() int {
 		if ksys.SameHost(n, o.LocalNode) {
 			continue
 		}
+		// This only tests whether the node answers. Any output counts, even that the fileset is missing.
 		ran := r.exec(queryLimit, "cl_rsh", n, "lslpp", "-lc", "cluster.es.server.rte")
 		hasRun := !ran.Missing && ran.Err == nil
 		if !hasRun || ran.Text() == "" {
@@ -658,14 +662,14 @@ func (r *creator) checkRemoteNodes() int {
 			return code
 		}
 		complete := r.checkFilesets(" on "+n, "cl_rsh", n)
-		good = good && complete
+		filesetsOK = filesetsOK && complete
 		if f := r.resolveDisk(n, "cl_rsh", n, "lspv"); f != "" {
 			faults = append(faults, f)
 		}
 	}
 	r.printStderr(faults...)
 	switch {
-	case !good:
+	case !filesetsOK:
 		return ExitFilesets
 	case len(faults) > 0:
 		return ExitInvalid
@@ -673,6 +677,7 @@ func (r *creator) checkRemoteNodes() int {
 	return ExitOK
 }
 
+// addCluster is step 5. A linked cluster gets its repositories later, with its sites.
 func (r *creator) addCluster() (string, error) {
 	o := &r.o
 	attrs := []string{"TYPE=" + r.clusterType(), "NODES=" + strings.Join(o.allNodes(), ",")}
@@ -716,8 +721,9 @@ func (r *creator) addObjects() bool {
 	}
 	longrun := ksys.LongrunMonitor
 	if o.PaperOutput {
-		longrun = "" // the paper's script has an empty variable here
+		longrun = "" // PaperOutput reproduces the paper's output, which lacks the name here.
 	}
+	// addAloud is r.add, after a line that announces an object that is not there yet.
 	addAloud := func(number int, class, name, shown string, attrs []string) bool {
 		if !r.exists || !r.query(clmgr, "query", class, name).OK() {
 			r.say("Adding KSYS " + shown + ".\n")
@@ -825,6 +831,7 @@ func (r *creator) stable() bool {
 	return len(seen) > 0 && len(seen) >= len(r.members)
 }
 
+// bringOnline is step 13.
 func (r *creator) bringOnline() (string, error) {
 	switch {
 	case r.o.NoOnline:

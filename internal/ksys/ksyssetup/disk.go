@@ -18,7 +18,8 @@ const repositoryGroup = "caavg_private"
 // isPVID reports whether a disk is named by its PVID: 16 hexadecimal digits.
 func isPVID(disk string) bool { return len(disk) == 16 && strings.Trim(disk, "0123456789abcdef") == "" }
 
-// diskOf returns the place that holds the repository disk of a node.
+// diskOf returns the option that names the repository disk of a node. A linked cluster (type "dr") has one for each
+// site, and any other cluster only one. Nodes that share a disk get the same pointer.
 func (o *Options) diskOf(node string) *string {
 	switch {
 	case o.Type != "dr":
@@ -48,7 +49,7 @@ func (r *creator) resolveDisk(node string, argv ...string) string {
 		case v.Group == repositoryGroup:
 			r.diskTaken = fmt.Sprintf("disk %s of %s is the repository of another cluster; choose a free one",
 				v.Name, node)
-		case v.Group != "None":
+		case v.Group != "None": // That is how lspv shows a disk that is in no volume group.
 			return fmt.Sprintf("disk %s of %s is not free: it is in volume group %s", v.Name, node, v.Group)
 		}
 		*disk = v.PVID
@@ -57,8 +58,9 @@ func (r *creator) resolveDisk(node string, argv ...string) string {
 	return fmt.Sprintf("%s has no disk %s", node, *disk)
 }
 
-// checkRepositories is the last look at the disks before clmgr gets them. Only
-// the cluster that exists may have a repository on them already.
+// checkRepositories is the last look at the disks before PowerHA's clmgr gets them, and returns an exit status. A
+// disk may be a repository already only if the cluster exists. A disk that still has a name instead of a PVID could
+// not be resolved. That is an error, except in a dry run, which prints the missing step once for each disk.
 func (r *creator) checkRepositories() int {
 	if r.diskTaken != "" && !r.exists {
 		r.printStderr(r.diskTaken)

@@ -49,25 +49,31 @@ type Host struct {
 	Commands ksys.Commands
 	// Resolve returns a host's addresses.
 	Resolve func(ctx context.Context, name string) ([]string, error)
-	// Link makes a hard link to this program, Self reads it.
+	// Link makes a hard link to this program's executable, and Self returns its content.
 	Link func(to string) error
 	Self func() ([]byte, error)
 	// Progress is plain, json or none.
 	Progress string
 
-	in    *bufio.Reader
-	out   sync.Mutex
+	// in reads the administrator's answers.
+	in *bufio.Reader
+	// out serialises the writes to standard output and standard error.
+	out sync.Mutex
+	// began is when the current step began.
 	began time.Time
 }
 
-// sequence is one run on a Host. It is numbered: step is the current one.
+// sequence is one run on a Host, which consists of numbered steps.
 type sequence struct {
 	*Host
-	ctx      context.Context // ends the run at the next command, file or wait
-	o        Options
-	step, of int
-	plan     []PlanStep
-	// why explains a command that failed.
+	// ctx ends the run at its next command, write or wait.
+	ctx context.Context
+	o   Options
+	// step is the number of the current step, and stepCount that of all.
+	step, stepCount int
+	// plan collects the commands of a dry run.
+	plan []PlanStep
+	// why explains a command that failed. The creator of the sequence must set it.
 	why func(CommandResult) string
 }
 
@@ -78,12 +84,12 @@ type PlanStep struct {
 }
 
 // sequence begins a run with that many steps.
-func (h *Host) sequence(ctx context.Context, o Options, of int) *sequence {
+func (h *Host) sequence(ctx context.Context, o Options, stepCount int) *sequence {
 	h.in = bufio.NewReader(h.Env.Stdin)
-	return &sequence{Host: h, ctx: ctx, o: o, of: of}
+	return &sequence{Host: h, ctx: ctx, o: o, stepCount: stepCount}
 }
 
-// done returns the exit status of a run that ends with code.
+// done returns code, unless the run was interrupted. It then says so, and returns ExitStep.
 func (s *sequence) done(code int) int {
 	if s.ctx.Err() != nil {
 		s.printStderr("interrupted: " + context.Cause(s.ctx).Error() + "; run it again with --resume")
@@ -129,7 +135,7 @@ type CommandResult struct {
 // OK reports an exit status of 0.
 func (r CommandResult) OK() bool { return r.Err == nil && !r.Missing && r.Code == 0 }
 
-// exec runs a command.
+// exec runs a query. Its output is returned but not shown, and it also runs in a dry run.
 func (s *sequence) exec(limit time.Duration, argv ...string) CommandResult {
 	return s.run(limit, io.Discard, argv)
 }
@@ -162,11 +168,12 @@ func (s *sequence) failure(ran CommandResult, argv ...string) error {
 	return fmt.Errorf("%s: %s", shell.Join(argv), s.why(ran))
 }
 
-func (s *sequence) run(limit time.Duration, see io.Writer, argv []string) CommandResult {
+// run runs a command, and copies its output to echo as it comes.
+func (s *sequence) run(limit time.Duration, echo io.Writer, argv []string) CommandResult {
 	if err := s.ctx.Err(); err != nil {
 		return CommandResult{Err: err}
 	}
-	out, err := s.Commands.Stream(s.ctx, limit, see, argv...)
+	out, err := s.Commands.Stream(s.ctx, limit, echo, argv...)
 	if errors.Is(err, fs.ErrNotExist) {
 		return CommandResult{Output: ksys.Output{Code: ksys.ExitMissing}, Missing: true}
 	}
@@ -187,7 +194,8 @@ func (s *sequence) until(limit, pause time.Duration, cond func() bool) bool {
 	return false
 }
 
-// reportWhileRunning prints a line every progressInterval while a long command runs.
+// reportWhileRunning prints a line every progressInterval while a long command runs: one with a longer limit than a
+// query. The caller must call stop when the command has ended.
 func (s *sequence) reportWhileRunning(limit time.Duration, argv []string) (stop func()) {
 	if s.Progress != "plain" || limit <= queryLimit {
 		return func() {}
@@ -222,21 +230,26 @@ func (h *Host) journal(argv []string, began time.Time, ran CommandResult) {
 	if ran.Err != nil {
 		entry.Error = ran.Err.Error()
 	}
-	line, jerr := json.Marshal(entry)
-	if jerr == nil {
-		jerr = h.Env.FS.MkdirAll(path.Dir(Journal), 0o755)
+	if err := h.appendJournal(entry); err != nil {
+		h.printStderr("warning: cannot write the journal: " + err.Error())
 	}
-	var f platform.File
-	if jerr == nil {
-		f, jerr = h.Env.FS.OpenFile(Journal, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+}
+
+// appendJournal adds an entry to the journal, as a line of JSON.
+func (h *Host) appendJournal(entry any) error {
+	line, err := json.Marshal(entry)
+	if err != nil {
+		return err
 	}
-	if jerr == nil {
-		_, werr := f.Write(append(line, '\n'))
-		jerr = errors.Join(werr, f.Close())
+	if err := h.Env.FS.MkdirAll(path.Dir(Journal), 0o755); err != nil {
+		return err
 	}
-	if jerr != nil {
-		h.printStderr("warning: cannot write the journal: " + jerr.Error())
+	f, err := h.Env.FS.OpenFile(Journal, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+	if err != nil {
+		return err
 	}
+	_, err = f.Write(append(line, '\n'))
+	return errors.Join(err, f.Close())
 }
 
 // read reads a file; exists is false if there is none.
@@ -248,7 +261,8 @@ func (h *Host) read(name string) (text string, exists bool, err error) {
 	return string(data), err == nil, err
 }
 
-// save replaces a file, keeping its mode and a copy if it exists. It ignores DryRun, so the caller must check that.
+// save writes a file. If the file exists, it keeps its mode, and the old content is saved in a backup. It ignores
+// DryRun, so the caller must check that.
 func (s *sequence) save(name, text string, mode fs.FileMode) error {
 	if err := s.ctx.Err(); err != nil {
 		return err
@@ -270,7 +284,7 @@ func (s *sequence) save(name, text string, mode fs.FileMode) error {
 	return files.WriteFile(name, []byte(text), mode)
 }
 
-// remove removes a file if it is there. That it cannot is a warning.
+// remove removes a file if it is there. A failure is only a warning.
 func (s *sequence) remove(name string) {
 	if _, err := s.Env.FS.Lstat(name); errors.Is(err, fs.ErrNotExist) {
 		return
@@ -326,6 +340,7 @@ func (s *sequence) failed(title string, err error) {
 	s.printStderr(fmt.Sprintf("step %d, %s, failed: %v", s.step, title, err))
 }
 
+// report shows the progress of the current step. result is "" when the step begins.
 func (s *sequence) report(name, result string) {
 	took := s.Env.Clock.Now().Sub(s.began)
 	if s.o.DryRun {
@@ -339,11 +354,11 @@ func (s *sequence) report(name, result string) {
 			Name    string  `json:"name"`
 			State   string  `json:"state"`
 			Seconds float64 `json:"seconds"`
-		}{s.step, s.of, name, cmp.Or(result, "running"), took.Seconds()})
+		}{s.step, s.stepCount, name, cmp.Or(result, "running"), took.Seconds()})
 		if err == nil {
 			s.printStderr(string(line))
 		}
 	case s.Progress == "plain" && result != "":
-		s.printStderr(fmt.Sprintf("[%2d/%d] %s ... %s (%.0fs)", s.step, s.of, name, result, took.Seconds()))
+		s.printStderr(fmt.Sprintf("[%2d/%d] %s ... %s (%.0fs)", s.step, s.stepCount, name, result, took.Seconds()))
 	}
 }

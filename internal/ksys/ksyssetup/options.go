@@ -10,30 +10,43 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 )
 
-// Options are the answers and switches of one run.
+// Options are the answers and switches of one run of phaksyssetup, which builds a PowerHA cluster for KSYS.
 type Options struct {
-	// Type is "ha", "dr" or "" to be asked.
-	Type  string
+	// Type is "ha" for a standard cluster, "dr" for a linked cluster with two sites, or "" to ask the user.
+	Type string
+	// Nodes and Disk are those of a standard cluster. The disk is PowerHA's shared repository.
 	Nodes []string
 	Disk  string
+	// Site1 and Site2 take their place in a linked cluster.
 	Site1 Site
 	Site2 Site
 	// ClusterName is "" for <first node>_cluster.
 	ClusterName string
-	Startup     string // OFAN or OHN
-	StartMode   string // "", background or foreground
-	Interval    int    // seconds
-	Stabilize   int    // seconds
-	Restarts    int
-	Heartbeat   string // "", unicast or multicast
-	Existing    string // reuse, update or abort
-	Rhosts      string // write or keep
-	Layout      string // wrapper, hardlink or copy
-	NoOnline    bool
-	Wait        time.Duration
+	// Startup says where the resource group comes online: "OFAN" on the first available node, "OHN" on its home node.
+	Startup string
+	// StartMode is how PowerHA runs the start script: "background", "foreground", or "" for its default.
+	StartMode string
+	// Interval is the time between two runs of the long-running monitor, in seconds.
+	Interval int
+	// Stabilize is how long a start may take, in seconds.
+	Stabilize int
+	// Restarts is how often PowerHA may restart KSYS on the same node.
+	Restarts int
+	// Heartbeat is "unicast", "multicast", or "" for PowerHA's default.
+	Heartbeat string
+	// Existing is what to do with a cluster that exists already: "reuse", "update" or "abort".
+	Existing string
+	// Rhosts is "write" to add the missing addresses to /etc/cluster/rhosts, or "keep".
+	Rhosts string
+	// Layout is how missing scripts are installed: as a "wrapper", a "hardlink" or a "copy" of this program.
+	Layout string
+	// Wait bounds the wait for the resource group.
+	Wait time.Duration
+
+	NoOnline    bool // Do not bring the cluster online.
 	DryRun      bool
 	Probe       bool // A dry run may query the system.
-	Resume      bool
+	Resume      bool // Continue after a failed step.
 	Rollback    bool // After a failed step, undo what this run has added.
 	PaperOutput bool // Print what IBM's original script prints.
 	Yes         bool // Ask no questions.
@@ -41,12 +54,12 @@ type Options struct {
 
 	// These describe the machine. The caller fills them in.
 	LocalNode  string
-	StateDir   string // of the scripts
-	Root       bool   // effective user 0, and not by setuid
-	HavePHA    bool   // clmgr is there
-	HaveLspv   bool
-	HaveLslpp  bool
-	HaveRemote bool // cl_rsh is there
+	StateDir   string // The scripts keep their state here.
+	Root       bool   // The effective user is 0, and not through setuid.
+	HavePHA    bool   // PowerHA's command clmgr is installed.
+	HaveLspv   bool   // lspv, which lists the disks, is installed.
+	HaveLslpp  bool   // lslpp, which lists the software, is installed.
+	HaveRemote bool   // PowerHA's remote shell cl_rsh is installed.
 }
 
 // Site is one site of a linked cluster.
@@ -56,9 +69,9 @@ type Site struct {
 	Disk  string
 }
 
-// DefaultOptions returns the options used when no flags are given. The monitor's
-// values give the restart interval that the paper prints: 1.1 x 1 x (60 + 120) =
-// 198 s; the factors are ours.
+// DefaultOptions returns the options used when no flags are given. IBM's paper on KSYS under PowerHA prints a restart
+// interval of 198 s, which is 1.1 x Restarts x (Interval + Stabilize). We chose those three values so that they give
+// the same result.
 func DefaultOptions() Options {
 	return Options{
 		Site1: Site{Name: "site1"}, Site2: Site{Name: "site2"}, Startup: "OFAN", Interval: 60,
@@ -179,7 +192,7 @@ func (o *Options) staticFaults() []string {
 	var out []string
 	if o.Type == "dr" {
 		out = slices.Concat(checkNodes(o.Site1.Nodes, 1), checkNodes(o.Site2.Nodes, 1))
-		if len(out) == 0 {
+		if len(out) == 0 { // Each site is valid, but a node may be in both, or there may be too many in all.
 			out = checkNodes(o.allNodes(), 2)
 		}
 		out = slices.Concat(out, checkDiskName(o.Site1.Disk), checkDiskName(o.Site2.Disk))
@@ -198,10 +211,10 @@ func (o *Options) staticFaults() []string {
 	if f := badCluster(o.clusterName()); f != "" {
 		out = append(out, f)
 	}
-	oneOf := func(what, v string, words ...string) {
-		if !slices.Contains(words, v) {
-			out = append(out,
-				fmt.Sprintf("%s %q: use one of %s", what, v, strings.Trim(strings.Join(words, ", "), ", ")))
+	oneOf := func(flag, value string, allowed ...string) {
+		if !slices.Contains(allowed, value) {
+			list := strings.Trim(strings.Join(allowed, ", "), ", ") // This leaves out a leading "".
+			out = append(out, fmt.Sprintf("%s %q: use one of %s", flag, value, list))
 		}
 	}
 	oneOf("--startup", o.Startup, "OFAN", "OHN")
@@ -229,8 +242,8 @@ func (o *Options) staticFaults() []string {
 	return out
 }
 
-// scripts are the four programs that PowerHA calls, in the order of the file
-// collection.
+// scripts are the four programs that PowerHA calls, in the order of the file collection, which is PowerHA's list of
+// files to copy to all nodes.
 var scripts = []string{"longrunmonksys", "startupmonksys", "startksys", "stopksys"}
 
 func scriptPath(name string) string { return path.Join(ksys.ScriptDir, name) }
@@ -238,8 +251,8 @@ func scriptPath(name string) string { return path.Join(ksys.ScriptDir, name) }
 // binary is where the package for AIX has this program; see tools/pack-aix.
 const binary = "/opt/haobox/bin/haobox"
 
-// WrapperText is the content of a wrapper: a regular file, because members of
-// a file collection are copied to the other nodes.
+// WrapperText returns a shell script that runs this program as one of the scripts. It is a regular file and not a
+// link, because the members of a file collection are copied to the other nodes.
 func WrapperText(name string) []byte {
 	return []byte("#!/bin/sh\nexec " + binary + " " + name + " \"$@\"\n")
 }

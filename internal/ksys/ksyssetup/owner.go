@@ -1,4 +1,8 @@
-// This file decides whether a cluster and its peer domain are ours to change.
+// This file decides whether a PowerHA cluster and its peer domain are ours to change. A peer domain is the group of
+// nodes in RSCT, the layer below both PowerHA and KSYS. clmgr is PowerHA's command, and phaksyssetup is ours.
+//
+// The int results are exit statuses. ExitOK means that the caller may go on. With any other, the reason has already
+// been printed.
 
 package ksyssetup
 
@@ -14,7 +18,7 @@ import (
 // notFound is the exit status of clmgr and ksysmgr for an object that does not exist.
 const notFound = 2
 
-// askClmgr runs a query for ksys.AskMembers.
+// askClmgr runs a query with the time limit for queries, in the form that ksys.AskMembers needs.
 func (s *sequence) askClmgr(argv ...string) (ksys.Output, error) {
 	ran := s.exec(queryLimit, argv...)
 	return ran.Output, ran.Err
@@ -28,7 +32,7 @@ func (s *sequence) undecided(what string, ran CommandResult, argv ...string) int
 
 // checkDomains refuses a node that is in a peer domain other than that of the
 // PowerHA cluster, such as the one of a KSYS that runs by itself. cluster is ""
-// if there is none. prefix is the command that gets to the node.
+// if there is none. prefix is the command that runs lsrpdomain on that node, and is empty for this node.
 func (s *sequence) checkDomains(node, cluster string, prefix ...string) int {
 	argv := append(slices.Clone(prefix), "lsrpdomain")
 	ran := s.exec(queryLimit, argv...)
@@ -62,14 +66,15 @@ func (s *sequence) groups() (names []string, code int) {
 	return slices.Compact(names), ExitOK
 }
 
-// groupStates returns where the groups are. A cluster that is offline has no answer.
+// groupStates returns where the groups are. It ignores a failure of clRGinfo, which has no answer while the cluster is
+// offline.
 func (s *sequence) groupStates() []ksys.GroupState {
 	return ksys.ParseGroups(s.exec(queryLimit, "clRGinfo", "-c").Stdout)
 }
 
 // checkGroups refuses a cluster that has groups other than ours. advice ends the message.
 func (s *sequence) checkGroups(cluster, advice string) int {
-	names, code := s.groups()
+	names, code := s.groups() // If that fails, there are no names, and code is returned below.
 	names = slices.DeleteFunc(names, func(name string) bool { return name == ksys.ResourceGroup })
 	if len(names) > 0 {
 		s.printStderr(fmt.Sprintf("PHA cluster %s has other resource groups (%s), so it was not changed; %s",

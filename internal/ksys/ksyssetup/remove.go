@@ -1,6 +1,7 @@
 // This file has the commands of phaksyssetup other than the setup: the removal of the cluster, the correction of its
 // type, and its verification. A "peer domain" is the group that RSCT forms of the nodes. A "host group" is a set of
-// hosts that KSYS manages. Each step returns a word for its line of progress, such as "ok" or "none".
+// hosts that KSYS manages. Each step returns a word for its line of progress, such as "ok" or "none". That word
+// is ignored after an error. The functions that return an int return an exit status, and have printed the reason.
 
 package ksyssetup
 
@@ -17,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
+// domainWait is how long the peer domain may take to come online.
 const domainWait = 120 * time.Second
 
 // removeSteps is the number of steps of the removal.
@@ -46,6 +48,7 @@ func explainBriefly(ran CommandResult) string {
 
 func (r *remover) query(argv ...string) CommandResult { return r.exec(queryLimit, argv...) }
 
+// removal runs the steps. It first refuses a node that has a peer domain or resource groups that are not ours.
 func (r *remover) removal() int {
 	name, _, code := r.findCluster()
 	r.name, r.exists = name, name != ""
@@ -92,11 +95,11 @@ func (r *remover) confirm() (code int, sure bool) {
 		return ExitInvalid, false
 	}
 	r.print("This removes the PHA cluster " + r.name + " and all KSYS host groups.\n")
-	answer, end := r.question("Enter the cluster name to continue: ")
+	answer, inputEnded := r.question("Enter the cluster name to continue: ")
 	if answer == r.name {
 		return ExitOK, true
 	}
-	if end && answer == "" {
+	if inputEnded && answer == "" {
 		r.printStderr("no answer, so nothing was changed; in a script, use --yes --cluster-name " + r.name)
 	} else {
 		r.printStderr("that is not the cluster's name; nothing was changed")
@@ -170,7 +173,7 @@ func (r *remover) deleteHostGroups() (string, error) {
 	}
 	argv := []string{"ksysmgr", "query", "host_group"}
 	q := r.query(argv...)
-	if q.Code == notFound || q.Missing {
+	if q.Code == notFound || q.Missing { // There is no host group, or KSYS is not installed.
 		return "none", nil
 	}
 	if !q.OK() {
@@ -206,7 +209,8 @@ func (r *remover) deleteFiles() (string, error) {
 	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
 		r.remove(r.o.StateDir + "/" + f)
 	}
-	if _, err := r.Env.FS.Stat(scriptPath("phaksyssetup")); err == nil { // Only the package installs this one.
+	// Only the package installs the script phaksyssetup. If that exists, all the scripts belong to the package.
+	if _, err := r.Env.FS.Stat(scriptPath("phaksyssetup")); err == nil {
 		return "ok", nil
 	}
 	for _, s := range scripts {
