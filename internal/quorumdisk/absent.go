@@ -13,6 +13,11 @@ package quorumdisk
 // Step 3 is impossible if the nodes have quorum only all together, unless they have the disk's votes: A is missing,
 // and C gets no votes from the disk without qdiskd. Config.needsAllNodes tests that condition, and guarantees are
 // kept only while it holds.
+//
+// A fence block is the part of the quorum disk that one node writes for fence_qdisk. A run identifies one life of a
+// daemon. A guarantee's Time is the timeout of the watchdog, and is 0 if there is no guarantee. Core.victims has an
+// entry for every node, failed or not, at the index of its ID; entry 0 never has a guarantee. The lists on the disk
+// have node N at the index N-1.
 
 // origin says why this node may rely on a guarantee.
 type origin int
@@ -80,6 +85,8 @@ func (c *Core) adoptGuarantees() {
 	if c.cfg.Boot != 0 && d.former.Boot == c.cfg.Boot {
 		c.adoptFrom(&d.former, retained)
 	}
+	// A member's block counts only if it was written by the daemon whose guarantee this node has, and not an older
+	// one.
 	for i := range d.blocks {
 		if b := &d.blocks[i]; c.members.Has(i+1) && b.Run == c.victims[i+1].guarantee.Run {
 			c.adoptFrom(b, borrowed)
@@ -94,6 +101,7 @@ func (c *Core) adoptFrom(list *FenceBlock, from origin) {
 	}
 	for i, run := range list.Absent {
 		b := &c.fenceDisk.blocks[i]
+		// The absent node's own block must be from the listed run, and name its watchdog's timeout.
 		confirmedOnDisk := b.Run == run && b.Watchdog != 0
 		if c.victims[i+1].guarantee.Time == 0 && confirmedOnDisk {
 			c.relyOn(i+1, Signal{Run: run, Boot: b.Boot, Time: b.Watchdog}, from)

@@ -2,9 +2,10 @@ package quorumdisk
 
 import "time"
 
-// ackState lets a fencer know each time that this node feeds its watchdog without the disk. A fencer counts the
-// watchdog's timeout from the last feeding, and it cannot see such a feeding on the disk. So this node first informs
-// its observers, the other daemons of its ring that have offered to answer:
+// ackState lets the other nodes know each time that this node feeds its watchdog without the disk. A node that fences
+// this one counts the watchdog's timeout from the last feeding, and it cannot see such a feeding on the disk. So this
+// node first informs its observers, which are the other daemons in its ring (corosync's membership) that have offered
+// to answer:
 //  1. This node proves through the ring that it may feed its watchdog (watchdog.go), and sends SignalAlive.
 //  2. Each observer notes the time as a sign of life, and answers with SignalAck.
 //  3. This node feeds the watchdog when all observers in the ring have answered.
@@ -17,11 +18,15 @@ type ackState struct {
 	// earlier are the observers of earlier rings. Their answers are still needed during the first cycle of this ring,
 	// because they may not know of the new ring yet.
 	earlier Mask
-	// acked has, by node, the Time of the last SignalAck.
+	// acked has, by node, when the latest proof began that the node has acknowledged, by this node's clock.
 	acked [MaxNodes + 1]time.Duration
 }
 
 // resetObservers follows a new membership. A member may have booted without qdiskd, so all must offer again.
+//
+// c.victims has an entry for each node that this one might have to fence. Its needsAck says that the node waits for
+// this node's answers. A member has to announce that again, too. For a node that has left, the value stays, because
+// its fencing depends on it.
 func (c *Core) resetObservers() {
 	c.acks.earlier |= c.acks.observers
 	c.acks.observers = 0
@@ -66,13 +71,17 @@ func (c *Core) feedWhenAcked(sent time.Duration) {
 	}
 }
 
-// handleAckSignal takes a signal of another node.
+// handleAckSignal takes a signal of another node, in both roles: a has this node's observers, and e is what this node
+// has seen of the sender as its observer. Run identifies one run of a daemon, so that signals from before a restart do
+// not count.
 func (c *Core) handleAckSignal(ev Heard) {
 	switch a, e := &c.acks, &c.victims[ev.From].evidence; {
 	case ev.Kind == SignalObservers && ev.Ring == c.ring:
+		// Witnesses are the observers of the sender. If this node is one, it hears of each such feeding from now on.
 		if ev.Run == e.run && ev.Witnesses.Has(c.cfg.Node) {
 			e.needsAck, e.aliveAt = true, c.now.Mono
 		}
+		// The same signal is the offer of the sender to observe this node.
 		if !a.observers.Has(ev.From) {
 			a.observers = a.observers.With(ev.From)
 			c.announceObservers()
@@ -80,7 +89,7 @@ func (c *Core) handleAckSignal(ev Heard) {
 	case ev.Kind == SignalAlive:
 		e.aliveAt = c.now.Mono
 		c.emit(Signal{Kind: SignalAck, Run: ev.Run, Time: ev.Time})
-	case ev.Kind == SignalAck && ev.Run == c.cfg.Run:
+	case ev.Kind == SignalAck && ev.Run == c.cfg.Run: // All nodes get each answer, and this one is for this daemon.
 		a.acked[ev.From] = max(a.acked[ev.From], ev.Time)
 		if c.isAcked(ev.Time) && c.proofIsTimely(ev.Time) {
 			c.feedByRing(ev.Time)

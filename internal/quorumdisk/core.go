@@ -44,9 +44,14 @@ const (
 // gets the disk's votes. To evict a silent node, the master writes an eviction notice into that node's block. TKO is
 // the number of cycles for which a node may be silent.
 //
+// A node that wants to be the master writes a "bid", which the others accept or refuse in their blocks. The master's
+// "mask" lists the nodes that may cast the disk's votes. Core.vote takes the moment of the call: newRing answers the
+// engine at once, beforeWrite can only take a vote back, and afterWrite may cast or renew it.
+//
 // The "score" is the sum of the heuristics that pass. A "pause" is a time of up to Config.MaxPause in which the
-// storage answers no call. fence_qdisk fences a node (the "victim") by its own watchdog, and relies on its "guarantee"
-// that the watchdog is armed. This file has the cycle.
+// storage answers no call, and a "lease" lets a node keep its votes meanwhile. fence_qdisk fences a node (the
+// "victim") by the victim's own watchdog, and relies on its "guarantee" that the watchdog is armed. This file has the
+// cycle.
 type Core struct {
 	cfg   Config
 	phase phase
@@ -276,7 +281,7 @@ func (c *Core) handleRead(all *Blocks) {
 		c.heartbeat()
 		return
 	}
-	c.doubtAfterSilence()
+	c.doubtAfterSilence() // It must see the silence before this read is recorded as a good one.
 	if ended := c.observeBlocks(all); ended {
 		return
 	}
@@ -326,6 +331,7 @@ func isCorrupt(err error) bool {
 
 // checkOwnBlock ends the daemon if another node has written into this node's block. It reports whether it did.
 func (c *Core) checkOwnBlock(s Status) bool {
+	// Updater is the node that has written the block, or 0 if none has.
 	if s.Updater == 0 || int(s.Updater) == c.cfg.Node {
 		c.noticeCyclesLeft = max(c.noticeCyclesLeft-1, 0)
 		return false
@@ -428,7 +434,7 @@ func (c *Core) handleWrote(ev Wrote) {
 		}
 		c.renewFenceBlock()
 	}
-	if c.phase == phaseLeaving && c.lingerCyclesLeft > 0 {
+	if c.phase == phaseLeaving && c.lingerCyclesLeft > 0 { // A former master stays until all know its successor.
 		c.lingerCyclesLeft--
 		if ev.Err == nil {
 			c.publish() // the slot is free
@@ -498,7 +504,7 @@ func (c *Core) publish() {
 		LastRead: c.now.Mono - c.io.lastGoodReadAt, LastWrite: c.now.Mono - c.io.lastGoodWriteAt,
 	}
 	if c.withdrawal.holding {
-		r.State = c.withdrawal.written.State // The others go by that.
+		r.State = c.withdrawal.written.State // The disk still shows this older state, and the others go by it.
 	}
 	for id := range c.peers {
 		p := &c.peers[id]

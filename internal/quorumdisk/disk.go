@@ -99,7 +99,9 @@ func ReadAll(d Disk, buf []byte) *Blocks {
 	}
 	buf = buf[:ReadAllSize(sector)]
 	all := &Blocks{}
+	// whole is the error of reading all blocks in one call.
 	whole := d.ReadAt(buf, Offset(1, sector))
+	// The blocks are evenly spaced, and the header is at 0. So the offset of block 1 is the distance between two.
 	step := int(Offset(1, sector))
 	for i := range all {
 		b := buf[i*step : i*step+sector]
@@ -118,10 +120,9 @@ func ReadAllSize(sector int) int {
 	return int(Offset(MaxNodes, sector)) - int(Offset(1, sector)) + sector
 }
 
-// Format makes a quorum disk: the header and the status blocks of all nodes,
-// in state None. started is called before each block is written. now is in
-// Unix seconds. The header comes first, so that a disk that was not finished
-// is found and shows what is missing.
+// Format makes a quorum disk: the header, and an empty status block for each node. started, which may be nil, is
+// called before each block is written. now is in Unix seconds. The header comes first, so that an unfinished disk is
+// still recognized, and its missing blocks can be reported.
 func Format(d Disk, h Header, now uint64, started func(node int)) error {
 	h.Version2, h.SectorSize, h.Created = true, uint32(d.SectorSize()), now
 	if err := WriteHeader(d, h, now); err != nil {

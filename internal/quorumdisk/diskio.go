@@ -4,6 +4,9 @@
 //     while it holds a "lease": its heartbeats have told the others that it would do so (pause.go).
 //   - After silenceLimit, which adds the longest pause of the storage that is tolerated, it reboots if IOTimeout is
 //     set.
+//
+// A cycle is one read of all blocks, followed by the write of this node's heartbeat. All times are those of the
+// monotonic clock (c.now.Mono).
 
 package quorumdisk
 
@@ -60,7 +63,8 @@ func (d *diskIO) recordWriteTime(t time.Duration) {
 	d.oldestWriteTime = (d.oldestWriteTime + 1) % maxWriteTimes
 }
 
-// writeStats returns the mean time of the last writes, and the time of the write before the last one.
+// writeStats returns the mean time of the last writes, and the time of the write before the last one. They are only
+// shown, as Status.AverageWrite and Status.LastWrite, and decide nothing.
 func (d *diskIO) writeStats() (mean, before Elapsed) {
 	var sum time.Duration
 	for _, t := range d.writeTimes {
@@ -72,6 +76,7 @@ func (d *diskIO) writeStats() (mean, before Elapsed) {
 	}
 	mean = elapsed(sum / time.Duration(n))
 	if n > 1 {
+		// The newest entry lies just before oldestWriteTime, which stays 0 until the ring is full.
 		before = elapsed(d.writeTimes[(d.oldestWriteTime+n-2)%n])
 	}
 	return mean, before
@@ -96,7 +101,7 @@ func (c *Core) checkDiskTimeout() {
 		c.poll(withoutVotes)
 	}
 	beyondAnyPause := c.phase == phaseRun && silent >= c.cfg.silenceLimit()
-	awaitsSuccessor := c.phase == phaseRun && c.stopping
+	awaitsSuccessor := c.phase == phaseRun && c.stopping // A master that was asked to stop waits for the next one.
 	switch {
 	case beyondAnyPause && c.cfg.IOTimeout:
 		what, d := "send a heartbeat within", c.now.Mono-c.io.lastGoodWriteAt
@@ -110,7 +115,7 @@ func (c *Core) checkDiskTimeout() {
 	case c.phase == phaseLeaving && c.now.Mono-c.cycle.startedAt >= limit:
 		c.end(exitStopped, "the last block could not be written")
 	default:
-		c.ping()
+		c.ping() // If it is due, it tests this node's quorum for the watchdog.
 		c.checkHungCall()
 		c.emit(SetTimer{c.planWakeUp()})
 	}
@@ -144,6 +149,8 @@ func (c *Core) planWakeUp() time.Duration {
 	} else if at, call := c.hangsAt(); call != 0 {
 		next = min(next, at)
 	}
+	// These are the deadlines of the writes, the reads, a vote that is held back, the next ping, the next message
+	// about a silent disk, and the lease. One that has passed was already handled, and would only make the timer spin.
 	for _, at := range []time.Duration{c.io.lastGoodWriteAt + limit, c.io.lastGoodReadAt + limit, c.ballot.holdUntil,
 		c.nextPing(), c.nextAnnouncement(), c.pause.leaseEnd} {
 		if at > now {
@@ -156,8 +163,10 @@ func (c *Core) planWakeUp() time.Duration {
 // reportHungCall tells the other nodes of each call that takes too long. The log gets it less and less often, as it
 // does other faults.
 func (c *Core) reportHungCall(call Call, d time.Duration) {
+	// For a repetition, again is a text that says how long the fault has lasted.
 	if again, due := c.faults.note(c.now.Mono, faultOfCall, "a call hangs"); due {
 		c.logf(Warning, "qdiskd: %s (system call) has hung for %d seconds%s", call, int(d/time.Second), again)
+		// The countdown is left out if some node reaches the disk over a link between sites.
 		if !c.cfg.Remote {
 			c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.silenceLimit()-d)/time.Second))
 		}

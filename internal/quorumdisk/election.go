@@ -13,6 +13,10 @@ import "time"
 // A "ring" is one membership of the cluster, and TKO is the number of heartbeats that a node may miss. A node's
 // "standing" is the part of its rank that prefers the side that had quorum last. A "lease" lets a node keep its role
 // and its votes through a pause of the storage (pause.go).
+//
+// c.own is the block that this node writes to the disk in each cycle. For another node, p.block is what that node has
+// written, and p.state is what this node has concluded from its heartbeats. The states are ordered: None, Evicted,
+// Initializing, Running, Master, Exiting. c.withdraw takes back the disk's votes that this node has cast in corosync.
 
 // election is what a node remembers of the choice of a master.
 type election struct {
@@ -84,7 +88,7 @@ func (c *Core) rebootIfUnfit() bool {
 	return true
 }
 
-// findMasters counts the masters.
+// findMasters sets election.master and election.masterCount. The index of c.peers is the node id.
 func (c *Core) findMasters() {
 	c.election.master, c.election.masterCount = 0, 0
 	for id := range c.peers {
@@ -138,6 +142,7 @@ func (c *Core) elect() {
 	c.advanceHandover()
 	c.own.MasterMask = 0
 	if c.own.State == StateMaster {
+		// These nodes may cast the disk's votes: those that are up on the disk and in the master's ring.
 		c.own.MasterMask = (c.own.Online & c.members).With(me)
 		c.logAbsentMembers()
 	}
@@ -155,12 +160,14 @@ func (c *Core) logAbsentMembers() {
 		if p.isUp() || mayBeStarting {
 			continue
 		}
+		// note limits how often the line is repeated, for each node separately.
 		if again, due := c.faults.note(c.now.Mono, faultOfAbsent+id, "absent"); due {
 			c.logf(Info, "node %d is up but not running qdiskd%s", id, again)
 		}
 	}
 }
 
+// abdicate gives up the role of the master and the disk's votes. The node may bid again after UpgradeWait cycles.
 func (c *Core) abdicate() {
 	c.own.State, c.own.MasterMask, c.election.cyclesUntilBid = StateRunning, 0, c.cfg.UpgradeWait
 	c.setMessage(MessageNone)
@@ -228,7 +235,7 @@ func (c *Core) countAcks() {
 		if !aboutThisBid || p.state < StateRunning {
 			answer = MessageNone
 		}
-		if answer == MessageNack {
+		if answer == MessageNack { // The format has this refusal, although our qdiskd never sends it.
 			c.own.Message, c.own.Argument = MessageNone, 0
 			return
 		}
@@ -243,11 +250,11 @@ func (c *Core) countAcks() {
 
 // lingerCycles is how long a former master stays after it has given up its slot. The
 // others must have read that, and know the successor, before its node leaves the ring:
-// otherwise they hold their votes back. Ours: one cycle for each, and one to spare.
+// otherwise they hold their votes back. Our choice: a cycle for each of the two, and one to spare.
 const lingerCycles = 3
 
-// awaitSuccessor runs a cycle of a master that is stopping. The wait ends when there is a new master, or no other
-// node.
+// awaitSuccessor runs a cycle of a master that is stopping. The wait ends when handoverCyclesLeft reaches 0, which
+// happens at once if there is a new master, or no other node.
 func (c *Core) awaitSuccessor() {
 	c.own.MasterMask = 0
 	others := false

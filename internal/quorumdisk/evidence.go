@@ -10,13 +10,16 @@ import (
 // watchdog must have expired, and that time counts from its last sign of life. In doubt, a sign of life is assumed,
 // which only makes the wait longer.
 //
-// A run is one life of a daemon (Config.Run). A guarantee is its promise that its watchdog is armed. A renewal is the
-// write of its fence block in each cycle.
+// Each node has two blocks on the quorum disk: a status block with its heartbeat, and a fence block. A run is one life
+// of a daemon (Config.Run). A guarantee is its promise that its watchdog is armed. A renewal is the write of its fence
+// block in each cycle. c.victims and c.peers are indexed by node ID, and c.victims has every node that this one might
+// have to fence.
 
 // evidence is what this node has seen of one run of another node's daemon. It is collected all the time, so that the
 // wait for a watchdog can begin at the last sign of life, long before anybody asks for it.
 type evidence struct {
-	// run and boot are those of the guarantee. run is 0 if there has been none.
+	// run and boot identify the daemon that has given the guarantee, and its node's boot. run is 0 without a
+	// guarantee.
 	run, boot uint64
 	// block is the last fence block of that run. onDisk is true if the last read found it.
 	block  FenceBlock
@@ -25,7 +28,7 @@ type evidence struct {
 	heartbeat uint64
 	// aliveAt is when this node last saw a sign of life, or could have missed one.
 	aliveAt time.Duration
-	// needsAck is true if the node said, in the last ring with both, that it waits for this node's SignalAck.
+	// needsAck is true if the node said, when both were last in one ring, that it waits for this node's SignalAck.
 	needsAck bool
 	// rebooted is true if a later boot has replaced the block.
 	rebooted bool
@@ -34,7 +37,8 @@ type evidence struct {
 	contested bool
 }
 
-// observe takes the node's fence block. Any difference is a sign of life: a torn or older block may hide a renewal.
+// observe processes the node's fence block as it was just read. Any difference is a sign of life, because a torn or
+// older block may hide a renewal.
 func (e *evidence) observe(now time.Duration, b *FenceBlock) {
 	found := b.Run == e.run
 	changed := found && *b != e.block
@@ -43,6 +47,7 @@ func (e *evidence) observe(now time.Duration, b *FenceBlock) {
 	}
 	e.onDisk = found
 	if found {
+		// A higher sequence number is a renewal, and contested is only about the time since the last one.
 		e.contested = e.contested && b.Sequence <= e.block.Sequence
 		e.block, e.rebooted = *b, false
 	} else if e.boot != 0 && b.FormerBoot == e.boot {
@@ -50,8 +55,9 @@ func (e *evidence) observe(now time.Duration, b *FenceBlock) {
 	}
 }
 
-// observeFenceBlocks follows a read. unbroken says that it came soon after the last one, and that the disk has kept
-// this node's block. Otherwise the disk may have come back from a snapshot, and an unchanged block means nothing.
+// observeFenceBlocks is called after each read of the fence blocks. unbroken says that the read came soon after the
+// last one, and that the disk has kept this node's block. Otherwise the disk may have come back from a snapshot, and
+// an unchanged block means nothing.
 func (c *Core) observeFenceBlocks(unbroken bool) {
 	for id := range c.victims {
 		e := &c.victims[id].evidence
@@ -65,9 +71,11 @@ func (c *Core) observeFenceBlocks(unbroken bool) {
 	}
 }
 
-// observeHeartbeats follows a read of the status blocks. A heartbeat may come from a boot that cannot write its fence
-// block. A lease for paused storage feeds the watchdog without any write.
+// observeHeartbeats is called after each read of the status blocks, and looks for two more signs of life. One is a
+// heartbeat, which may come from a boot that cannot write its fence block. The other is a lease, with which a node
+// feeds its watchdog without any write while the storage pauses.
 func (c *Core) observeHeartbeats() {
+	// masters are the nodes that claim to be the master, and whose heartbeat is current.
 	var masters Mask
 	for id := range c.peers {
 		if p := &c.peers[id]; p.block.State == StateMaster && p.misses == 0 {
@@ -81,6 +89,7 @@ func (c *Core) observeHeartbeats() {
 			e.aliveAt = c.now.Mono
 		}
 		e.heartbeat = p.lastHeartbeat
+		// The disk gives its votes to the master's ring. c.members is the ring of this node.
 		masterElsewhere := masters&^c.members != 0
 		newBootIsMaster := e.rebooted && masters.Has(id)
 		if masterElsewhere || newBootIsMaster {
@@ -89,8 +98,8 @@ func (c *Core) observeHeartbeats() {
 	}
 }
 
-// needsAllNodes reports whether the nodes reach a quorum of so many votes only all together, unless they have the
-// disk. That is so with the disk's default votes. A ring without this node then has no quorum of nodes.
+// needsAllNodes reports whether, without the disk's votes, it takes all nodes to reach quorum votes. That is so if the
+// disk has its default votes. A ring that lacks this node can then have quorum only with the disk.
 func (c Config) needsAllNodes(quorum int) bool {
 	return c.NodeVotes[c.Node] > 0 && config.QuorumNeedsAll(c.NodeVotes[:], min(quorum, c.Quorum))
 }

@@ -26,6 +26,9 @@ import (
 //
 // A "ring" is one membership of the cluster, and the "engine" is corosync. A "run" identifies one process of qdiskd,
 // and a "boot" one boot of its machine. Guarantees and notices name a run, so they never apply to a later process.
+//
+// Node IDs begin at 1, so the block and the notice of a node have the index id-1. Times such as startedAt are readings
+// of a monotonic clock. fenceDisk.verified says that a read has confirmed what this node has written into its block.
 
 // The reasons why a node cannot be fenced.
 var (
@@ -48,9 +51,10 @@ var (
 
 // victim is another node, as one that this node may have to fence.
 type victim struct {
-	// guarantee is what this node may rely on. Its Time is 0 if there is nothing.
+	// guarantee is what this node may rely on. Its Time is the timeout of the watchdog, or 0 if there is no guarantee.
 	guarantee Signal
-	origin    origin
+	// origin is "heard" if the victim gave the guarantee to this daemon, and nobody has joined in its absence since.
+	origin origin
 	// evidence is about the run of the last guarantee, which is also that of the job.
 	evidence evidence
 	// job is nil unless the node is being fenced.
@@ -63,9 +67,11 @@ type fenceJob struct {
 	startedAt time.Duration
 	// noticed is true once this node has seen that it has quorum, and has decided on the notice.
 	noticed bool
-	// boundAt is when the last read began that found both the notice and the victim's guarantee, or 0.
+	// boundAt is when the last read began that found both the notice and the victim's guarantee, or 0. From then on,
+	// the guarantee binds the victim.
 	boundAt time.Duration
-	// needsAllNodes is Config.needsAllNodes for the quorum that the engine has last reported.
+	// needsAllNodes says that the nodes reach quorum only all together, unless they have the votes of the disk. It is
+	// based on the quorum that the engine has last reported.
 	needsAllNodes bool
 }
 
@@ -107,7 +113,7 @@ func (c *Core) checkFencer(id int) error {
 }
 
 // CheckFence returns nil if a node is a member that could be fenced now. For this node itself, it says whether the
-// others could fence it.
+// others could fence it. An error wraps ErrNotReady if waiting may resolve it.
 func (c *Core) CheckFence(id int) error {
 	if err := c.checkFencer(id); err != nil {
 		return err
@@ -156,11 +162,11 @@ func (c *Core) beginFencing(id int) {
 		c.emit(Fenced{id, errors.New("a node does not fence itself")})
 	case v.guarantee.Time == 0:
 		c.emit(Fenced{id, errNoGuarantee})
-	case c.mustSpare(id):
+	case c.mustSpare(id): // The victim is alive beyond a split, and clients may reach it better than this node.
 		c.emit(Fenced{id, errCutOff})
 	default:
 		v.job = &fenceJob{guarantee: v.guarantee, startedAt: c.now.Mono}
-		c.nextProbeAt = 0
+		c.nextProbeAt = 0 // The probe of step 2 is due at once.
 	}
 }
 
@@ -184,8 +190,9 @@ func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
 	e := &c.victims[id].evidence
 	// During a lease, which covers a pause of the storage, the victim can feed its watchdog without the disk.
 	since := max(e.aliveAt, c.peers[id].leasedUntil)
-	// With needsAck and needsAllNodes, this node hears of each feeding by a proof of quorum. Otherwise the victim may
-	// have fed its watchdog unnoticed until the present ring began.
+	// needsAck says that the victim waits for this node's answer before it feeds its watchdog by a proof of quorum.
+	// With that and needsAllNodes, this node hears of each such feeding. Otherwise the victim may have fed its
+	// watchdog unnoticed until the present ring began.
 	if !e.needsAck || !j.needsAllNodes {
 		since = max(since, c.ringAt)
 	}
@@ -222,7 +229,8 @@ func (c *Core) missingProof(id int, j *fenceJob) error {
 	return nil
 }
 
-// advanceFencing runs after each step.
+// advanceFencing runs after each event. It advances the jobs, the I/O of the fence blocks, and this node's own
+// guarantee.
 func (c *Core) advanceFencing() {
 	if !c.cfg.Fencing || c.phase == phaseEnd {
 		return
@@ -243,7 +251,7 @@ func (c *Core) checkVictimBlock(id int, j *fenceJob) error {
 	if !j.noticed || !d.verified {
 		return nil
 	}
-	if d.readAt < j.startedAt {
+	if d.readAt < j.startedAt { // The last read is older than the request.
 		return nil
 	}
 	switch b := &d.blocks[id-1]; {
@@ -262,6 +270,8 @@ func (c *Core) checkVictimBlock(id int, j *fenceJob) error {
 	return nil
 }
 
+// advanceJob ends a job whose victim has rebooted, has released its guarantee or has taken too long. Otherwise it
+// sends a probe if the job waits for one of its two checks of the quorum.
 func (c *Core) advanceJob(id int, j *fenceJob) {
 	if j.noticed && c.hasRebooted(id, j) {
 		c.endFencing(id, nil)
@@ -294,7 +304,8 @@ func (c *Core) handleQuorumReply(ev QuorumReply) {
 			continue // The reply is older than the job, or about another ring.
 		}
 		j.needsAllNodes = c.cfg.needsAllNodes(ev.Needed)
-		// A guarantee that has outlasted a join counts only if the victim cannot have had quorum since: see absent.go.
+		// A guarantee that this daemon has not heard itself, or that has outlasted a join, may have been released
+		// unnoticed. It counts only if the victim cannot have had quorum since.
 		mayBeOutdated := c.victims[id].origin != heard && !j.needsAllNodes
 		switch {
 		case !ev.Quorate:

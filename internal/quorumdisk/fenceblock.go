@@ -9,7 +9,11 @@ import (
 
 // A cluster with fence_qdisk has one fence block for each node, behind the blocks of the original qdiskd. A node uses
 // it to show that it is alive with an armed watchdog, and to tell other nodes to reboot (fence.go). A fence block has
-// the same envelope as the other blocks (format.go).
+// the same envelope as the other blocks (format.go), which seal writes and open checks.
+//
+// A "run" is a number that identifies one qdiskd process, and a "boot" one that identifies one boot of a machine. A
+// "notice" tells a run to reboot its node. A "guarantee" is a node's promise that its watchdog is armed, without which
+// it cannot be fenced through the disk. A "ring" is one membership of corosync.
 //
 // All integers of the payload are big-endian.
 //
@@ -33,7 +37,7 @@ const (
 // FenceBlock is what a node says on the disk for fence_qdisk. Only that node writes it, so no heartbeat and no other
 // node can overwrite a notice.
 type FenceBlock struct {
-	// Run is the Config.Run of the daemon that wrote the block. It is 0 if the block is blank or torn.
+	// Run identifies the daemon that wrote the block. It is 0 if the block is blank or half written.
 	Run uint64
 	// Sequence differs in each write of that daemon.
 	Sequence uint64
@@ -41,18 +45,20 @@ type FenceBlock struct {
 	Released bool
 	// Notices has at index N-1 the run of node N that must go down, or 0.
 	Notices [MaxNodes]uint64
-	// Boot is the daemon's Config.Boot. FormerBoot is a boot that had ended before that one, or 0.
+	// Boot is the boot in which the daemon runs, or 0 if that is unknown. FormerBoot is a boot that had ended before
+	// that one, or 0. It shows the other nodes that this one has rebooted.
 	Boot, FormerBoot uint64
-	// Watchdog is the daemon's Config.Watchdog. It is 0 if the daemon does not renew its block in each cycle.
+	// Watchdog is the timeout of the daemon's watchdog. It is 0 if the daemon does not renew its block in each cycle.
 	Watchdog time.Duration
-	// KeptOpen is the daemon's Config.WatchdogKeptOpen.
+	// KeptOpen says that the watchdog device stays open when the daemon ends, so that Linux does not feed it then.
 	KeptOpen bool
 	// Absent has at index N-1 the run of node N, if that node is not in Ring and the daemon has its guarantee.
 	Absent [MaxNodes]uint64
 	Ring   cluster.RingID
 }
 
-// bootBefore returns the FormerBoot for a daemon of that boot that replaces the block.
+// bootBefore returns the FormerBoot for a new daemon that replaces the block f during the given boot. If that boot is
+// unknown (0) or is that of f, no further boot is known to have ended.
 func (f FenceBlock) bootBefore(boot uint64) uint64 {
 	if boot == 0 || boot == f.Boot {
 		return f.FormerBoot
@@ -63,6 +69,8 @@ func (f FenceBlock) bootBefore(boot uint64) uint64 {
 // FenceBlocks are the fence blocks of all nodes; node N is at index N-1.
 type FenceBlocks [MaxNodes]FenceBlock
 
+// fenceOffset returns where the fence block of a node starts, in bytes. That of node 1 is in endSlot, the first slot
+// behind the other blocks.
 func fenceOffset(node, sector int) int64 { return Offset(endSlot+node-1, sector) }
 
 // MinFenceSize is the least size in bytes of a disk that has fence blocks.
@@ -112,7 +120,8 @@ func ReadFenceBlocks(d Disk, buf []byte) (*FenceBlocks, error) {
 	return all, nil
 }
 
-// decodeFenceBlock returns the zero block for anything else: mkqdisk does not clear that part of the disk.
+// decodeFenceBlock returns the zero block if b is not a valid fence block. That is not an error, because mkqdisk does
+// not clear this part of the disk.
 func decodeFenceBlock(b []byte) (f FenceBlock) {
 	p, err := open(b, fenceSize)
 	if err != nil || binary.BigEndian.Uint32(p) != fenceMagic {

@@ -10,7 +10,9 @@ import (
 // may be disarmed. A heartbeat may feed the watchdog only after this node has written its block, read it back, and
 // found no notice for itself. So a node that can no longer see a notice cannot keep running on heartbeats.
 //
-// A "run" identifies one process of qdiskd. A notice is the run that must go down.
+// A "run" identifies one process of qdiskd. A notice is the run that must go down. A "guarantee" is a node's promise
+// that its watchdog is armed. A "call" is one read or write of the blocks: the core emits it, and gets its result
+// later as an event.
 
 // fenceDisk is this node's use of the fence blocks. One call is under way at most.
 //
@@ -22,7 +24,7 @@ type fenceDisk struct {
 	// writing is the block of the last write, which began at writingAt.
 	writing   FenceBlock
 	writingAt time.Duration
-	// former is the block that this daemon found in its place.
+	// former is the block that this node's previous daemon has left on the disk.
 	former FenceBlock
 	// busy is true while a call is under way. The last read began at calledAt.
 	busy     bool
@@ -51,13 +53,15 @@ type fenceDisk struct {
 // scheduleWrite notes that want differs from what is on the disk, and has it written as soon as possible.
 func (d *fenceDisk) scheduleWrite() { d.written, d.verified, d.writeDue = false, false, true }
 
-// readFenceBlocks begins a read as soon as the disk has answered the last call.
+// readFenceBlocks begins a read as soon as the disk has answered the last call. Without fence_qdisk (cfg.Fencing), no
+// block is read.
 func (c *Core) readFenceBlocks() {
 	c.fenceDisk.readDue = c.cfg.Fencing
 	c.callFenceDisk()
 }
 
-// renewFenceBlock follows a heartbeat. A node that cannot read its notice does not renew its block.
+// renewFenceBlock is called after a heartbeat, and makes the next renewal due. It does so only if the last one has
+// been read back, so a node that could not see a notice stops renewing its block.
 func (c *Core) renewFenceBlock() {
 	d := &c.fenceDisk
 	readBack := d.verified && d.renewed == d.want.Sequence
@@ -67,7 +71,7 @@ func (c *Core) renewFenceBlock() {
 	}
 }
 
-// callFenceDisk begins the call that is due.
+// callFenceDisk begins the call that is due, unless one is under way. A write goes before a read.
 func (c *Core) callFenceDisk() {
 	switch d := &c.fenceDisk; {
 	case d.busy:
@@ -85,6 +89,7 @@ func (c *Core) callFenceDisk() {
 	}
 }
 
+// handleFenceWrote takes the result of a write. After a failure, the next read has the block written again.
 func (c *Core) handleFenceWrote(ev FenceWrote) {
 	d := &c.fenceDisk
 	d.busy = false
@@ -119,7 +124,8 @@ func (c *Core) handleFenceRead(ev FenceRead) {
 	if d.blocks == nil {
 		d.former, d.want.FormerBoot = own, own.bootBefore(c.cfg.Boot)
 	}
-	// The disk returns exactly what this daemon has last written, so that write counts as read back.
+	// The disk returns exactly what this daemon has last written, so that write counts as read back. Run is 0 in a
+	// blank or torn block, which would otherwise equal d.writing before the first write.
 	intact := own.Run != 0 && own == d.writing
 	if intact {
 		d.renewed, d.renewedAt = own.Sequence, d.writingAt

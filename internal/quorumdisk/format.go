@@ -1,7 +1,7 @@
 // Package quorumdisk is the quorum disk of the cluster suite: its format on
 // disk, byte for byte that of mkqdisk and qdiskd of releases 3.0.12 to 3.2, and
 // the core that decides who is master, who is evicted and whose votes count
-// (qdisk(5), qdiskd(8), mkqdisk(8)).
+// (qdisk(5), qdiskd(8), mkqdisk(8)). Those releases are called the original.
 //
 // A disk has one header and sixteen status blocks, one per node id. Every block
 // is one logical sector: an envelope in little-endian order, then a payload
@@ -25,15 +25,16 @@ import (
 const (
 	// MaxNodes is how many slots a disk has; node ids are 1 to MaxNodes.
 	MaxNodes = 16
-	// MaxLabel is the most characters of a label. mkqdisk(8) says 127, but the
-	// field has room for these and a NUL.
+	// MaxLabel is the most characters of a label. The original's manual says 127,
+	// but the field has only labelSize bytes, and ends with a NUL.
 	MaxLabel = 118
 
-	// slotSize is the distance of two blocks with sectors up to that size.
+	// slotSize is the distance between two blocks, unless a sector is larger.
 	slotSize = 4096
-	// endSlot is the first slot that a device need not have.
+	// endSlot is the first slot that a device need not have. Slot 0 has the header, 1 to 16 the status blocks, and 17
+	// the mark block. The blocks of fence_qdisk follow from endSlot on.
 	endSlot = 18
-	// maxSector is the largest sector that is accepted, ours: no disk has more.
+	// maxSector is the largest sector that is accepted. Our choice: no disk has a larger one.
 	maxSector = 65536
 )
 
@@ -99,8 +100,15 @@ const (
 //	64     8    nodes that this one sees: bit id-1
 //	72     8    nodes of the master's part of the cluster
 //
-// The payload has no room for the Rank, so that is in the view of the envelope:
-// standing (1), nodes of the site (1), weight of the site (2), weight (2). The Reach (1) and 0 (1) follow.
+// The payload has no room for Rank and Reach, so they are in the envelope's field "view". These offsets are from the
+// start of the block, and the integers are little-endian:
+//
+//	16     1    Rank.Standing
+//	17     1    Rank.SiteNodes
+//	18     2    Rank.SiteWeight
+//	20     2    Rank.Weight
+//	22     1    Reach
+//	23     1    0
 const (
 	statusMagic    = 0x47BACEF8
 	statusMagicOld = 0xF1840DCE
@@ -156,10 +164,10 @@ const (
 	StateInitializing State = 2
 	StateRunning      State = 5
 	StateMaster       State = 6
-	StateExiting      State = 7 // a master that waits for the next one; 3.2 only
+	StateExiting      State = 7 // a master that is stopping, and waits for the next one; new in release 3.2
 )
 
-// String is the state as mkqdisk prints it.
+// String is the state as mkqdisk prints it. That has no name for StateExiting.
 func (s State) String() string {
 	switch s {
 	case StateNone:
@@ -285,9 +293,10 @@ type Status struct {
 	MasterMask Mask
 	// Lease is zero unless the node needs the disk's votes during a pause of the storage. An eviction notice keeps it.
 	Lease Lease
-	// Rank is zero unless the node has written the block itself.
+	// Rank is the node's claim to be the master. It is zero unless the node has written the block itself.
 	Rank Rank
-	// Reach is ReachUnknown unless the node has written the block itself, with a release after 0.3.0.
+	// Reach says whether clients can reach the node. It is ReachUnknown unless the node has written the block itself,
+	// with a release after 0.3.0.
 	Reach Reach
 }
 
@@ -414,7 +423,7 @@ func open(b []byte, payload int) ([]byte, error) {
 	}
 	length := uint64(binary.LittleEndian.Uint32(b[12:]))
 	data := b[envelopeSize:]
-	// Like the original, a length beyond the block is not checked but cut.
+	// If the length points beyond the block, the payload is accepted without a check of its CRC, as the original does.
 	if length <= uint64(len(data)) {
 		data = data[:length]
 		want := binary.LittleEndian.Uint32(b[8:])
@@ -450,7 +459,7 @@ func DecodeHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// text returns what stands before the first NUL.
+// text returns the bytes before the first NUL.
 func text(b []byte) string {
 	if i := bytes.IndexByte(b, 0); i >= 0 {
 		b = b[:i]

@@ -17,6 +17,9 @@ import (
 //   - It reboots when it reads such a notice.
 //   - It disarms the watchdog only after it has released (taken back) the guarantee. Either all witnesses have
 //     confirmed the release, or the release is on the disk, where every later fencer will read it.
+//
+// The ring is corosync's membership, which delivers the signals below. A run is one start of qdiskd on a node. Core is
+// qdiskd's state machine. It does no input or output itself, but emits actions that the daemon carries out.
 
 // SignalKind says what a Signal means.
 type SignalKind uint8
@@ -40,7 +43,7 @@ const (
 const (
 	// SignalObservers has in Witnesses the nodes whose SignalAck the sender waits for in Ring.
 	SignalObservers SignalKind = iota + 16
-	// SignalAlive says that the sender wants to feed its watchdog, by a proof that began at Time.
+	// SignalAlive says that the sender wants to feed its watchdog, because of a proof of quorum that began at Time.
 	SignalAlive
 	// SignalAck repeats the Run and the Time of a SignalAlive.
 	SignalAck
@@ -49,7 +52,8 @@ const (
 // Signal is a message of fence_qdisk between the daemons. As an action it is sent to all, this node included.
 type Signal struct {
 	Kind SignalKind
-	// Run and Boot are those of the sender's Config.
+	// Run identifies the sender's run, and Boot the boot of its machine. In a reply, Run is that of the node that gets
+	// the reply.
 	Run, Boot uint64
 	// Time is, in a guarantee, the timeout of the watchdog. It is 0 if the sender guarantees nothing.
 	Time time.Duration
@@ -97,7 +101,9 @@ type guaranteeState struct {
 	releaseBy time.Duration
 }
 
-// heartbeatFeeds reports whether a heartbeat that has reached the disk may feed the watchdog.
+// heartbeatFeeds reports whether a heartbeat that has reached the disk may feed the watchdog. This is the first
+// rule: the last renewal of the fence block that was read back without a notice must be recent enough. blocks is nil
+// until the fence blocks have been read once.
 func (c *Core) heartbeatFeeds() bool {
 	if !c.cfg.Fencing {
 		return true
@@ -130,9 +136,10 @@ func (c *Core) announceWatchdog(kind SignalKind) {
 func (c *Core) advanceGuarantee() {
 	p, d := &c.guarantee, &c.fenceDisk
 	// Not before the node takes part: a daemon that cannot start must not reset its node again and again.
+	// d.verified says that a read has found this node's fence block on the disk, with its latest notices and release.
 	takesPart := c.phase == phaseRun && d.verified
 	undecided := !p.given && !p.releasing
-	mayGive := undecided && c.cfg.HardWatchdog
+	mayGive := undecided && c.cfg.HardWatchdog // Only that kind resets a node whose kernel hangs.
 	if mayGive && takesPart {
 		p.given = true
 		c.announceWatchdog(SignalGuarantee)
@@ -159,13 +166,14 @@ func (c *Core) release() {
 	if p.releasing {
 		return
 	}
-	c.listAbsent(&c.fenceDisk.want) // This saves the guarantees of absent nodes for the next daemon.
+	// want is the fence block that this node writes next. It saves the guarantees of absent nodes for the next daemon.
+	c.listAbsent(&c.fenceDisk.want)
 	// The extra nanosecond keeps releaseBy from being 0, which means that the daemon does not wait.
 	p.releasing, p.releaseBy = true, c.now.Mono+c.cfg.Watchdog+1
 	c.fenceDisk.want.Released = true
 	c.fenceDisk.scheduleWrite()
 	c.announceWatchdog(SignalRelease)
-	for id := range c.victims {
+	for id := range c.victims { // It has an entry for each node id, whether or not that node is being fenced.
 		c.endFencing(id, errStopping)
 	}
 }

@@ -11,9 +11,12 @@ import "time"
 //   - A daemon that has heard that call does not stop before the new master is known.
 //
 // Only a master that clients cannot reach steps down without these conditions: see reach.go.
+//
+// A cycle is one round of reading the disk and writing this node's heartbeat. c.members are the nodes in corosync's
+// ring, and c.candidates() are those that are running on the disk. Times are those of the monotonic clock.
 
-// handoverAfter is for how many cycles another node must outrank the master. Our choice: a weight takes up to three to
-// reach the ranks of its whole site.
+// handoverAfter is for how many cycles another node must outrank the master. Our choice: when services move,
+// the ranks of all nodes of a site take up to three cycles to follow.
 const handoverAfter = 4
 
 // handover is what a node remembers of a planned change of the master.
@@ -31,7 +34,7 @@ type handover struct {
 // Successor returns the member to which the master's role is about to move, or 0.
 func (c *Core) Successor() int {
 	fit, master := c.candidates()&c.members, c.election.master
-	if fit != c.members || c.needsDisk() {
+	if fit != c.members || c.needsDisk() { // The first of the conditions above does not hold.
 		return 0
 	}
 	best := c.best(fit)
@@ -99,9 +102,11 @@ func (c *Core) membersArePunctual() bool {
 }
 
 // expectHandover notes that the master may change during the next few cycles, so that a stop of this daemon waits.
+// lingerCycles is how long all nodes take to learn of a new master.
 func (c *Core) expectHandover() { c.handover.busyUntil = c.now.Mono + (lingerCycles+1)*c.cfg.Interval }
 
-// handoverCycles limits the wait of a daemon that is stopping for a new master.
+// handoverCycles returns for how many cycles a daemon that is stopping waits for a new master. An election takes
+// UpgradeWait cycles until a node may bid, and MasterWait for the bid. TKO is how many cycles a node may be silent.
 func (c Config) handoverCycles() int { return 2*c.TKO + c.UpgradeWait + c.MasterWait }
 
 // postponeStop puts a stop off while a handover may be under way, and reports whether it has done so. The first call

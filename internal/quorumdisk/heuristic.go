@@ -9,22 +9,22 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// Heuristic is a program or built-in check that contributes to the score
-// (qdisk(5)).
+// Heuristic is a program or built-in check that tests whether this node is fit to run, such as a ping of the router.
+// While it is up, it adds its Score to the score of the node (qdisk(5)).
 type Heuristic struct {
 	Program  string
 	Score    int
 	Interval time.Duration
-	// TKO is how many misses in a row make a heuristic fail that was up.
+	// TKO is how many failed runs in a row take a heuristic down.
 	TKO int
 }
 
 // ErrUnclear means that a heuristic could not be run, or not with the rights that it may need.
 var ErrUnclear = errors.New("cannot tell")
 
-// Heuristics decides when heuristics run and what they are worth. A run that
-// takes longer than Limit counts as failed at once, and once more when it ends.
-// Not safe for concurrent use.
+// Heuristics decides when heuristics run and what they are worth. It runs nothing itself, but returns actions for its
+// caller to carry out. A run that takes longer than its limit takes the heuristic down at once, whatever its result
+// turns out to be. It is not safe for concurrent use.
 type Heuristics struct {
 	// Limit is the longest run.
 	Limit time.Duration
@@ -59,8 +59,8 @@ type ScoreOf struct{ Score, Max int }
 // HeuristicAction is one of RunHeuristic, EndHeuristic, Log and ScoreOf.
 type HeuristicAction interface{ heuristicAction() }
 
-// RunHeuristic starts a heuristic, EndHeuristic kills its run. Either way
-// Ended is to be called once per run.
+// RunHeuristic asks the caller to start a heuristic, and EndHeuristic to kill its run. The caller must call Ended or
+// Unknown once for each run, even for one that it has killed.
 type (
 	RunHeuristic struct{ Index int }
 	EndHeuristic struct{ Index int }
@@ -105,7 +105,8 @@ func (h *Heuristics) Dump() []api.Heuristic {
 	return out
 }
 
-// Tick is called every second, with a clock that only grows.
+// Tick starts the heuristics that are due, and ends the runs that take too long. Call it every second, with the time
+// of a monotonic clock.
 func (h *Heuristics) Tick(now time.Duration) []HeuristicAction {
 	var out []HeuristicAction
 	for i := range h.all {
@@ -115,7 +116,7 @@ func (h *Heuristics) Tick(now time.Duration) []HeuristicAction {
 		case onTimeSoFar && now-x.startedAt > h.LimitOf(i):
 			level := Notice
 			if x.lastRunHung {
-				level = Debug // nothing new
+				level = Debug // The log has already said that it hangs.
 			}
 			x.overdue, x.lastRunHung, x.up, x.misses = true, true, false, x.TKO
 			out = append(out,
@@ -161,8 +162,8 @@ func (h *Heuristics) Ended(i int, ok bool, why string) []HeuristicAction {
 }
 
 // Unknown is called in the place of Ended when a run says nothing: the program could
-// not be started, or not as it should. The heuristic stays what it was, and is soon
-// tried again.
+// not be started, or not as it should. The heuristic stays up or down as it was, and the next Tick runs it again. A
+// run that was overdue still counts as failed.
 func (h *Heuristics) Unknown(i int, why string) []HeuristicAction {
 	x := &h.all[i]
 	if !x.running || x.overdue {

@@ -14,6 +14,10 @@ import (
 //     into its normal heartbeats: "I may keep the votes for this long without another heartbeat". The lease ends with
 //     the membership. Nodes outside of that membership read it, and cast no votes until it has run out. Otherwise two
 //     sides of a split could both count the disk's votes.
+//
+// The ring is corosync's membership. The master evicts a node that has written no heartbeat for evictionTimeout, by
+// writing a notice into its block. A node renews its vote in each cycle, but normally only within renewWindow of its
+// last good cycle. All times are on the monotonic clock c.now.Mono.
 
 // pauseState is what a node remembers for a pause.
 type pauseState struct {
@@ -33,7 +37,7 @@ func (c Config) leaseTime() time.Duration { return c.silenceLimit() + c.eviction
 
 // nextAnnouncement returns when the others must next hear that the disk is silent, or 0 if they never need to.
 func (c *Core) nextAnnouncement() time.Duration {
-	good := min(c.io.lastGoodReadAt, c.io.lastGoodWriteAt)
+	good := min(c.io.lastGoodReadAt, c.io.lastGoodWriteAt) // The disk counts as silent if either direction is.
 	if c.cfg.MaxPause == 0 || c.now.Mono >= good+c.cfg.silenceLimit() {
 		return 0
 	}
@@ -43,7 +47,8 @@ func (c *Core) nextAnnouncement() time.Duration {
 // outlastPause runs after each step. While the disk is silent, it tells the others and renews a leased vote.
 func (c *Core) outlastPause() {
 	if c.io.silentFor(c.now.Mono) >= c.cfg.evictionTimeout() {
-		// A master may be writing an eviction notice, which could hide the heartbeat with a new lease.
+		// After so long a silence, the master may be writing an eviction notice. That could overwrite a heartbeat with
+		// a new lease before the others have read it, so no lease is taken for a while.
 		c.pause.steadyAt = c.now.Mono + 2*c.cfg.evictionTimeout()
 	}
 	at := c.nextAnnouncement()
@@ -57,7 +62,7 @@ func (c *Core) outlastPause() {
 	}
 	c.emit(Announce{call})
 	if c.leaseHolds() {
-		c.poll(withVotes)
+		c.poll(withVotes) // This tells corosync that the disk still votes for this node.
 	}
 }
 
@@ -72,8 +77,8 @@ func (c *Core) needsDisk() bool {
 	return votes < c.cfg.Quorum
 }
 
-// offerLease puts the lease that this node wants into its next heartbeat. Only what is on the disk counts, so a
-// change ends the present one.
+// offerLease puts the lease that this node wants into its next heartbeat. A lease counts only once it is on the
+// disk, so a different offer ends the present lease until takeLease starts the new one.
 func (c *Core) offerLease() {
 	var lease Lease
 	mayLease := c.cfg.MaxPause > 0 && c.ballot.cast
@@ -91,16 +96,18 @@ func (c *Core) takeLease() {
 	if c.own.Lease.Members != c.members {
 		return // That heartbeat has offered no lease, or one for an earlier membership.
 	}
+	// heartbeatFeeds is false if fence_qdisk is in use, and this node has not lately checked that it is not being
+	// fenced.
 	if c.now.Mono >= c.pause.steadyAt && c.heartbeatFeeds() {
 		c.pause.leaseEnd = min(c.io.lastGoodReadAt, c.io.lastGoodWriteAt) + c.own.Lease.duration()
 	}
 }
 
 // leaseHolds reports whether this node may renew its vote without the disk. A daemon that has not voted for a while
-// may not: it may have been paused itself, and may not know yet that its membership has ended. The only effect
-// of a call is the log line of leasedElsewhere.
+// may not: it may have been paused itself, and may not know yet that its membership has ended. It changes nothing, but
+// leasedElsewhere may write to the log.
 func (c *Core) leaseHolds() bool {
-	cast, _ := c.entitled()
+	cast, _ := c.entitled() // The second result is about keeping a vote without renewing it.
 	if !cast || c.now.Mono >= c.pause.leaseEnd {
 		return false
 	}
@@ -113,7 +120,7 @@ func (c Config) leaseMargin() time.Duration {
 	return 2*c.evictionTimeout() + c.renewWindow() + c.VoteTimeout
 }
 
-// assumeLeases is for the start. Until its block has been read, each node may have a lease.
+// assumeLeases runs when the daemon starts. Each other node is assumed to have a lease until its block has been read.
 func (c *Core) assumeLeases() {
 	if c.cfg.MaxPause <= 0 {
 		return
@@ -161,6 +168,7 @@ func (c *Core) leasedElsewhere() bool {
 }
 
 // masterIsPaused reports whether the master is another node that has reported a silent disk since its last heartbeat.
+// Without a master, the index is 0, which is an entry that belongs to no node.
 func (c *Core) masterIsPaused() bool { return c.peers[c.election.master].paused }
 
 // readsDisk reports whether a heuristic may have to wait for a disk. Three of the built-in ones never do.

@@ -13,7 +13,12 @@ import (
 //     again.
 //   - A silent node is spared, which means not evicted, while its silence may have another cause (rollcall.go).
 //
-// The states are ordered: StateNone and StateEvicted are below StateInitializing, and all others are above it.
+// The states are ordered: None, Evicted, Initializing, Running, Master, Exiting. So a state of at least
+// StateInitializing means that the node takes part.
+//
+// A ring is one membership of the cluster. A node that wants to be the master writes a bid, which the others accept.
+// Its rank says how good a master it would be, and the standing in that rank whether its side had quorum last. A lease
+// lets a node keep the disk's votes while the storage pauses (pause.go).
 
 // peer is what is known of another node.
 type peer struct {
@@ -48,10 +53,10 @@ type peer struct {
 	// standing is that of the last heartbeat with which it took part. standingAge counts the reads since.
 	standing    Standing
 	standingAge int
-	// heartbeatsOwed is how many new heartbeats it must write before this node renews a vote with it as the master:
-	// see doubtAfterSilence.
+	// heartbeatsOwed is how many new heartbeats it must write before this node renews a vote with it as the master.
+	// They prove that its block is not an old one, after this node was without the disk or the disk was rolled back.
 	heartbeatsOwed int
-	// leasedUntil is until when a lease may give it votes in a membership without this node.
+	// leasedUntil is the end of the time in which its lease may give it votes in a ring without this node.
 	leasedUntil time.Duration
 }
 
@@ -80,7 +85,7 @@ func (p *peer) isEvictedIncarnation() bool {
 }
 
 // countsInElection reports whether the node must accept a bid: it is up, or it was heard lately without being up yet.
-// The original ignored the latter, and two nodes could elect themselves at once.
+// Without the latter, two nodes that start together could both elect themselves.
 func (p *peer) countsInElection(tko int) bool {
 	if p.isUp() {
 		return true
@@ -102,14 +107,15 @@ func (p *peer) miss() bool {
 	return p.misses > 1 && p.state != StateNone
 }
 
-// observe takes the node's block, and reports whether it has a new heartbeat or needs none.
+// observe takes the block b of the node id. It returns false only if the node owes a heartbeat and has written none,
+// which the caller counts as a miss.
 func (p *peer) observe(now time.Duration, id int, b Status) bool {
 	// A snapshot of the disk can bring back the block of a former master, whose successor is in another ring.
 	// The heartbeat has then gone backwards, and the node must write a new one before this node votes with it.
 	revived := b.State == StateMaster && p.block.State != StateMaster && b.Timestamp < p.lastHeartbeat
 	p.block = b
 	switch {
-	case !p.everRead:
+	case !p.everRead: // There is nothing to compare the first block with.
 		p.everRead, p.lastHeartbeat, p.lastActiveAt = true, b.Timestamp, now
 		if b.State >= StateInitializing {
 			p.heartbeats++
@@ -120,7 +126,7 @@ func (p *peer) observe(now time.Duration, id int, b Status) bool {
 		p.lastHeartbeat, p.spared = b.Timestamp, false
 	case b.Timestamp == p.lastHeartbeat:
 		return false
-	default:
+	default: // The node has written a new heartbeat.
 		p.misses, p.lastHeartbeat, p.paused = 0, b.Timestamp, false
 		// A spared master may have hung in this write while the others elected a successor. If the write counted in
 		// heartbeatChanges, the election would see two masters.
@@ -155,7 +161,8 @@ const (
 	peerBecameMaster
 )
 
-// step applies the first of qdiskd's rules that fits the node in this cycle.
+// step updates p.state from the node's block and counters, and returns what has changed. The first case that fits
+// wins, so the end of a daemon and its silence count before any sign of life. A node that stays up follows its block.
 func (p *peer) step(id int, cfg *Config) (what peerChange) {
 	dueToComeUp := p.state < StateInitializing && p.heartbeats > cfg.TKOUp
 	switch {
@@ -174,6 +181,7 @@ func (p *peer) step(id int, cfg *Config) (what peerChange) {
 	case p.isEvictedIncarnation() && p.stillWrites(id):
 		return peerUndead
 	case dueToComeUp && p.isCredible():
+		// A master comes up as running, so that the next cycle reports peerBecameMaster.
 		p.incarnation, p.evictedIncarnation, p.state = p.block.Incarnation, 0, min(p.block.State, StateRunning)
 		return peerUp
 	case !p.isUp():
@@ -221,7 +229,8 @@ func (c *Core) anyPeerIsRunning() bool {
 	return slices.ContainsFunc(c.peers[:], func(p peer) bool { return p.isRunning() })
 }
 
-// observeBlocks takes what is on the disk, and reports whether the daemon has ended because of it.
+// observeBlocks takes the blocks of all nodes from one read of the disk. It reports whether this daemon has ended,
+// which it does if another node has written into its block, as with an eviction notice.
 func (c *Core) observeBlocks(all *Blocks) bool {
 	broken := 0
 	for i := range all {
@@ -254,11 +263,11 @@ func (c *Core) handleUnreadable(id int, err error, none bool) {
 	switch {
 	case !none:
 		c.fault(id, "Error reading node ID block %d: %v", id, err)
-	case id == 1:
+	case id == 1: // One line in the log stands for all blocks.
 		c.fault(faultOfAll, "Error reading node ID block 1 and all others: %v", err)
 	}
-	// A torn block is neither a heartbeat of that node nor a fault of the path to the
-	// disk. What the disk does not give says nothing of the node.
+	// An I/O error fails this node's cycle, and says nothing about the other node. A corrupt block shows that the path
+	// to the disk works, so it counts as a missed heartbeat of that node.
 	if !isCorrupt(err) {
 		c.cycle.failed = true
 		return
@@ -320,7 +329,8 @@ func (c *Core) evictIfMaster(id int) {
 	}
 }
 
-// evict writes a notice into a node's block.
+// evict writes a notice into a node's block. The notice keeps the node's lease, which the others must still respect.
+// If AllowKill is set, evict also has the node removed from the ring.
 func (c *Core) evict(id int) {
 	c.write(Status{
 		Updater: uint32(c.cfg.Node), Timestamp: uint64(max(c.now.Wall, 0)), Node: uint32(id), State: StateEvicted,

@@ -8,6 +8,9 @@ import (
 // This file decides which node should be the master, whose side wins a split. Each node writes its rank into its
 // heartbeat, so all nodes compare the same values. A rank only chooses the bidder, who still needs the others to
 // accept its bid.
+//
+// A node's ring is its corosync membership, c.members. A block is what a node has written into its slot on the disk,
+// and c.own is this node's. A cycle is one round of reading and writing. "The original" is the qdiskd of RHEL 6.
 
 // Standing says whether a node belongs to the part of the cluster that is at work.
 type Standing uint8
@@ -58,10 +61,13 @@ func (c Config) firstRank() Rank {
 	return Rank{Standing: StandingOutside}
 }
 
-// updateRank follows each good read.
+// updateRank computes this node's rank after each successful read of the disk. The node is inside if it is the master,
+// or if the master is in its ring. It is excluded if a master has left it out of MasterMask, the nodes that may cast
+// the disk's votes. Without a sign of either, and without quorum, the rank stays as it was.
 func (c *Core) updateRank() {
 	inside, excluded := c.own.State == StateMaster, false
 	for id := range c.peers {
+		// Only a master with a new heartbeat counts. The block of a silent one may describe an earlier membership.
 		if p := &c.peers[id]; p.isMaster(c.cfg.TKO) && p.misses == 0 {
 			inside = inside || c.members.Has(id)
 			excluded = excluded || !p.block.MasterMask.Has(c.cfg.Node)
@@ -71,11 +77,13 @@ func (c *Core) updateRank() {
 	case inside:
 		c.own.Rank = c.rankInside()
 	case c.election.quorate:
-		c.own.Rank.Standing = StandingInside // A change of the weights would restart the election.
+		// The node has quorum, but its ring has no master yet. The weights stay as they are, because a change of them
+		// would restart the election.
+		c.own.Rank.Standing = StandingInside
 	case excluded:
 		c.own.Rank = Rank{Standing: StandingOutside}
 	}
-	c.rankByReach()
+	c.rankByReach() // This lowers the rank of a node that has worse connectivity than another one.
 }
 
 // rankInside returns the rank of this node as a member of the master's ring.
@@ -102,6 +110,7 @@ func (c *Core) rankOf(id int) Rank {
 // for the other to accept a bid, so the disk may stay without a master, but it never gets two.
 func (c *Core) reportUnranked(id int) {
 	p := &c.peers[id]
+	// Only a live daemon counts. The block may also be an old one, or another node's eviction notice.
 	writesItself := p.heartbeatChanges > 0 && p.block.Updater == uint32(id)
 	if !writesItself || p.block.Rank.Standing != StandingUnknown {
 		return
@@ -145,8 +154,8 @@ func (c *Core) candidates() (nodes Mask) {
 // isRunning reports whether this node could be master.
 func (c *Core) isRunning() bool { return c.own.State == StateRunning || c.own.State == StateMaster }
 
-// reservedCycles is for how long the disk stays reserved for a node that has fallen silent. Our choice: 30 s with the
-// default times, for a restart of its daemon, and twice that for the path to a remote disk.
+// reservedCycles returns for how long the disk stays reserved for a node that has fallen silent, so that its daemon
+// can restart. Our choice: three vote timeouts, which are 30 s by default, and twice that for a remote disk.
 func (c Config) reservedCycles() int {
 	cycles := int(3 * c.VoteTimeout / c.Interval)
 	if c.Remote {
@@ -155,7 +164,8 @@ func (c Config) reservedCycles() int {
 	return cycles
 }
 
-// reservedFor returns a node of another ring that had a higher standing than this one a short time ago, or 0.
+// reservedFor returns the node for which the disk is reserved, or 0. That is a node of another ring whose last
+// heartbeat had a higher standing than this node has, and is at most reservedCycles old.
 func (c *Core) reservedFor() int {
 	for id := range c.peers {
 		p := &c.peers[id]

@@ -15,6 +15,11 @@ import "slices"
 //     not all come back at once.
 //
 // While the ring works, the ordinary handover follows the rank. None of this gives anybody a vote.
+//
+// The "ring" is corosync's membership, and Core.members has its nodes. A "cycle" is one round of heartbeats on the
+// disk. A rank is compared first by its standing, which says whether the node is in the working part of the cluster,
+// and then by weights, which measure the services that run on it. A "roll call" is a message through the ring. A
+// master that clients cannot reach sends one in each cycle, and the ring "stands still" if none comes back.
 
 // Reach says whether clients can reach a node, as far as the node can tell. The values are on the disk.
 type Reach uint8
@@ -35,11 +40,11 @@ const (
 	ReachRouter
 )
 
-// lost reports whether clients cannot reach the node, or some of them.
+// lost reports whether some or all clients cannot reach the node.
 func (r Reach) lost() bool { return r == ReachNoLink || r == ReachSomeLinks || r == ReachNoRouter }
 
-// beats reports whether a node has what another one has lost. A link alone says nothing against a router that is
-// silent, because the router may be silent for all.
+// beats reports whether a node with r has what a node with o has lost. ReachLink does not beat ReachNoRouter, because
+// the router may be silent for all nodes.
 func (r Reach) beats(o Reach) bool {
 	switch o {
 	case ReachNoLink:
@@ -122,7 +127,7 @@ func (p *peer) isPresent() bool { return p.isRunning() && p.misses < callAfter }
 // nodesAhead returns the nodes that have what this one has lost. There are none unless the nodes that clients may
 // reach would have quorum with the disk.
 func (c *Core) nodesAhead() (ahead Mask) {
-	votes := c.cfg.Votes
+	votes := c.cfg.Votes // These are the votes of the disk itself.
 	for id := range c.peers {
 		p := &c.peers[id]
 		better := p.block.Reach.beats(c.own.Reach)
@@ -181,8 +186,9 @@ func (c *Core) mustYield() bool {
 		return true
 	}
 	// A later election would not be over when corosync forms its rings, and both sides would lose quorum. It takes a
-	// cycle to begin, MasterWait, and a cycle until all know the result.
-	inTime := r.unheardCalls <= max(c.cfg.tokenCycles()-c.cfg.MasterWait-2, yieldAfter)
+	// cycle to begin, MasterWait cycles for the bid, and a cycle until all know the result.
+	electionCycles := 1 + c.cfg.MasterWait + 1
+	inTime := r.unheardCalls <= max(c.cfg.tokenCycles()-electionCycles, yieldAfter)
 	ringStandsStill := r.unheardCalls >= yieldAfter
 	memberIsAhead := r.ahead&c.members != 0
 	return memberIsAhead && ringStandsStill && inTime

@@ -8,6 +8,9 @@ package quorumdisk
 // run out by themselves, as they do when an eviction notice does not reach it.
 //
 // The path to a remote disk says nothing about a node's health, so there a member is spared even if it answers.
+//
+// The ring is corosync's present membership, through which the daemons send messages. A peer is "spared" while it is
+// silent on the disk but must not be evicted. TKO is the number of missed heartbeats that a node is allowed.
 
 // callAfter is the number of missed heartbeats with which the calls begin. Our choice: a single miss is normal.
 const callAfter = 2
@@ -45,7 +48,8 @@ func (c *Core) callRoll() {
 	}
 }
 
-// handleRollCall answers a call, which may be the one before a handover.
+// handleRollCall answers a call. A master also calls the roll before it hands its role over, so if there is a
+// successor, this node prepares for that.
 func (c *Core) handleRollCall() {
 	c.reach.unheardCalls = 0
 	if c.Successor() != 0 {
@@ -64,7 +68,7 @@ func (c *Core) handleAnswered(id int) {
 		p.misses = 0
 	}
 	p.answered = true
-	c.handover.answers = c.handover.answers.With(id)
+	c.handover.answers = c.handover.answers.With(id) // A master that wants to hand over waits for these.
 }
 
 // whySpared returns the log line that says why a silent node must not be evicted, with %d for its id, or "".
@@ -74,6 +78,8 @@ func (c *Core) whySpared(id int) string {
 		return "qdiskd on node %d does not answer; the node is not evicted while it is a member"
 	case c.members.Has(id) && c.cfg.Remote:
 		return "Node %d has lost its path to the remote quorum disk; it is not evicted while it is a member"
+	// A higher standing means a better claim to belong to the working part of the cluster. A node that is new, or was
+	// left behind, must not evict one that was in that part.
 	case p.standing > c.own.Rank.Standing:
 		return "Node %d is silent; this node has not had quorum with it, and does not evict it"
 	}
@@ -90,6 +96,7 @@ func (c *Core) updateSpared(id int) {
 	switch {
 	case why != "" && wouldBeEvicted:
 		c.logf(Warning, why, id)
+		// Forget that its daemon was up. It has to prove itself with new heartbeats, like one that has just started.
 		p.incarnation, p.heartbeats, p.heartbeatChanges, p.state, p.spared = 0, 0, 0, StateNone, true
 	case why == "" && stillSilent:
 		p.incarnation, p.state, p.spared = p.block.Incarnation, StateEvicted, false

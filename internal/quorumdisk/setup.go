@@ -1,3 +1,10 @@
+// This file turns the element quorumd of cluster.conf into the settings of qdiskd, at a start and after a change.
+//
+// "The original" is the qdiskd of Red Hat's cluster suite, whose log lines this file keeps. The token is corosync's
+// timeout for a silent node. TKO is the number of heartbeats on the disk that a node may miss. A heuristic is a
+// program that tests whether a node is fit to run services. In master-wins mode, only the master casts the disk's
+// votes.
+
 package quorumdisk
 
 import (
@@ -10,8 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 )
 
-// minToken is the shortest token that was configured with which the original
-// works (qdisk(5)).
+// minToken is the shortest token timeout that cluster.conf may set with a quorum disk, as in the original (qdisk(5)).
 const minToken = 10 * time.Second
 
 // Setup holds the settings of qdiskd.
@@ -24,10 +30,11 @@ type Setup struct {
 	Scheduler  string
 	Priority   int
 	Heuristics []Heuristic
-	// WatchdogPath and WatchdogTimeout are as cluster.conf has them. Config.Watchdog is what the device took.
+	// WatchdogPath and WatchdogTimeout are as cluster.conf has them. Config.Watchdog starts with that timeout too, but
+	// is then replaced by the one that the device has accepted.
 	WatchdogPath    string
 	WatchdogTimeout time.Duration
-	// RunFlags are those of the original, for its log line.
+	// RunFlags are the settings as the bits that the original logs. Reloaded also reads flagAutoWins from them.
 	RunFlags uint32
 }
 
@@ -41,16 +48,15 @@ const (
 	flagLabel      = 0x40
 	flagIOTimeout  = 0x80
 	flagMasterWins = 0x100
-	flagAutoVotes  = 0x200
-	flagAutoWins   = 0x400
+	flagAutoVotes  = 0x200 // cluster.conf does not set the votes of the disk.
+	flagAutoWins   = 0x400 // Master-wins mode is on by default, and not because cluster.conf says so.
 )
 
 // maxName is the longest name of a device in votequorum.
 const maxName = 254
 
-// Prepare makes a Setup of a cluster.conf for a node, with the lines that the
-// original wrote about it. Incarnation, Run and Boot are left to the caller. The error is the
-// reason not to start.
+// Prepare returns a node's Setup, and the lines to log about it. The error is the reason not to start; the lines are
+// returned then too. The caller must set Incarnation, Run and Boot, which identify this run of the daemon.
 func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 	q := conf.Quorumd
 	if q == nil {
@@ -143,7 +149,8 @@ func (c *Config) setSites(conf *config.Config) {
 
 type logFunc func(l slog.Level, format string, args ...any)
 
-// checkAutoVotes checks that the votes of the disk follow from those of the nodes.
+// checkAutoVotes checks that the votes of the disk follow from those of the nodes. If each node has one, the disk gets
+// one less than there are nodes.
 func checkAutoVotes(conf *config.Config, logf logFunc) error {
 	for _, n := range conf.Nodes {
 		if n.Votes != 1 {
@@ -182,6 +189,7 @@ func checkTimes(conf *config.Config, logf logFunc) error {
 	return nil
 }
 
+// logMasterWins says why master-wins mode differs from what cluster.conf states. MasterWins is the mode in effect.
 func logMasterWins(conf *config.Config, logf logFunc) {
 	q := conf.Quorumd
 	refused := q.MasterWinsSet && !q.MasterWins
@@ -254,7 +262,8 @@ func (s Setup) Pending(conf *config.Config) []string {
 	return s.needRestart(conf.Quorumd, s.MasterWins)
 }
 
-// needRestart returns the changed attributes that a running qdiskd cannot take over.
+// needRestart returns the changed attributes that a running qdiskd cannot take over. masterWins is the mode in which
+// it goes on running.
 func (s Setup) needRestart(q *config.Quorumd, masterWins bool) (late []string) {
 	foundByDevice := q.Label == "" && s.Label == ""
 	for _, c := range []struct {

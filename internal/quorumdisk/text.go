@@ -2,6 +2,7 @@ package quorumdisk
 
 import (
 	"fmt"
+	"math/bits"
 	"strings"
 	"time"
 )
@@ -23,15 +24,10 @@ func StatusText(s Status, ctime func(uint64) string) string {
 	return b.String()
 }
 
-// printedIncarnation is the incarnation as its bytes lie on the disk, the way the original
-// printed it.
+// printedIncarnation returns the incarnation, which identifies one run of qdiskd, with its bytes in the order in which
+// they lie on the disk. The disk is little-endian, and the original mkqdisk printed it that way.
 func (s Status) printedIncarnation() uint64 {
-	v, out := s.Incarnation, uint64(0)
-	for range 8 {
-		out = out<<8 | v&0xff
-		v >>= 8
-	}
-	return out
+	return bits.ReverseBytes64(s.Incarnation)
 }
 
 // DiskDump is a whole disk in the form of "haobox quorum disk show --json".
@@ -50,7 +46,7 @@ func DumpDisk(d Disk, device string, all bool) (DiskDump, error) {
 		return DiskDump{}, err
 	}
 	dump := DiskDump{Device: device, Sector: d.SectorSize(), Header: h.Dump(), Nodes: []StatusDump{}}
-	blocks := ReadAll(d, nil)
+	blocks := ReadAll(d, nil) // With nil, it allocates its own buffer.
 	for id := 1; id <= MaxNodes; id++ {
 		b := blocks.Node(id)
 		unused := b.Err == nil && b.Status.State == StateNone
@@ -70,7 +66,7 @@ type HeaderDump struct {
 	SectorSize int       `json:"recorded_sector_size,omitempty"`
 }
 
-// Dump is the header with names.
+// Dump returns the header in its form for JSON.
 func (h Header) Dump() HeaderDump {
 	d := HeaderDump{Label: h.Label, Host: h.Host, Created: unixTime(h.Created), Version: 1}
 	if h.Version2 {
@@ -79,7 +75,9 @@ func (h Header) Dump() HeaderDump {
 	return d
 }
 
-// StatusDump is a status block in a DiskDump.
+// StatusDump is a status block in a DiskDump. Message, Sequence and Argument belong to the election of the master.
+// Online are the nodes that this one sees on the disk, and MasterMask those that the master allows to cast the disk's
+// votes.
 type StatusDump struct {
 	Node        int       `json:"node"`
 	Error       string    `json:"error,omitempty"`
@@ -100,22 +98,31 @@ type StatusDump struct {
 	MasterMask  []int     `json:"master_mask"`
 }
 
-// Dump is the block of a node with names; what a block in error says is left
-// out.
+// Dump returns the block of a node in its form for JSON. A block that could not be read has only its error.
 func (b Block) Dump(node int) StatusDump {
 	if b.Err != nil {
 		return StatusDump{Node: node, Error: b.Err.Error(), Online: []int{}, MasterMask: []int{}}
 	}
 	s := b.Status
 	seconds := func(e Elapsed) float64 { return float64(e.Seconds) + float64(e.Micros)/1e6 }
-	return StatusDump{Node: node, State: s.State.String(), StateNumber: int(s.State), Updater: int(s.Updater),
-		Time:  unixTime(s.Timestamp),
-		Flags: int(s.Flags), Score: int(s.Score), MaxScore: int(s.MaxScore), Average: seconds(s.AverageWrite),
+	return StatusDump{
+		Node:        node,
+		State:       s.State.String(),
+		StateNumber: int(s.State),
+		Updater:     int(s.Updater),
+		Time:        unixTime(s.Timestamp),
+		Flags:       int(s.Flags),
+		Score:       int(s.Score),
+		MaxScore:    int(s.MaxScore),
+		Average:     seconds(s.AverageWrite),
 		Last:        seconds(s.LastWrite),
-		Incarnation: fmt.Sprintf("%016x", s.printedIncarnation()), Message: s.Message.String(),
-		Sequence: int(s.Sequence),
-		Argument: int(s.Argument),
-		Online:   s.Online.IDs(), MasterMask: s.MasterMask.IDs()}
+		Incarnation: fmt.Sprintf("%016x", s.printedIncarnation()),
+		Message:     s.Message.String(),
+		Sequence:    int(s.Sequence),
+		Argument:    int(s.Argument),
+		Online:      s.Online.IDs(),
+		MasterMask:  s.MasterMask.IDs(),
+	}
 }
 
 // maxUnix is the last second of the year 9999, the last one that has a JSON form.

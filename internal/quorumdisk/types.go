@@ -1,3 +1,15 @@
+// This file has the settings, the inputs (events) and the outputs (actions) of Core, the state machine of qdiskd.
+//
+//   - In each cycle, a node reads all status blocks of the quorum disk, and writes a heartbeat into its own.
+//   - One node is the master. It evicts silent nodes, and decides who may cast the disk's votes. A node bids to become
+//     the master.
+//   - The score of a node comes from its heuristics, which are the administrator's tests. With enough, it is fit.
+//   - The engine, or cluster manager, is corosync. Its ring is the present membership. To the engine, the disk is a
+//     quorum device.
+//   - fence_qdisk fences a node through its fence block on the disk. It relies on that node's guarantee, which is the
+//     promise that its watchdog is armed.
+//   - The original is the qdiskd of the cluster suite 3.
+
 package quorumdisk
 
 import (
@@ -53,20 +65,21 @@ type Config struct {
 	SyncTimeout time.Duration
 	// Watchdog is the timeout of the node's watchdog, or 0 without one.
 	Watchdog time.Duration
-	// MaxPause is config.Storage.MaxPause.
+	// MaxPause is how long the storage may stop answering without consequences. It extends each limit on the disk.
 	MaxPause time.Duration
 	// NodeVotes has the votes of the nodes by id, and Quorum is how many are needed. Both are those of cluster.conf.
 	NodeVotes [MaxNodes + 1]int
 	Quorum    int
 	// Votes are those of the disk.
 	Votes int
-	// Remote is config.Config.RemoteDisk.
+	// Remote says that some node reaches the disk over a link between sites.
 	Remote bool
 	// Site holds the nodes of this node's site, if it has one.
 	Site Mask
-	// LastStanding is that in this node's block before the daemon starts.
+	// LastStanding says whether this node belonged to the working part of the cluster, as the previous daemon has
+	// left that in its block.
 	LastStanding Standing
-	// Incarnation tells this daemon from earlier ones on the node; see Status.Incarnation.
+	// Incarnation is written into each heartbeat, so that the other nodes notice a restart of this daemon.
 	Incarnation uint64
 	// Fencing says that the cluster uses fence_qdisk.
 	Fencing bool
@@ -74,7 +87,8 @@ type Config struct {
 	HardWatchdog bool
 	// WatchdogKeptOpen says that the device stays open when this process ends, so that Linux does not feed it then.
 	WatchdogKeptOpen bool
-	// Run tells this daemon from all others, whatever the clocks do. With Fencing it is not 0.
+	// Run identifies this daemon in the signals of fence_qdisk. It differs from that of all other daemons, whatever
+	// the clocks do. With Fencing it is not 0.
 	Run uint64
 	// Boot differs after each boot of the machine. It is 0 if that is not known.
 	Boot uint64
@@ -120,7 +134,7 @@ type Time struct {
 // Event is an input of a Core: one of the types below.
 type Event interface{ qdiskEvent() }
 
-// These are the events.
+// These are the events. Where an answer has the field Sent, that repeats the Sent of the action which it answers.
 type (
 	// Start comes first, and once.
 	Start struct{}
@@ -147,7 +161,7 @@ type (
 	Withdrawn struct{}
 	// Reload changes what can be changed while running.
 	Reload struct{ Config Config }
-	// Stop asks for an end in order.
+	// Stop asks for an orderly shutdown.
 	Stop struct{}
 	// PeerHung is what another node says with Announce.
 	PeerHung struct {
@@ -161,9 +175,9 @@ type (
 		Sent    time.Duration
 		Quorate bool
 	}
-	// Fence asks to fence a node: Fenced.
+	// Fence asks to fence a node. The action Fenced answers it.
 	Fence struct{ Node int }
-	// Heard is a Signal of a node.
+	// Heard is a Signal, which is a message of fence_qdisk, that has arrived from a node.
 	Heard struct {
 		From int
 		Signal
@@ -211,7 +225,7 @@ func (QuorumReply) qdiskEvent() {}
 // first failure.
 type Action interface{ qdiskAction() }
 
-// These are the actions.
+// These are the actions. A name after a colon is that of the event which answers the action.
 type (
 	// ReadDisk asks for all status blocks: Read. It does not hold up other
 	// actions; neither does WriteBlock.
@@ -245,7 +259,7 @@ type (
 		Level slog.Level
 		Text  string
 	}
-	// Publish is what there is to know of this node, once a cycle.
+	// Publish makes this node's state available to other programs, once a cycle.
 	Publish struct{ Report Report }
 	// Alive feeds the watchdog: the node's heartbeat is on the disk, or the nodes
 	// have quorum without the disk.
@@ -298,7 +312,7 @@ func (WriteFence) qdiskAction()   {}
 func (QueryQuorum) qdiskAction()  {}
 func (Fenced) qdiskAction()       {}
 
-// The levels of platform, by the names of the original.
+// These are the log levels, under the names that the original gives them.
 const (
 	Emergency = platform.LevelEmerg
 	Alert     = platform.LevelAlert
@@ -310,7 +324,7 @@ const (
 	Debug     = platform.LevelDebug
 )
 
-// Call is a call of the disk, with the numbers that the original sent.
+// Call is the kind of system call that hangs on the disk. Its values are those that the original sent.
 type Call uint32
 
 // These are the calls.
@@ -351,7 +365,7 @@ type Report struct {
 	Visible Mask
 	// Master is the master's id, or 0 if there is none.
 	Master int
-	// Quorate is the master's MasterMask, or 0 without a master.
+	// Quorate holds the nodes that the master allows to cast the disk's votes. It is 0 without a master.
 	Quorate Mask
 	// Cast is true if this node has the disk's votes.
 	Cast bool
@@ -366,8 +380,7 @@ type Report struct {
 	LastWrite time.Duration
 }
 
-// Status writes the status file of qdisk(5); ctime gives a time in the form of
-// ctime(3).
+// Status returns the text of the status file of qdisk(5). ctime formats a time as ctime(3) does.
 func (r Report) Status(ctime func(int64) string) string {
 	set := func(m Mask) string {
 		text := "{ "

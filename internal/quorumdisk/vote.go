@@ -11,6 +11,11 @@ import (
 // are not renewed expire after Config.VoteTimeout. The hold is the time for which a node waits, after a new master or
 // a new membership, until the votes of the nodes outside must have expired. A lease (pause.go) lets a node renew its
 // votes while the storage pauses.
+//
+// A ring is one membership of the cluster engine. In each cycle, a node reads the blocks of all nodes from the disk,
+// and writes its own block, which is its heartbeat. The nodes elect a master, whose MasterMask lists the nodes that
+// may have the votes. A node's score comes from its heuristics. Config.renewWindow is for how long after its last good
+// cycle a node may still renew its vote.
 
 // ballot is what the cluster was last told of the votes of the disk, and since
 // when they may be given.
@@ -78,10 +83,11 @@ func (c *Core) computeHold() {
 		p := &c.peers[id]
 		switch {
 		case !p.everRead, c.members.Has(id), p.isUp() && !p.isStarting():
-			continue // in the same part, or it has accepted this master
+			continue // It was never seen, is in this membership, or has accepted this master.
 		case p.block.State == StateNone:
-			continue // it took its vote back before it wrote that
+			continue // It took its vote back before it wrote that state.
 		}
+		// It may have renewed its vote for renewWindow after its last heartbeat, and that vote lasts for VoteTimeout.
 		c.ballot.holdUntil = max(c.ballot.holdUntil, p.lastActiveAt+c.cfg.VoteTimeout+c.cfg.renewWindow())
 	}
 }
@@ -117,7 +123,8 @@ func (c *Core) entitled() (cast, keep bool) {
 	return mine, mine
 }
 
-// voteValue is entitled, limited by how well the disk answers.
+// voteValue is entitled, limited by how well the disk answers. If there is no master, or this node is the master, the
+// entry of c.peers that it reads is the zero value.
 func (c *Core) voteValue() (cast, keep bool) {
 	cast, keep = c.entitled()
 	switch silent := c.io.silentFor(c.now.Mono); {
@@ -176,7 +183,9 @@ func (c *Core) vote(m voteMoment) {
 	cast, keep := c.voteValue()
 	if held := c.ballot.holdUntil - c.now.Mono; cast && held > 0 {
 		if c.ringAwaitsVote() && held < c.cfg.SyncTimeout {
-			return // a "no" would cost quorum until then; handleTimer answers
+			// The cluster will wait for the answer until the hold ends, whereas a "no" would cost quorum until then.
+			// handleTimer answers at that time.
+			return
 		}
 		cast = false
 	}
@@ -239,7 +248,7 @@ func (c *Core) NextInLine() bool {
 		return false
 	}
 	fit := c.phase == phaseRun && c.isRunning() && c.score >= c.neededScore()
-	if !fit || c.reservedFor() != 0 {
+	if !fit || c.reservedFor() != 0 { // A node of another ring that recently ranked higher would come first.
 		return false
 	}
 	return c.cycle.failuresInARow == 0 && c.io.silentFor(c.now.Mono) <= c.cfg.renewWindow()

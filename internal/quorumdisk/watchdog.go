@@ -16,6 +16,11 @@ import (
 //   - Such a message alone, while the node has the disk's votes by a lease (pause.go).
 //
 // With fence_qdisk, the last two may also need the answers of other nodes (ack.go).
+//
+// A proof has these steps: the core emits Ping, gets it back as Echo, emits Count, and gets the result as Counted. A
+// lease is the time for which a node may keep the disk's votes while the storage pauses. fence_qdisk (Config.Fencing)
+// fences a node through the disk, and relies on that node's watchdog to reset it in time. All times here are readings
+// of the monotonic clock.
 type watchdogState struct {
 	// fedAt is when the watchdog was last fed.
 	fedAt time.Duration
@@ -43,20 +48,23 @@ func (c *Core) feed(proofAt time.Duration) {
 // once.
 //
 // With a timeout T, a fencer waits 3/2 T (config.QdiskFenceWait). The timeout itself and ProofLimit take 4/3 T of
-// that. Half of the remaining T/6 is allowed for such a stall.
+// that. Half of the remaining T/6 is allowed for such a stall. It matters only while another node may rely on this
+// watchdog (MustStayArmed), and only if Linux does not feed it when this process ends (WatchdogKeptOpen).
 func (c *Core) FedLate(now Time) bool {
 	return c.cfg.WatchdogKeptOpen && c.MustStayArmed() &&
 		now.Mono > c.watchdog.proofAt+c.cfg.ProofLimit()+c.cfg.Watchdog/12
 }
 
-// nextPing is when a proof is due: once a cycle, from the second heartbeat that is missing.
+// nextPing returns when a proof is due: once a cycle, from the second heartbeat that is missing. It returns 0, which
+// sets no timer, if there is no watchdog.
 func (c *Core) nextPing() time.Duration {
 	if c.cfg.Watchdog == 0 {
 		return 0
 	}
 	good := c.io.lastGoodWriteAt
 	if c.cfg.Fencing {
-		good = min(good, c.fenceDisk.renewedAt+c.cfg.Interval) // A renewal is read back a cycle later.
+		// The node must then also renew its block for fence_qdisk. That counts once it is read back, a cycle later.
+		good = min(good, c.fenceDisk.renewedAt+c.cfg.Interval)
 	}
 	return max(good+c.cfg.renewWindow(), c.watchdog.pingedAt+c.cfg.Interval)
 }
@@ -115,6 +123,7 @@ func (c *Core) handleCounted(ev Counted) {
 func (c *Core) feedByRing(sent time.Duration) {
 	const text = "No heartbeat reaches the quorum disk, but the nodes have quorum without it: feeding the watchdog"
 	if !c.leaseHolds() {
+		// faults.note logs a repeated text less and less often. After a warning of a reset, it is logged in any case.
 		if again, due := c.faults.note(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
 			c.logf(Warning, "%s%s", text, again)
 		}

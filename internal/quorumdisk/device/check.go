@@ -14,12 +14,13 @@ import (
 	"github.com/haobox/haobox/platform/blockdev"
 )
 
-// Checker checks the <quorumd> of a new configuration, before that is applied.
+// Checker checks a <quorumd> and reads its disk, without qdiskd. It never writes to the disk.
 type Checker struct{ FS platform.FS }
 
 // CheckSettings returns why qdiskd would not start with conf, or nil.
 func (Checker) CheckSettings(conf *config.Config) error {
-	_, _, err := quorumdisk.Prepare(conf, 1)
+	const anyNode = 1 // Prepare needs a node ID, but the settings are the same for all nodes.
+	_, _, err := quorumdisk.Prepare(conf, anyNode)
 	return err
 }
 
@@ -29,6 +30,8 @@ func (c Checker) Find(q *config.Quorumd) error {
 	return err
 }
 
+// find returns the path of the disk. A label takes precedence over a device. If several disks have the label, the
+// first one counts.
 func (c Checker) find(q *config.Quorumd) (path string, err error) {
 	if q.Label == "" {
 		found, err := ProbeDisk(c.FS.Path(q.Device))
@@ -66,14 +69,15 @@ func (c Checker) ReadMark(q *config.Quorumd) (mark []byte) {
 	return mark
 }
 
-// Master returns the LivingMaster among some nodes. It waits for a heartbeat for as long as qdiskd does.
-// It also returns 0 if this machine cannot open the disk.
+// Master returns the node among ids that is writing heartbeats as the disk's master, or 0. It waits for a heartbeat
+// for as long as qdiskd does. It also returns 0 if this machine cannot open the disk.
 func (c Checker) Master(ctx context.Context, clock platform.Clock, q *config.Quorumd, ids []int) (id int) {
 	c.read(q, func(d quorumdisk.Disk) { id = LivingMaster(ctx, clock, d, ids, q.Interval*time.Duration(q.TKO)) })
 	return id
 }
 
-// Writers returns the ActiveWriters of the disk, or nil if this machine cannot open the disk.
+// Writers returns nodes whose heartbeat on the disk is changing, though not necessarily all of them. It returns nil if
+// there are none, or if this machine cannot open the disk.
 func (c Checker) Writers(ctx context.Context, clock platform.Clock, q *config.Quorumd) (ids []int) {
 	c.read(q, func(d quorumdisk.Disk) { ids = ActiveWriters(ctx, clock, d) })
 	return ids

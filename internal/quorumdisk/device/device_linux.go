@@ -17,6 +17,7 @@ const ProbeLimit = 10 * time.Second
 
 // FoundDisk is a device with a quorum disk.
 type FoundDisk struct {
+	// Paths are all names of the device. There is at least one.
 	Paths []string
 	// Sector is the kernel's sector size.
 	Sector int
@@ -26,12 +27,11 @@ type FoundDisk struct {
 // Path is the device's name: the first one of /dev.
 func (f FoundDisk) Path() string { return f.Paths[0] }
 
-// DiskTrouble is called for a candidate that could not be looked at, with the
-// reason. It may be nil.
+// DiskTrouble is called for each probed device that is not a usable quorum disk, with the reason. It may be nil.
 type DiskTrouble func(path string, err error)
 
-// QuorumDisks probes all candidates in sysfs order. It returns the quorum disks
-// whose sector size matches the kernel's.
+// QuorumDisks probes each block device that could be a shared disk, in the order of sysfs. It returns the quorum disks
+// whose header was written for the sector size that the kernel reports.
 func QuorumDisks(roots blockdev.Roots, trouble DiskTrouble) ([]FoundDisk, error) {
 	devices, err := blockdev.Scan(roots)
 	if err != nil {
@@ -39,7 +39,7 @@ func QuorumDisks(roots blockdev.Roots, trouble DiskTrouble) ([]FoundDisk, error)
 	}
 	var out []FoundDisk
 	for _, d := range devices {
-		if !d.Candidate() {
+		if !d.Candidate() { // A candidate has a path, and no local device is built on it.
 			continue
 		}
 		f, err := ProbeDisk(d.Paths[0])
@@ -77,7 +77,8 @@ func ProbeDisk(path string) (FoundDisk, error) {
 		f   FoundDisk
 		err error
 	}
-	// Opening may hang as well, so all of it is left behind if it must be.
+	// Even the open of a dead disk may hang, and cannot be cancelled. So all of it runs in a goroutine, which is
+	// abandoned after ProbeLimit. The channel has a buffer, so that the goroutine can still end later.
 	done := make(chan answer, 1)
 	go func() {
 		d, err := blockdev.Open(path, blockdev.Options{})
@@ -101,13 +102,14 @@ func ProbeDisk(path string) (FoundDisk, error) {
 	}
 }
 
-// OpenReadOnly opens a device, or an image in a file, for reading. Each read has ProbeLimit. release does not wait.
+// OpenReadOnly opens a device, or an image in a file, for reading. Each read fails after ProbeLimit. release closes
+// the device in the background, because a close would wait for a read that hangs.
 func OpenReadOnly(path string) (disk quorumdisk.Disk, release func(), err error) {
-	d, err := blockdev.Open(path, blockdev.Options{File: 512})
+	const imageSectorSize = 512 // A regular file has no sector size of its own.
+	d, err := blockdev.Open(path, blockdev.Options{File: imageSectorSize})
 	if err != nil {
 		return nil, nil, err
 	}
-	// Closing would wait for a call that hangs.
 	return blockdev.Limit(d, ProbeLimit), func() { go d.Close() }, nil
 }
 

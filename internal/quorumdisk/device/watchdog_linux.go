@@ -30,12 +30,14 @@ func (c Checker) CheckWatchdog(q *config.Quorumd) error {
 		return fmt.Errorf("there is no %s; %s", q.Watchdog, remedy)
 	case err != nil:
 		return fmt.Errorf("inspect the watchdog: %w", err)
-	case info.Software && q.Fencing:
+	case info.Software && q.Fencing: // With fence_qdisk, the other nodes rely on the watchdog to reset a hung machine.
 		return fmt.Errorf("%s is softdog, which hangs with the kernel; unload it, then %s", q.Watchdog, remedy)
 	case info.NoWayOut:
 		return fmt.Errorf("%s cannot be stopped; load its module with nowayout=0", q.Watchdog)
 	}
-	switch holders := host.WatchdogHolders(c.FS, q.Watchdog); {
+	// holders are the programs that have the device open. Linux lets it be opened only once, so naming one is enough.
+	holders := host.WatchdogHolders(c.FS, q.Watchdog)
+	switch {
 	case holders == nil || slices.Contains(holders, "qdiskd"):
 		return nil
 	case holders[0] == "systemd":

@@ -16,7 +16,8 @@ const (
 )
 
 // ActiveWriters returns the ids of the nodes whose heartbeat on d changes. It
-// takes up to three seconds, and does not wait if no node is marked as running.
+// returns as soon as it has seen a change, so the list may be incomplete. It takes up to three seconds, and does not
+// wait if no node is marked as running. A block that cannot be read counts as not running.
 func ActiveWriters(ctx context.Context, clock platform.Clock, d quorumdisk.Disk) (ids []int) {
 	isRunning := func(b *quorumdisk.Block) bool {
 		return b.Err == nil && b.Status.State >= quorumdisk.StateInitializing
@@ -45,24 +46,25 @@ func ActiveWriters(ctx context.Context, clock platform.Clock, d quorumdisk.Disk)
 	return ids
 }
 
-// LivingMaster returns the one of some nodes that writes heartbeats as the master of d, or 0. It waits for as long
-// as limit, but not at all if none of them is marked as the master.
+// LivingMaster returns the node in ids that writes heartbeats as the master of d, or 0. The mark alone proves nothing,
+// because a node that has died leaves it behind. So LivingMaster waits up to limit for the heartbeat to change, but
+// not at all if none of the nodes is marked as the master.
 func LivingMaster(
 	ctx context.Context, clock platform.Clock, d quorumdisk.Disk, ids []int, limit time.Duration,
 ) int {
-	first := map[int]uint64{}
+	lastBeat := map[int]uint64{}
 	for range platform.Poll(ctx, clock, heartbeatPause, limit) {
 		for _, id := range ids {
 			s, err := quorumdisk.ReadStatus(d, id)
 			if err != nil || s.State != quorumdisk.StateMaster {
 				continue
 			}
-			if beat, seen := first[id]; seen && beat != s.Timestamp {
+			if beat, seen := lastBeat[id]; seen && beat != s.Timestamp {
 				return id
 			}
-			first[id] = s.Timestamp
+			lastBeat[id] = s.Timestamp
 		}
-		if len(first) == 0 {
+		if len(lastBeat) == 0 {
 			break
 		}
 	}

@@ -1,3 +1,8 @@
+// This file connects the core, a state machine that makes all decisions about the quorum disk, with the World, which
+// has the disk, the timers and the cluster engine. Daemon turns what happens into events for the core, and carries out
+// the actions that it returns. A heuristic is a program from cluster.conf whose result counts toward this node's
+// score.
+
 package qdiskd
 
 import (
@@ -13,9 +18,9 @@ import (
 )
 
 const (
-	// group carries the messages between the daemons: reports of hung calls (which the original sent on port 178 of
-	// cman), pings of the ring, roll calls, and the signals of fence_qdisk. A daemon tells them apart by their
-	// lengths, and ignores other lengths.
+	// group is the engine's group for the messages between the daemons: reports of disk calls that hang, pings that
+	// test whether the ring delivers, roll calls and their answers, and the signals of fence_qdisk. A daemon tells
+	// them apart by their lengths, and ignores other lengths.
 	group = "haobox:qdiskd"
 	// hungCallSize and pingSize are the lengths of the first two kinds, in bytes.
 	hungCallSize, pingSize = 4, 8
@@ -31,7 +36,7 @@ const (
 	exitFailed = 255
 )
 
-// Daemon is the qdiskd of a node. It is for one goroutine.
+// Daemon is the qdiskd of a node. It is not safe for concurrent use. The callbacks of World never overlap its methods.
 type Daemon struct {
 	world  World
 	setup  quorumdisk.Setup
@@ -41,7 +46,7 @@ type Daemon struct {
 	killRuns []func()
 	group    cluster.Group
 	report   quorumdisk.Report
-	// casts counts the polls that gave this node the votes.
+	// casts counts the polls that gave this node the disk's votes. A poll tells the engine whether to count them.
 	casts uint64
 	// cancelTimer cancels the core's timer. It is nil before the first one.
 	cancelTimer func()
@@ -90,6 +95,7 @@ func (d *Daemon) Scores() *quorumdisk.Heuristics { return d.scores }
 // Left reports whether the other nodes consider this node stopped, and so will not
 // evict it, and do not rely on its watchdog.
 func (d *Daemon) Left() bool {
+	// The states below StateRunning are stopped, evicted and initializing.
 	offTheDisk := d.leftCleanly || d.report.State < quorumdisk.StateRunning
 	return offTheDisk && !d.core.MustStayArmed()
 }
@@ -245,7 +251,7 @@ func (d *Daemon) actForFencing(action quorumdisk.Action) {
 	switch a := action.(type) {
 	case quorumdisk.Signal:
 		d.send(a.Encode())
-	case quorumdisk.Alive:
+	case quorumdisk.Alive: // The world feeds the watchdog.
 		d.world.Do(action)
 		if d.core.FedLate(d.world.Now()) {
 			d.log(quorumdisk.Emergency, "qdiskd stalled while feeding the watchdog, "+
@@ -264,7 +270,7 @@ func (d *Daemon) actForFencing(action quorumdisk.Action) {
 				d.log(quorumdisk.Debug, "ask for the ring and its quorum: %v", err)
 				return
 			}
-			// The flag comes from an event, which may be older than the count of votes.
+			// st.Quorate comes from an event, which may be older than the count of votes, so both must agree.
 			d.Step(quorumdisk.QuorumReply{
 				Sent: a.Sent, Ring: st.Ring, Quorate: st.Quorate && st.Total >= st.Needed, Needed: st.Needed,
 			})
@@ -299,6 +305,7 @@ func (d *Daemon) register(until time.Duration) {
 		if d.ended {
 			return
 		}
+		// An engine that is only silent may answer the next attempt.
 		gone := errors.Is(err, cluster.ErrLost) && !errors.Is(err, cluster.ErrSilent)
 		switch final := gone || errors.Is(err, cluster.ErrRefused); {
 		case err == nil:
@@ -359,7 +366,7 @@ func (d *Daemon) actOnHeuristics(all []quorumdisk.HeuristicAction) {
 		case quorumdisk.ScoreOf:
 			d.Step(quorumdisk.Score(a))
 		case quorumdisk.EndHeuristic:
-			d.killRuns[a.Index]()
+			d.killRuns[a.Index]() // Only a heuristic that is running is ended, so this is not nil.
 		case quorumdisk.RunHeuristic:
 			program, limit := d.scores.At(a.Index).Program, d.scores.LimitOf(a.Index)
 			d.killRuns[a.Index] = d.world.Run(program, limit, func(err error) {

@@ -6,17 +6,39 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
-// Status returns what the daemon says of itself. conf is the newest configuration.
+// Status returns what the quorum disk daemon reports about itself and the other members. conf is the newest
+// configuration, which may have changes that the daemon has not applied (Pending).
 func (d *Daemon) Status(conf *config.Config) api.DiskStatus {
-	p, setup, core := d.Report(), d.Setup(), d.Core()
+	report, setup, core := d.Report(), d.Setup(), d.Core()
 	return api.DiskStatus{
-		Node: setup.Node, Master: p.Master, State: p.State.String(), Vote: core.Voting(), Votes: setup.Votes,
-		Score: p.Score, MaxScore: p.Max, Needed: p.Needed, Heuristics: d.Scores().Dump(),
-		Visible: p.Visible.IDs(), Quorate: p.Quorate.IDs(), Device: setup.Device, Label: setup.Label,
-		BadCycles: p.Errors, LastRead: p.LastRead.Seconds(), LastWrite: p.LastWrite.Seconds(),
-		Watchdog: setup.Watchdog.Seconds(), Successor: core.Successor(),
-		Unreachable: core.Unreachable(), Erased: p.Erased, Unfenceable: core.Unfenceable(),
-		NextInLine: core.NextInLine(), Pending: setup.Pending(conf),
+		Node:     setup.Node,
+		Device:   setup.Device,
+		Label:    setup.Label,
+		Votes:    setup.Votes,
+		Watchdog: setup.Watchdog.Seconds(),
+		Pending:  setup.Pending(conf),
+
+		Master:     report.Master,
+		State:      report.State.String(),
+		Visible:    report.Visible.IDs(),
+		Quorate:    report.Quorate.IDs(),
+		Score:      report.Score,
+		MaxScore:   report.Max,
+		Needed:     report.Needed,
+		Heuristics: d.Scores().Dump(),
+		BadCycles:  report.Errors,
+		LastRead:   report.LastRead.Seconds(),
+		LastWrite:  report.LastWrite.Seconds(),
+		Erased:     report.Erased,
+
+		Vote:        core.Voting(),
+		Successor:   core.Successor(),
+		NextInLine:  core.NextInLine(),
+		Unreachable: core.Unreachable(),
+		Unfenceable: core.Unfenceable(),
+
+		// Each member writes to the disk whether clients can reach it. The Unwatched ones do not say. For LinkOnly, no
+		// router answers now, and for Routed, one has answered before. ReachNoRouter is therefore in both lists.
 		Unwatched: core.MembersWith(quorumdisk.ReachUnknown).IDs(),
 		LinkOnly:  core.MembersWith(quorumdisk.ReachLink, quorumdisk.ReachSomeLinks, quorumdisk.ReachNoRouter).IDs(),
 		Routed:    core.MembersWith(quorumdisk.ReachRouter, quorumdisk.ReachNoRouter).IDs(),

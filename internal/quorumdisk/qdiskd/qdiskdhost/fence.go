@@ -18,11 +18,19 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file has the host's part of fencing through the quorum disk (fence_qdisk). Each node has a fence block on that
+// disk, in which it tells other nodes to go down and announces its own boot.
+//
+// The state of qdiskd belongs to one goroutine, the loop (s.d.Loop). Calls of the disk can hang, so they run in
+// another one (s.io), which owns s.disk and s.buf. Each callback done runs in the loop.
+
 // bootID returns a number that differs after each boot, or 0 if the kernel does not tell. fromUnit is systemd's
 // boot ID, or "". It comes first, because in a container the unit's sandbox shows the ID of the host.
 func bootID(files platform.FS, fromUnit string) uint64 {
 	text, err := files.ReadFile("/proc/sys/kernel/random/boot_id")
-	if id := fromUnit; len(id) == 32 { // The number must be the same by both ways, so this is the kernel's format.
+	if len(fromUnit) == 32 {
+		// systemd gives 32 hexadecimal digits. They get the kernel's format, so that both sources hash alike.
+		id := fromUnit
 		text, err = fmt.Appendf(nil, "%s-%s-%s-%s-%s\n", id[:8], id[8:12], id[12:16], id[16:20], id[20:]), nil
 	}
 	if err != nil || len(text) == 0 {
@@ -62,11 +70,14 @@ func (s *shell) QueryQuorum(limit time.Duration, done func(cluster.Status, error
 // serveFence answers when the node is off, or cannot be fenced. If the client leaves, the fencing goes on.
 func (s *shell) serveFence(ctx context.Context, in *api.DiskFence) (any, error) {
 	return s.awaitAnswer(ctx, in.Node, func(id int, result chan<- error) {
+		// The result is sent when the core reports the end of this fencing. The channel has room for it, so a client
+		// that has left does not block the loop.
 		s.fencers[id] = append(s.fencers[id], result)
 		s.Step(quorumdisk.Fence{Node: id})
 	})
 }
 
+// serveFenceCheck answers whether a node could be fenced now. It fences nothing.
 func (s *shell) serveFenceCheck(ctx context.Context, in *api.DiskFence) (any, error) {
 	return s.awaitAnswer(ctx, in.Node, func(id int, result chan<- error) { result <- s.Core().CheckFence(id) })
 }

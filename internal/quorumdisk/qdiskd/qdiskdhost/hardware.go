@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file has what qdiskd does to its machine: it reboots it, stops corosync, gives itself real-time priority, and
+// runs the heuristics, which are the administrator's tests of whether this node is fit. The type boot is the start of
+// the daemon, and has its options.
+
 package qdiskdhost
 
 import (
@@ -28,10 +32,10 @@ import (
 var errNoReboot = errors.New("reboot not wanted")
 
 const (
-	// rebootPause is the time for a person to read why (qdiskd(8)); leaveLimit
-	// bounds the attempt before, ours.
+	// leaveLimit bounds the attempt to leave the cluster. Our choice.
+	leaveLimit = 10 * time.Second
+	// rebootPause gives a person time to read why that has failed, before the node reboots (qdiskd(8)).
 	rebootPause = 5 * time.Second
-	leaveLimit  = 10 * time.Second
 )
 
 // highestPriority is the highest real-time priority, which corosync gives itself. While corosync waits for the vote
@@ -52,7 +56,8 @@ func (b *boot) hardware(sharedMachine bool, e cluster.Engine) hardware {
 	}}
 	switch {
 	case sharedMachine:
-		// The nodes share this machine: what goes down is the node's engine.
+		// Only this node's cluster engine is ended. A reboot that returns has failed, so the error is never nil.
+		// m.harden stays nil, which leaves memory and scheduling alone.
 		m.reboot = func() error { return errors.Join(errNoReboot, killNode(e)) }
 		m.leave = func(context.Context) error { return killNode(e) }
 		return m
@@ -70,7 +75,7 @@ func (b *boot) hardware(sharedMachine bool, e cluster.Engine) hardware {
 // lockMemory keeps the daemon in memory, so that a heartbeat never waits for paging. The daemon also works without
 // that, so a failure is only logged.
 func (b *boot) lockMemory() {
-	debug.SetGCPercent(gcPercent) // Locked memory is dear, so a small heap is worth some processor time.
+	debug.SetGCPercent(gcPercent) // Locked memory is scarce, so a small heap is worth some processor time.
 	if err := errors.Join(proc.TrimMemory(), proc.LockMemory()); err != nil {
 		b.d.Warnf("%v", err)
 	}
@@ -93,7 +98,7 @@ func (b *boot) schedule(scheduler string, priority int) error {
 	return proc.Demote(b.corosyncPID, highestPriority-1)
 }
 
-// killNode ends the engine of this node, if the engine can do that.
+// killNode ends the cluster engine of this node, if the engine can do that.
 func killNode(e cluster.Engine) error {
 	admin, is := e.(cluster.Admin)
 	if !is {
@@ -104,7 +109,8 @@ func killNode(e cluster.Engine) error {
 	return admin.Kill(ctx, e.Local().ID, "the quorum disk requires this node to reboot")
 }
 
-// leave is "stop_cman": without its disk the node must not stay (qdiskd(8)).
+// leave carries out the option stop_cman of qdiskd(8): a node without its quorum disk leaves the cluster. If it cannot
+// leave, it reboots.
 func (b *boot) leave(ctx context.Context, m hardware) error {
 	b.d.Errorf("Telling CMAN to leave the cluster; qdisk is not available")
 	limited, cancel := context.WithTimeout(ctx, leaveLimit)
@@ -115,7 +121,7 @@ func (b *boot) leave(ctx context.Context, m hardware) error {
 	}
 	b.d.Errorf("Could not leave the cluster - rebooting: %v", err)
 	if err := b.d.Env.Clock.Sleep(ctx, rebootPause); err != nil {
-		return err // stopped by a person meanwhile
+		return err // Somebody has stopped the daemon meanwhile.
 	}
 	return errors.Join(err, m.reboot())
 }
@@ -134,6 +140,9 @@ func leaveCorosync(ctx context.Context) error {
 // program in a shell otherwise:
 //
 //	ping:ADDR  link:IFACE  tcp:ADDR:PORT  file:PATH
+//
+// It returns nil if the check has passed. The error wraps quorumdisk.ErrUnclear if the failure may say nothing about
+// the node.
 func heuristic(ctx context.Context, env platform.Env, program string) error {
 	kind, value, _ := strings.Cut(program, ":")
 	switch kind {
@@ -168,7 +177,7 @@ func heuristic(ctx context.Context, env platform.Env, program string) error {
 	return nil
 }
 
-// carrier reports whether an interface has a link (sysfs-class-net).
+// carrier returns an error unless a network interface has a link (sysfs-class-net).
 func carrier(env platform.Env, iface string) error {
 	if slices.Contains([]string{"", ".", ".."}, iface) || strings.ContainsAny(iface, "/\x00") {
 		return fmt.Errorf("interface '%s': %w", iface, fs.ErrInvalid)
@@ -183,7 +192,8 @@ func carrier(env platform.Env, iface string) error {
 	return nil
 }
 
-// runAbandonable runs what the kernel may never finish; it is then left behind.
+// runAbandonable runs f, which may block in the kernel forever, as on a disk that hangs. When ctx ends, it returns and
+// leaves the goroutine behind.
 func runAbandonable(ctx context.Context, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()

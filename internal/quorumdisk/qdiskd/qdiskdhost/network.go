@@ -20,11 +20,11 @@ import (
 
 // This file checks once a second whether clients can reach this node. One such check is called a look. It finds the
 // interfaces that the addresses of the services belong on, sees whether they have a link, and may ping their routers.
-// The core uses the result to take the master's role from a node that clients cannot reach.
+// qdiskd's state machine, the core, uses the result to take the master's role from a node that clients cannot reach.
 
 // These are our choice.
 const (
-	// lookInterval is the time from one look at the network to the next, the default of a cycle.
+	// lookInterval is the time from one look at the network to the next. It equals qdiskd's default interval.
 	lookInterval = time.Second
 	// routerLimit is how long a look waits for the first answer of a router. It ends before the next look.
 	routerLimit = 700 * time.Millisecond
@@ -43,10 +43,12 @@ func (s *shell) followNetwork(ctx context.Context, askRouters bool) {
 	defer net.Close()
 	var conf *config.Config
 	clock, clients := s.d.Env.Clock, clientLinks{}
-	for began := (time.Time{}); clock.Sleep(ctx, began.Add(lookInterval).Sub(clock.Now())) == nil; {
-		began = clock.Now()
-		if now := s.d.Conf(); now != conf {
-			conf, clients = now, clients.forAddresses(serviceAddresses(now))
+	var nextLook time.Time // The first look is due at once.
+	for clock.Sleep(ctx, nextLook.Sub(clock.Now())) == nil {
+		nextLook = clock.Now().Add(lookInterval)
+		current := s.d.Conf()
+		if current != conf { // Each reload makes a new Config.
+			conf, clients = current, clients.forAddresses(serviceAddresses(current))
 		}
 		ev, err := inspectNetwork(ctx, net, clients, askRouters)
 		if err != nil {
@@ -73,11 +75,12 @@ func inspectNetwork(
 	return ev, err
 }
 
-// pingRouters reports whether any router of some interfaces answers. It fails if this node lacks the means to ask.
+// pingRouters reports whether any router of some interfaces answers. It fails if this node lacks the means to ask,
+// such as file descriptors or memory, because silence then says nothing about the network.
 func pingRouters(ctx context.Context, net *netif.Net, state *platform.Network, links []*platform.Link) (bool, error) {
 	ctx, cancel := platform.WithLimit(ctx, routerLimit)
 	defer cancel()
-	results, asked := make(chan error, maxRouters), 0
+	results, asked := make(chan error, maxRouters), 0 // The buffer lets the other pings end after the first answer.
 	for _, l := range links {
 		routers, err := net.Routers(l)
 		if err != nil {
@@ -101,7 +104,7 @@ func pingRouters(ctx context.Context, net *netif.Net, state *platform.Network, l
 	return false, shortage
 }
 
-// serviceAddresses returns the addresses of the ip resources whose links count.
+// serviceAddresses returns the addresses of the ip resources, except those that turn monitor_link off.
 func serviceAddresses(conf *config.Config) (all []platform.ServiceAddr) {
 	for _, rm := range conf.Doc.Root.ChildrenNamed("rm") {
 		rm.Walk(func(e *xmldoc.Element) {
@@ -109,6 +112,7 @@ func serviceAddresses(conf *config.Config) (all []platform.ServiceAddr) {
 				return
 			}
 			text := strings.TrimSpace(e.Get("address"))
+			// Bits is -1 without a prefix length.
 			a := platform.ServiceAddr{Bits: -1, Prefer: e.Get("prefer_interface")}
 			a.Addr, _ = netip.ParseAddr(text) // After an error it is not valid, and is replaced or left out below.
 			if p, err := netip.ParsePrefix(text); err == nil {

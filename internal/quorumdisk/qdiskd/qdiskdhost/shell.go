@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file connects the core of qdiskd, a state machine without I/O, to a real machine: the quorum disk, the cluster
+// engine, the watchdog and the control socket. The core runs in the daemon's event loop (the "loop"), which writes the
+// heartbeat and so must not block. Slow work runs in goroutines, which post their results to the loop.
+
 package qdiskdhost
 
 import (
@@ -44,10 +48,10 @@ type hardware struct {
 type shell struct {
 	*qdiskd.Daemon
 	d         *daemon.Daemon
-	startedAt time.Time // of the clock that only grows
+	startedAt time.Time // the origin of Now().Mono
 	hardware  hardware
 	engine    cluster.Engine
-	device    cluster.Device // nil on an engine without, and so is voter
+	device    cluster.Device // nil if the engine has no quorum devices, and so is voter
 	voter     *voter
 	debug     bool
 	// publishedAt is when the last report came, by Now().Mono.
@@ -61,12 +65,13 @@ type shell struct {
 	disk  quorumdisk.Disk
 	buf   []byte
 
-	status  chan statusFile // the newest
+	status  chan statusFile // holds the newest report for writeStatus
 	written chan struct{}   // closed when writeStatus has ended
 	// loggedHardenError is the fault of harden that is in the log.
 	loggedHardenError string
-	refreshing        atomic.Bool
-	ctx               context.Context
+	// refreshing says that the goroutine of everySecond is still reading the configuration.
+	refreshing atomic.Bool
+	ctx        context.Context
 }
 
 // newShell begins to work on a disk that is open. It is called in the loop.
@@ -107,6 +112,7 @@ func newShell(
 	return s, nil
 }
 
+// harden locks the process's memory, and sets the scheduling priority of its threads.
 func (s *shell) harden() {
 	if s.hardware.harden == nil {
 		return
@@ -115,14 +121,14 @@ func (s *shell) harden() {
 	if err := s.hardware.harden(s.Setup().Scheduler, s.Setup().Priority); err != nil {
 		text = fmt.Sprintf("set_priority failed: %v", err)
 	}
-	// A machine that does not allow it will not do so half a minute later.
+	// This runs in each cycle, so an error is logged only when it changes.
 	if text != "" && text != s.loggedHardenError {
 		s.Log(quorumdisk.Warning, text)
 	}
 	s.loggedHardenError = text
 }
 
-// Now is the time by both clocks.
+// Now returns the monotonic time and the time of day.
 func (s *shell) Now() quorumdisk.Time {
 	now := s.d.Env.Clock.Now()
 	return quorumdisk.Time{Mono: now.Sub(s.startedAt), Wall: now.Unix()}
@@ -153,7 +159,7 @@ func (s *shell) Read(done func(*quorumdisk.Blocks)) {
 	})
 }
 
-// Write writes a block after that.
+// Write writes a block, after all reads and writes that were asked for before.
 func (s *shell) Write(w quorumdisk.WriteBlock, done func(error)) {
 	s.io.Post(func() {
 		err := quorumdisk.WriteStatus(s.disk, w.Node, w.Status)
@@ -161,13 +167,13 @@ func (s *shell) Write(w quorumdisk.WriteBlock, done func(error)) {
 	})
 }
 
-// pollLimit bounds a call of the cluster manager: when it takes longer, the
-// others may already count without this node.
+// pollLimit bounds a call of the cluster engine. It is half the time after which the others evict a silent node, which
+// is TKO cycles.
 func (s *shell) pollLimit() time.Duration {
 	return s.Setup().Interval * time.Duration(s.Setup().TKO) / 2
 }
 
-// Vote leaves the vote to the voter.
+// Vote passes the disk's votes to the voter, the goroutine that reports them to the engine.
 func (s *shell) Vote(p quorumdisk.Poll, done func(error)) {
 	answer := func(err error) { s.d.Loop.Post(func() { done(err) }) }
 	if s.voter == nil {
@@ -194,12 +200,12 @@ func (s *shell) Register(limit time.Duration, done func(error)) {
 }
 
 // quorumCounter is an engine that can say with one call whether the nodes have quorum. Its Status takes
-// dozens, and on a busy machine they would not end within the limit of a proof.
+// dozens, and on a busy machine they would not end within the limit that NodeQuorum gets.
 type quorumCounter interface {
 	NodeQuorum(ctx context.Context) (bool, error)
 }
 
-// NodeQuorum asks the engine, which may hang.
+// NodeQuorum asks the engine, which may hang, whether the nodes have quorum without the disk.
 func (s *shell) NodeQuorum(limit time.Duration, done func(bool, error)) {
 	ask := func(ctx context.Context) (bool, error) {
 		st, err := s.engine.Status(ctx)
@@ -216,7 +222,7 @@ func (s *shell) NodeQuorum(limit time.Duration, done func(bool, error)) {
 	}()
 }
 
-// Run runs a heuristic.
+// Run runs a heuristic. The core kills it when limit has passed, so the longer timeout here is only a safeguard.
 func (s *shell) Run(program string, limit time.Duration, ended func(error)) (kill func()) {
 	ctx, cancel := context.WithTimeout(s.ctx, limit+endLimit)
 	go func() {
@@ -254,7 +260,7 @@ func (s *shell) Do(a quorumdisk.Action) {
 		}
 	case quorumdisk.Fenced:
 		for _, result := range s.fencers[a.Node] {
-			result <- a.Err
+			result <- a.Err // Each channel has room for its one result.
 		}
 		delete(s.fencers, a.Node)
 	case quorumdisk.Unregister:
@@ -264,7 +270,8 @@ func (s *shell) Do(a quorumdisk.Action) {
 	}
 }
 
-// kill runs in a goroutine of its own. The node may be gone already.
+// kill has the engine stop the cluster manager of an evicted node, unless that node leaves the ring first. It runs in
+// a goroutine of its own.
 func (s *shell) kill(admin cluster.Admin, node int, limit time.Duration) {
 	if s.leavesBeforeNextRing(cluster.NodeID(node)) {
 		return
@@ -297,7 +304,7 @@ func (s *shell) leavesBeforeNextRing(id cluster.NodeID) bool {
 	if err != nil {
 		return false
 	}
-	// Joining a group takes one trip round the ring.
+	// The group only serves as a probe: its first view arrives once the ring carries messages again.
 	group, err := s.engine.Join(fmt.Sprint("haobox:evict-", id), deliver)
 	left := err == nil && leftBeforeJoin(ctx, events, id)
 	cancel()
@@ -308,7 +315,8 @@ func (s *shell) leavesBeforeNextRing(id cluster.NodeID) bool {
 	return left
 }
 
-// leftBeforeJoin reads events until the membership is that of the group's first view.
+// leftBeforeJoin reads events until the membership is that of the group's first view, and reports whether a node has
+// left meanwhile. The first Membership only describes the present members, so it is not a change.
 func leftBeforeJoin(ctx context.Context, events <-chan cluster.Event, id cluster.NodeID) bool {
 	var members *cluster.Membership
 	var view *cluster.View
@@ -344,6 +352,8 @@ func (s *shell) unregister() {
 	}
 }
 
+// reboot takes the machine down. The rest runs only if that fails: it leaves the watchdog armed and unfed, so that
+// the watchdog resets the machine, and ends the daemon.
 func (s *shell) reboot(reason string) {
 	err := s.hardware.reboot()
 	if s.hardware.watchdog != nil {
@@ -366,13 +376,13 @@ func (s *shell) End(status int, reason string) {
 func (s *shell) publish(r quorumdisk.Report) {
 	s.publishedAt = s.Now().Mono
 	s.harden() // the Go run time may have new threads
-	// Its heartbeat is on the disk. A program that needs quorum has to wait for that itself.
+	// The daemon is ready once its heartbeat is on the disk. A program that needs quorum has to wait for that itself.
 	s.d.Ready(fmt.Sprintf("%s, master %d, score %d/%d", r.State, r.Master, r.Score, r.Max))
 	if s.Setup().StatusFile == "" {
 		return
 	}
 	select {
-	case <-s.status: // only the newest counts
+	case <-s.status: // This drops an unwritten report. Only the loop sends, so the send below cannot block.
 	default:
 	}
 	s.status <- statusFile{s.Setup().StatusFile, r}
@@ -400,8 +410,8 @@ func (s *shell) writeStatus() {
 	}
 }
 
-// everySecond looks after the heuristics, and for a configuration that another
-// daemon or cman_tool took over, which must not hold up the heartbeat.
+// everySecond advances the heuristics, and looks for a new configuration that another daemon or cman_tool has
+// activated. That reads files, so it runs in a goroutine and cannot hold up the heartbeat.
 func (s *shell) everySecond() {
 	if s.refreshing.CompareAndSwap(false, true) {
 		go func() {

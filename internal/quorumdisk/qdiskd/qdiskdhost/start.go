@@ -67,7 +67,7 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 	}
 	err := daemon.Run(ctx, env, cfg, func(ctx context.Context, d *daemon.Daemon) error {
 		if d.Conf().Quorumd == nil {
-			d.TakeNext() // a disk that is being added
+			d.TakeNext() // A change that adds the disk may be under way. Load its cluster.conf ahead of the others.
 		}
 		if d.Conf().Quorumd == nil {
 			return exit.Errorf(ExitFailed, "%s: there is no quorumd in cluster.conf", name)
@@ -77,6 +77,7 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 		go b.run(ctx)
 		return nil
 	})
+	// daemon.Run gives its own failures the general status 1. qdiskd exits with ExitFailed instead.
 	var ended *exit.Error
 	hasOwnStatus := errors.As(err, &ended) && ended.Code != 1
 	if err != nil && !hasOwnStatus {
@@ -85,11 +86,12 @@ func Serve(ctx context.Context, env platform.Env, args []string, o Options) erro
 	return err
 }
 
-// boot starts the daemon in a goroutine of its own: it waits for the cluster manager, opens the disk, and then makes
-// the shell.
+// boot starts the daemon in a goroutine of its own: it waits for the engine (corosync, or the embedded one), opens the
+// disk, and then makes the shell. The shell is the running daemon with its access to this machine.
 type boot struct {
 	Options
-	d      *daemon.Daemon
+	d *daemon.Daemon
+	// toggle gets SIGUSR1, which switches the debug lines on or off.
 	toggle <-chan os.Signal
 	// routesAdded is called when the shell answers requests.
 	routesAdded func()
@@ -106,13 +108,13 @@ func (b *boot) run(ctx context.Context) {
 	}
 }
 
-// begin waits until the node may start, opens the disk, and has the loop arm the watchdog and start the shell, which
-// is the running daemon with its access to this machine.
+// begin waits until the node may start, opens the disk, and has the loop arm the watchdog and start the shell.
 func (b *boot) begin(ctx context.Context) error {
+	// If the last qdiskd has left its watchdog armed, opening the watchdog now would call off the node's reset.
 	if err := awaitReset(ctx, b.d); err != nil {
 		return err
 	}
-	e, err := b.d.Admit(ctx, b.d.AwaitEngine)
+	e, err := b.d.Admit(ctx, b.d.AwaitEngine) // It waits for an engine that has the cluster of cluster.conf.
 	if err != nil {
 		return err
 	}
@@ -142,14 +144,14 @@ func (b *boot) begin(ctx context.Context) error {
 	m := b.hardware(sharedMachine, e)
 	disk, err := b.openDisk(&setup, sharedMachine)
 	if err != nil {
-		if setup.StopCman {
+		if setup.StopCman { // With stop_cman, a node without its disk leaves the cluster.
 			err = errors.Join(err, b.leave(ctx, m))
 		}
 		return err
 	}
 	handedOver = true
 	if onCorosync {
-		go b.keepMark(ctx, e)
+		go b.keepMark(ctx, e) // It records on the disk with which configuration the cluster last had quorum.
 	}
 	b.d.Loop.Post(func() {
 		if path := b.watchdogPath(&setup, sharedMachine); path != "" {
@@ -162,14 +164,15 @@ func (b *boot) begin(ctx context.Context) error {
 				return
 			}
 		}
-		s, err := newShell(ctx, b.d, e, setup, disk, m)
+		s, err := newShell(ctx, b.d, e, setup, disk, m) // Even if it fails, it has the engine closed at the end.
 		if err != nil {
 			b.d.Stop(exit.Errorf(ExitFailed, "%s: %w", name, err))
 			return
 		}
 		b.routesAdded()
 		go s.followWeight(ctx)
-		go s.followNetwork(ctx, stack.HasNetwork() && len(setup.Heuristics) == 0)
+		askRouters := stack.HasNetwork() && len(setup.Heuristics) == 0
+		go s.followNetwork(ctx, askRouters)
 		s.debug = b.Debug
 		if now := b.d.Conf(); now != conf { // The configuration has changed while the disk was opened.
 			s.Reload(now)
@@ -201,6 +204,8 @@ func (b *boot) checkCorosync(ctx context.Context, setup *quorumdisk.Setup) {
 	}
 	defer c.Close()
 	b.corosyncPID = c.DaemonPID()
+	// Assume the worst of corosync's two timeouts: votes that are not renewed last for the longer one (VoteTimeout),
+	// and a new membership waits for this daemon only for the shorter one (SyncTimeout).
 	for _, key := range []string{"quorum.device.timeout", "quorum.device.sync_timeout"} {
 		if ms, err := c.Uint(ctx, key); err == nil {
 			setup.VoteTimeout = max(setup.VoteTimeout, time.Duration(ms)*time.Millisecond)

@@ -13,9 +13,9 @@ import (
 	"github.com/haobox/haobox/internal/quorumdisk"
 )
 
-// voter tells the cluster engine what the votes of the disk are worth here, in a
-// goroutine of its own: while the engine is silent (a busy machine), the heartbeat
-// on the disk goes on, or the others would take this node for dead.
+// voter tells the cluster engine whether the votes of the quorum disk count on this node. It has a goroutine of its
+// own, because the engine may be slow to answer on a busy machine. The heartbeat on the disk must go on meanwhile, or
+// the others would take this node for dead.
 type voter struct {
 	device cluster.Device
 	name   string
@@ -27,7 +27,8 @@ type voter struct {
 	unregistering atomic.Bool
 }
 
-// ballot is a vote, with the callback of [qdiskd.World.Vote].
+// ballot is a vote, with the callback of [qdiskd.World.Vote]. done is not called if a newer ballot replaces this one,
+// if the engine does not answer, or if the vote fails while the daemon stops.
 type ballot struct {
 	quorumdisk.Poll
 	done func(error)
@@ -37,7 +38,8 @@ func newVoter(d cluster.Device, name string, limit time.Duration) *voter {
 	return &voter{device: d, name: name, limit: limit, next: make(chan ballot, 1)}
 }
 
-// vote hands over a vote. Only the daemon's loop calls it, so it never waits.
+// vote replaces the ballot that is waiting. It never blocks: the daemon's loop is the only sender, so the channel has
+// room once it has been emptied.
 func (v *voter) vote(b ballot) {
 	select {
 	case <-v.next: // an older one that is no longer needed
@@ -46,7 +48,7 @@ func (v *voter) vote(b ballot) {
 	v.next <- b
 }
 
-// end is called before the device is taken away: after that, no vote counts.
+// end is called before the device is unregistered. From then on, a vote that fails is expected, and is not reported.
 func (v *voter) end() { v.unregistering.Store(true) }
 
 // run is the goroutine. It ends with ctx.
@@ -66,10 +68,10 @@ func (v *voter) send(ctx context.Context, b ballot) {
 	defer cancel()
 	err := v.device.PollDevice(limited, v.name, b.Cast, b.Ring)
 	switch {
-	case err == nil, errors.Is(err, cluster.ErrWrongRing): // the new ring is under way
+	case err == nil, errors.Is(err, cluster.ErrWrongRing): // A new ring is forming, so this is no fault.
 		b.done(nil)
 	case errors.Is(err, cluster.ErrSilent), ctx.Err() != nil, v.unregistering.Load():
-		return // the next cycle votes again; what is not renewed ends by itself
+		return // The next cycle votes again, and the engine lets a vote expire that is not renewed.
 	default:
 		b.done(fmt.Errorf("vote of the quorum device: %w", err))
 	}

@@ -1,5 +1,13 @@
 //go:build linux
 
+// This file arms the machine's watchdog, which resets the node if qdiskd stops feeding it. Several fields have similar
+// names:
+//
+//   - setup.WatchdogPath and setup.WatchdogTimeout are what cluster.conf asks for.
+//   - setup.Watchdog is the timeout that the device has accepted, or 0 without a device.
+//   - b.Watchdog is a device from the command line, which overrides that of cluster.conf.
+//   - d.Watchdog is not a device. It is systemd's watchdog, which kills a daemon that hangs.
+
 package qdiskdhost
 
 import (
@@ -31,9 +39,11 @@ const keeperStopLimit = 10 * time.Second
 // watchdog is an armed watchdog. watchdogDevice is the real one.
 type watchdog interface {
 	Timeout() time.Duration
+	// Software reports whether the kernel emulates the device (softdog).
 	Software() bool
 	KeepOpen() error
 	Feed() error
+	// Stop disarms the device. Abandon leaves it armed, so that it resets the machine.
 	Stop() error
 	Abandon()
 }
@@ -41,7 +51,7 @@ type watchdog interface {
 // watchdogDevice is a watchdog of the machine.
 type watchdogDevice struct{ *host.Watchdog }
 
-// openWatchdog arms a watchdog of the machine.
+// openWatchdog arms a watchdog of the machine. After an error, the first result must not be used.
 func openWatchdog(path string, timeout time.Duration) (watchdog, error) {
 	stopKeeper() // The last daemon may have left it behind.
 	w, err := host.OpenWatchdog(path, timeout)
@@ -104,7 +114,8 @@ func (a armed) Stop() error {
 func arm(
 	d *daemon.Daemon, path string, setup *quorumdisk.Setup, open func(string, time.Duration) (watchdog, error),
 ) (watchdog, error) {
-	if info, _ := host.InspectWatchdog(d.Env.FS, path); info.NoWayOut { // if the device is missing, open says so
+	info, _ := host.InspectWatchdog(d.Env.FS, path) // If the device is missing, open says so.
+	if info.NoWayOut {
 		return nil, fmt.Errorf("the watchdog %s cannot be stopped, so each stop of qdiskd would reset this node: "+
 			"load its module with nowayout=0", path)
 	}
@@ -126,6 +137,7 @@ func arm(
 			path, phrase.Duration(wanted), phrase.Duration(setup.Watchdog))
 	}
 	setup.HardWatchdog = !w.Software()
+	// With setup.Fencing, other nodes rely on this watchdog: fence_qdisk takes the node for off when it has expired.
 	if setup.Fencing && !setup.HardWatchdog {
 		d.Errorf("fence_qdisk cannot fence this node: %s is softdog, which hangs with the kernel; "+
 			"use a hardware watchdog, such as diag288_wdt", path)
@@ -146,7 +158,7 @@ func arm(
 // awaitReset waits for a watchdog that the last daemon left armed. systemd starts the next
 // daemon sooner than most watchdogs expire, and opening the device would call off the reset.
 func awaitReset(ctx context.Context, d *daemon.Daemon) error {
-	timeout, _, err := daemon.ReadArmed(d.Env.FS)
+	timeout, _, err := daemon.ReadArmed(d.Env.FS) // The second result is the last daemon's PID.
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -15,18 +15,21 @@ const (
 	// two questions. Both are as in fenced.
 	weightWait  = 10 * time.Second
 	weightPause = time.Second
-	// weightLife is how long the last weight counts while rgmanager does not answer. Our choice: services outlast its
-	// restart, but the last answer of one that was stopped may not have been 0.
+	// weightLife is how long the last weight counts while rgmanager does not answer. Our choice. Services keep running
+	// while rgmanager restarts, so the weight must not drop at once. But it must drop in the end, because an rgmanager
+	// that has stopped for good may never have reported 0.
 	weightLife = 2 * time.Minute
 )
 
 // followWeight asks rgmanager for the weight of this node's services, and tells the core of each change, until ctx
 // ends. Heavier nodes are preferred as the master. After weightLife without an answer, the weight is 0.
 func (s *shell) followWeight(ctx context.Context) {
-	client, known := api.NewClient(s.d.Env.FS).WithLimit(2*weightWait), 0
+	client := api.NewClient(s.d.Env.FS).WithLimit(2 * weightWait)
+	known := 0 // This is the weight that the core has.
 	clock := s.d.Env.Clock
 	var answeredAt time.Time
 	for clock.Sleep(ctx, weightPause) == nil {
+		// This is a long poll: rgmanager answers when the weight differs from known. With an error, weight is 0.
 		weight, err := client.Weight(ctx, known, weightWait)
 		if err == nil {
 			answeredAt = clock.Now()
